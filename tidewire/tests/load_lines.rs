@@ -32,6 +32,28 @@ fn a_key_that_comes_twice_is_written_in_the_order_of_the_lines() {
 }
 
 #[test]
+fn an_empty_input_is_loaded_with_a_warning() {
+    let (output, _) = against(&[], &["load", "t", "-"], b"");
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    assert!(complaint(&output).contains("the input is empty"), "{output:?}");
+}
+
+#[test]
+fn changes_from_several_logs_are_loaded_with_one_warning() {
+    let line = |key: u8, log: &str| {
+        format!(r#"{{"op":"set","key":"{key}","value":"v","dot":"a/0/0","cursor":"c1-{log}-{key}"}}"#)
+    };
+    let first = "4893393b9fd90136";
+    for (second, warnings) in [(first, 0), ("1111111111111111", 1)] {
+        let input = file(&[line(1, first), line(2, second), line(3, first), String::new()].join("\n"));
+        let path = input.path().to_str().expect("a path");
+        let (output, _) = against(&[&ok("", WRITTEN)], &["load", "t", path], b"");
+        assert_eq!(output.status.code(), Some(0), "{output:?}");
+        assert_eq!(String::from_utf8_lossy(&output.stderr).matches("another log").count(), warnings);
+    }
+}
+
+#[test]
 fn a_key_is_the_same_however_it_is_written() {
     let input = b"{\"key\":\"k\",\"value\":\"1\"}\n{\"key_base64\":\"aw==\",\"value\":\"2\"}\n";
     let (output, asked) = against(&[&ok("", WRITTEN), &ok("", WRITTEN)], &["load", "t", "-"], input);

@@ -187,6 +187,12 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
              filtered or split it on purpose, the file was cut and the tree lacks data, so load a complete dump",
         );
     }
+    if !is_csv && loading.last_line == 0 {
+        // The dump of an empty tree has no line that could carry the marks.
+        warn(
+            "the input is empty; unless its source is empty too, the file was cut or the command that wrote it failed",
+        );
+    }
     if args.connection.json {
         writeln!(out, "{}", json!({"lines": written, "seconds": seconds, "truncated": truncated}))?;
     } else {

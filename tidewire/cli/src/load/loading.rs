@@ -189,7 +189,14 @@ impl<'a> Loading<'a> {
                 CommandFailure::usage(warning).report();
             }
         }
-        self.replay.apply(number, line, SystemClock.now_millis())
+        let writes = self.replay.apply(number, line, SystemClock.now_millis());
+        if self.replay.first_of_other_log == Some(number) && !self.has_several_trees {
+            warn(&format!(
+                "line {number} comes from another log than the lines before it, such as that of another site, so their \
+                 order cannot be checked and keys may get old values; put the oldest file first, or copy the tree with dump"
+            ));
+        }
+        writes
     }
 
     /// Fails if the lines so far leave a key incomplete. An input that never ends is checked when it pauses.

@@ -12,6 +12,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use serde_json::value::to_raw_value;
+
 use super::entry::{Line, ValueShape};
 
 /// Identifies an element by a hash of its name, so that the memory does not depend on the name.
@@ -29,6 +31,8 @@ pub(super) struct MergedKey {
     hidden: BTreeMap<(ValueShape, RowId), Option<Box<Line>>>,
     collection_deadline_ms: Option<u64>,
     plain_deadline_ms: Option<u64>,
+    /// Whether the collection's deadline may have changed without a line that says so.
+    is_deadline_unknown: bool,
 }
 
 impl MergedKey {
@@ -40,6 +44,7 @@ impl MergedKey {
             hidden: BTreeMap::new(),
             collection_deadline_ms: None,
             plain_deadline_ms: None,
+            is_deadline_unknown: false,
         }
     }
 
@@ -59,8 +64,15 @@ impl MergedKey {
             && (self.shown == ValueShape::Plain || self.visible.is_empty())
     }
 
-    pub(super) fn has_missing_rows(&self) -> bool {
-        !self.missing.is_empty()
+    /// Returns whether the copy lacks rows, or may have the wrong deadline.
+    pub(super) fn is_incomplete(&self) -> bool {
+        !self.missing.is_empty() || self.is_deadline_unknown && self.shown != ValueShape::Plain
+    }
+
+    /// Notes a line with a plain value, before it is [`set`](Self::set). While a collection hides such a value, a feed
+    /// shows a change of the collection's deadline only by repeating that value, which looks like another put.
+    pub(super) fn note_plain_line(&mut self) {
+        self.is_deadline_unknown |= self.hidden.contains_key(&(ValueShape::Plain, OWN_ROW));
     }
 
     /// Returns whether a snapshot row is held back. It is not certain that the source still has what hides it, because a
@@ -76,6 +88,8 @@ impl MergedKey {
 
     /// Records the deadline of the collection. Elements that have expired in the copy do not return with a later one.
     pub(super) fn set_deadline(&mut self, line: &Line, now_ms: u64) {
+        // The line of a hidden element is held back, so its deadline does not reach the copy.
+        self.is_deadline_unknown &= line.has_element() && line.shape() > self.shown;
         let has_passed = |deadline: Option<u64>| deadline.is_some_and(|at| at <= now_ms);
         let before = std::mem::replace(&mut self.collection_deadline_ms, line.deadline());
         if has_passed(before)
@@ -133,7 +147,15 @@ impl MergedKey {
         while let Some(entry) = self.hidden.first_entry().filter(|entry| entry.key().0 == first) {
             let ((_, row), line) = entry.remove_entry();
             match line {
-                Some(line) => writes.push(*line),
+                Some(mut line) => {
+                    // All collections of a key share one deadline, which may have changed since this line.
+                    if row != OWN_ROW && line.deadline() != self.collection_deadline_ms {
+                        line.collection_deadline_ms = self
+                            .collection_deadline_ms
+                            .map(|at| to_raw_value(&at).expect("a number is plain data"));
+                    }
+                    writes.push(*line);
+                }
                 None if row == OWN_ROW && self.plain_deadline_ms.is_some_and(|at| at <= now_ms) => continue,
                 None => _ = self.missing.insert(row),
             }

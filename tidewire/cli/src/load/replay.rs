@@ -37,6 +37,8 @@ pub(super) struct FeedReplay {
     furthest: Option<(ReadPosition, Option<Version>, u64)>,
     /// Whether the last change was from before that position.
     is_behind: bool,
+    /// The first line that comes from another log than the changes before it.
+    pub(super) first_of_other_log: Option<u64>,
 }
 
 impl FeedReplay {
@@ -51,6 +53,7 @@ impl FeedReplay {
             previous_collection: None,
             furthest: None,
             is_behind: false,
+            first_of_other_log: None,
         }
     }
 
@@ -90,6 +93,7 @@ impl FeedReplay {
             lines.push(line);
         } else {
             let version = line.version().filter(|_| line.op == LineKind::Set);
+            let is_duplicate = self.recent.get(&key).is_some_and(|write| Some(write.version) == version);
             self.recent
                 .set(&key, version.map(|version| RecentWrite { version, deadline_ms: line.deadline() }));
             // A feed gives a delete the type of the collection if the key still has elements.
@@ -100,6 +104,8 @@ impl FeedReplay {
                         // A counter shares its deadline with the collection that hides it.
                         known.set_deadline(&line, now_ms);
                         lines.push(line.as_deadline(known.shown()));
+                    } else if !is_duplicate {
+                        known.note_plain_line();
                     }
                     known.set(OWN_ROW, line, &mut lines);
                 }
@@ -122,7 +128,7 @@ impl FeedReplay {
     fn put_back(&mut self, key: Vec<u8>, mut known: MergedKey, now_ms: u64, lines: &mut Vec<Line>) {
         known.reveal(now_ms, lines);
         let bytes = key.len() + known.bytes();
-        if known.has_missing_rows() {
+        if known.is_incomplete() {
             self.incomplete.insert(key.clone());
         } else if known.is_settled() {
             return;
@@ -180,6 +186,12 @@ impl FeedReplay {
 
     fn follow_position(&mut self, number: u64, line: &Line) {
         let Some(position) = line.position().filter(|_| line.has_dot()) else { return };
+        let is_other_log = self.furthest.as_ref().is_some_and(|(furthest, ..)| {
+            // A position within snapshot rows reaches no other, even in the same log.
+            let has_rows = furthest.is_within_rows() || position.is_within_rows();
+            !(has_rows || furthest.reaches(&position) || position.reaches(furthest))
+        });
+        self.first_of_other_log = self.first_of_other_log.or(is_other_log.then_some(number));
         // After a restore, the log continues at earlier positions, but with newer writes.
         let is_before = |(furthest, version, _): &(ReadPosition, Option<Version>, u64)| {
             furthest.reaches(&position) && !position.reaches(furthest) && line.version() <= *version
@@ -195,9 +207,9 @@ impl FeedReplay {
         let (first, others) = (self.incomplete.first()?.escape_ascii(), self.incomplete.len() - 1);
         let others = if others > 0 { format!(" and {others} more") } else { String::new() };
         Some(format!(
-            "the copy lacks a part of the key \"{first}\"{others}, because a deadline was extended after it had passed \
-             here, or sites wrote different types to the key; copy the tree with dump. For deadlines, it also helps \
-             to load all of the input from one file"
+            "the copy lacks a part of the key \"{first}\"{others}, or may lack its deadline, because a deadline was \
+             extended after it had passed here, or sites wrote different types to the key; copy the tree with dump. \
+             For extended deadlines, it also helps to load all of the input from one file"
         ))
     }
 

@@ -89,6 +89,34 @@ fn a_deadline_that_is_extended_too_late_fails_the_load() {
 }
 
 #[test]
+fn a_type_that_becomes_visible_gets_the_current_deadline() {
+    for (change_of_deadline, expected) in
+        [("set key=k type=map deadline_ms=3000", Some(3000)), ("delete key=k type=map", None)]
+    {
+        for member in [MEMBER, "set key=k type=set element=x collection_deadline_ms=2000"] {
+            let (mut replay, mut written) = (FeedReplay::new(1 << 20), Vec::new());
+            for (number, words) in (1..).zip([FIELD, member, change_of_deadline, NO_FIELD]) {
+                let line = parse(change(words).to_string().as_bytes()).expect(words);
+                written.extend(replay.apply(number, line, NOW_MS).expect(words).lines);
+            }
+            let last = written.last().unwrap();
+            assert_eq!((last.element_bytes(), last.deadline()), (Some(b"x".to_vec()), expected));
+        }
+    }
+}
+
+#[test]
+fn a_hidden_value_that_may_stand_for_a_deadline_fails_the_load() {
+    let again = "set key=k version=6@a";
+    check(&[FIELD, PLAIN, again], "+map:a", "may lack its deadline");
+    check(&[PLAIN, FIELD, again, MEMBER], "+plain:k +map:a", "may lack its deadline");
+    check(&[FIELD, PLAIN, PLAIN], "+map:a", "");
+    check(&[FIELD, PLAIN, again, FIELD], "+map:a +map:a", "");
+    check(&[FIELD, PLAIN, again, NO_FIELD], "+map:a -map:a +plain:k", "");
+    check(&[FIELD, PLAIN, again, "delete key=k type=map"], "+map:a -map:k", "");
+}
+
+#[test]
 fn a_range_delete_spares_newer_writes() {
     let (older, newer) = ("set key=b version=4@a", "set key=c version=6@b");
     let range = "delete_range key=a end_key=z";
