@@ -118,6 +118,25 @@ fn a_seal_from_a_backup_stands_if_it_is_repeated_or_its_site_is_down_or_has_no_l
 }
 
 #[test]
+fn reused_positions_are_reported_once_a_site_that_could_not_be_asked_is_resumed() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = mesh(seed, 2, |_| {}).await;
+            let backup = backup_before_readmission(&world, false).await;
+            world.sites[1].crash().await;
+            restore(&mut world, backup).await;
+            until_writable(&world).await;
+            // The same key has the same partition, so this write takes the position of the lost one.
+            put(&world, 0, "later").await;
+            world.start(1).await;
+            cluster(&world, 0).resume_peer("b").await.expect("readmitted");
+            until(&world, "a reports it", || cluster(&world, 0).has_problem(problem_kinds::LOG_WENT_BACK))
+                .await;
+        });
+    }
+}
+
+#[test]
 fn a_restored_site_learns_a_readmission_from_another_peer_before_it_accepts_writes() {
     for seed in seeds(1) {
         virtual_time(async {

@@ -5,7 +5,7 @@
 //! of its writes that peer has. More than the backup contains means that the peer took part after the backup was taken.
 //!
 //! A sealed peer cannot readmit itself, so its answer only blocks writes until an operator resumes it or seals it again.
-//! A peer that cannot be reached blocks nothing, because that is the normal state of a sealed site.
+//! A peer that cannot be reached only causes a warning, because that is the normal state of a sealed site.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -72,10 +72,19 @@ impl OldSeals {
         sleep(CHECK_DELAY).await;
         let calls: Vec<_> = self.sites.iter().map(|site| ask(cluster, site, &self.records)).collect();
         let answers = join_all(calls).await;
-        for (site, doubt) in self.sites.iter().zip(answers) {
-            let Some(doubt) = doubt else { continue };
-            tracing::warn!(%site, reason = %doubt, "a seal in the restored backup may be outdated");
-            self.doubts.insert(site.clone(), doubt);
+        for (site, answer) in self.sites.iter().zip(answers) {
+            match answer {
+                SealAnswer::NoLaterWrites => {}
+                SealAnswer::Unknown => tracing::warn!(
+                    %site,
+                    "cannot ask a sealed or retired site for later writes; if it was readmitted after the backup, run \
+                     `tidewire peers resume {site}` before clients write here"
+                ),
+                SealAnswer::Doubt(doubt) => {
+                    tracing::warn!(%site, reason = %doubt, "a seal in the restored backup may be outdated");
+                    self.doubts.insert(site.clone(), doubt);
+                }
+            }
         }
         self.is_checked = true;
     }
@@ -88,19 +97,31 @@ fn excluded_sites(cluster: &Cluster) -> BTreeSet<ClusterId> {
     sealed.chain(retired).filter_map(|id| ClusterId::new(id).ok()).filter(|id| id != cluster.id()).collect()
 }
 
-/// Returns why `site` may have writes of this site that the backup lacks, or `None` if it has none or does not answer.
-async fn ask(cluster: &Cluster, site: &ClusterId, records: &BTreeMap<TreeName, u64>) -> Option<String> {
+/// The result of asking a sealed site.
+enum SealAnswer {
+    NoLaterWrites,
+    /// The site cannot be dialed, does not answer, or refuses all trees.
+    Unknown,
+    /// Why the site may have later writes.
+    Doubt(String),
+}
+
+/// Asks whether `site` has writes of this site that the backup lacks.
+async fn ask(cluster: &Cluster, site: &ClusterId, records: &BTreeMap<TreeName, u64>) -> SealAnswer {
+    let mut answer = SealAnswer::Unknown;
     for tree in cluster.trees() {
         let name = &tree.identity().tree;
         let (Some(probe), Some(in_backup)) = (cluster.probe_of(site, &tree), records.get(name)) else {
             continue;
         };
-        match probe.greet().await? {
+        let Some(reply) = probe.greet().await else { return SealAnswer::Unknown };
+        match reply {
             Body::Welcome(welcome) if own_records(&welcome, &tree) > *in_backup => {
-                return Some(format!("it has later writes from this site in tree {name}"));
+                return SealAnswer::Doubt(format!("it has later writes from this site in tree {name}"));
             }
+            Body::Welcome(_) => answer = SealAnswer::NoLaterWrites,
             Body::Refusal(refusal) if matches!(refusal.kind.as_str(), "paused" | "busy") => {
-                return Some(format!(
+                return SealAnswer::Doubt(format!(
                     "it is running and may have later writes from this site ({})",
                     refusal.kind
                 ));
@@ -108,7 +129,7 @@ async fn ask(cluster: &Cluster, site: &ClusterId, records: &BTreeMap<TreeName, u
             _ => {}
         }
     }
-    None
+    answer
 }
 
 /// Returns how many of this site's records a peer has received, whether or not it has applied them.
