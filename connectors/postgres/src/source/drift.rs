@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tidewire_source::{SourceContext, SourceError};
 
 use super::catalog::Catalog;
-use super::fingerprints::{CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, OUTBOX, PARTITION_ATTACHED, UNCOPIED};
+use super::fingerprints::{CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, PARTITION_ATTACHED, UNCOPIED};
 use super::ledger::Ledger;
 use super::pgoutput::Relation;
 use super::position::Lsn;
@@ -134,15 +134,4 @@ impl DriftWatch {
         });
         ledger.describe(catalog, &checked).await
     }
-}
-
-/// Examines a table in which the committing transaction has inserted and deleted a row. Ordinary tables have such rows
-/// too, but an outbox keeps none of the transaction's inserts, or is named as one. Returns whether that is a new finding.
-pub(super) fn check_outbox(ledger: &mut Ledger, table: &Table, keeps_inserts: bool) -> bool {
-    let is_new = ledger.findings(table.oid) & OUTBOX == 0
-        && (!keeps_inserts || table.name.table.to_lowercase().contains("outbox"));
-    if is_new {
-        ledger.entry(table).findings |= OUTBOX;
-    }
-    is_new
 }

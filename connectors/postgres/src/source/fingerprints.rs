@@ -315,8 +315,9 @@ impl Fingerprints {
         }
         if !outboxes.is_empty() {
             parts.push(format!(
-                "rows of {} are inserted and deleted in one transaction, so only their deletes arrive; set \
-                 on_transient_row to \"deliver\" or \"skip\", and reload the configuration",
+                "rows of {} are inserted and deleted in one transaction, so only their deletes arrive, although the \
+                 tree still matches the table; set on_transient_row to \"deliver\" for an outbox or to \"skip\" for \
+                 ordinary tables, and reload the configuration",
                 name_tables(&outboxes)
             ));
         }
