@@ -67,7 +67,7 @@ pub(super) async fn resume(
     ctx: &SinkContext,
 ) -> Result<(PostgresRun, Option<Cursor>), SinkError> {
     let (session, destination, from) = open_exclusively(config, ctx).await?;
-    let Destination { table, mut progress, loss, .. } = destination;
+    let Destination { table, identity, mut progress, loss } = destination;
     let table = match table {
         Some(table) => table,
         None => Table::create(&session.client, &session.table, config).await?,
@@ -79,6 +79,15 @@ pub(super) async fn resume(
     let committed = progress.position_of(ctx.instance).map(|kept| kept.position);
     if committed.is_some() {
         progress.lease = ctx.epoch.get();
+    }
+    let keeps_rows = committed.is_some() || !(ctx.restart.is_from_snapshot || ctx.restart.is_accepted);
+    if keeps_rows && loss.is_none() && table.has_emptied_partitions(&session.client, &identity).await? {
+        ctx.findings.note_risk("emptied_partition", || {
+            let cause = "has found an empty partition of its table that may have been truncated";
+            let remedy =
+                format!("run `tidewire sinks reset {} --tree {} --to beginning`", ctx.sink, ctx.tree);
+            (cause.to_owned(), remedy)
+        });
     }
     let epoch = session.raise_epoch(ctx, &identity_of(config, &table), &progress).await?;
     session.mark_table(table.oid).await?;

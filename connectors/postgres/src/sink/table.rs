@@ -277,16 +277,46 @@ impl Table {
         client: &Client,
         known: &TableIdentity,
     ) -> Result<bool, SinkError> {
-        let files: BTreeMap<u32, u32> = known.partitions.iter().copied().collect();
-        let changed =
-            self.partitions.iter().filter(|(oid, file)| files.get(oid).is_some_and(|old| old != file));
-        let oids: Vec<u32> = changed.map(|(oid, _)| *oid).collect();
+        let oids = self.rewritten_partitions(known);
         if oids.is_empty() {
             return Ok(false);
         }
         let sql = "SELECT FROM pg_class WHERE oid = ANY ($1) AND reltuples < 0";
         let truncated = client.query_typed(sql, &[(&oids, Type::OID_ARRAY)]).await.map_err(failed)?;
         Ok(!truncated.is_empty() || self.is_empty(client).await?)
+    }
+
+    /// Returns whether a partition has a new file and no rows, and is not known to have been empty before. `TRUNCATE`
+    /// followed by `ANALYZE` leaves the same catalog as `VACUUM FULL` of an empty partition.
+    pub(super) async fn has_emptied_partitions(
+        &self,
+        client: &Client,
+        known: &TableIdentity,
+    ) -> Result<bool, SinkError> {
+        let rewritten = self.rewritten_partitions(known);
+        if rewritten.is_empty() {
+            return Ok(false);
+        }
+        // `TRUNCATE` counts no deletes, so a partition was empty if its inserts and deletes balance. A crash or a
+        // failover resets these counters, so they are trusted only if they account for the other partitions' rows.
+        let sql = "
+            SELECT FROM (
+                SELECT oid = ANY ($1) AND reltuples = 0 AS is_suspect, greatest(reltuples, 0)::float8 AS estimate,
+                    pg_stat_get_tuples_inserted(oid) - pg_stat_get_tuples_deleted(oid) AS balance
+                FROM pg_class WHERE oid = ANY ($2) AND relkind = 'r') partitions
+            HAVING bool_or(is_suspect AND balance <> 0)
+                OR bool_or(is_suspect) AND sum(balance::float4::float8) < greatest(sum(estimate), 1)";
+        let all: Vec<u32> = self.partitions.iter().map(|(oid, _)| *oid).chain([self.oid]).collect();
+        let found = client.query_typed(sql, &[(&rewritten, Type::OID_ARRAY), (&all, Type::OID_ARRAY)]).await;
+        Ok(!found.map_err(failed)?.is_empty())
+    }
+
+    /// Returns the OIDs of the partitions that have got a new file since `known`.
+    fn rewritten_partitions(&self, known: &TableIdentity) -> Vec<u32> {
+        let files: BTreeMap<u32, u32> = known.partitions.iter().copied().collect();
+        let changed =
+            self.partitions.iter().filter(|(oid, file)| files.get(oid).is_some_and(|old| old != file));
+        changed.map(|(oid, _)| *oid).collect()
     }
 
     pub(super) fn column(&self, name: &str) -> Option<&TableColumn> {

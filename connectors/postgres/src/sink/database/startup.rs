@@ -213,5 +213,7 @@ async fn is_intact(
     }
     let is_emptied = table.file != known.file
         && statements.query(&format!("SELECT FROM {} LIMIT 1", own_rows(table)), &[]).await?.is_empty();
-    Ok(!is_emptied && !table.has_truncated_partitions(&statements.client, known).await?)
+    Ok(!is_emptied
+        && !table.has_truncated_partitions(&statements.client, known).await?
+        && !table.has_emptied_partitions(&statements.client, known).await?)
 }

@@ -153,3 +153,25 @@ async fn needs_stores_a_truncated_partition_is_noticed_and_a_rewritten_one_is_no
     assert!(rig.deliver(&mut sink, &[Mutation::set("c", "3")]).await.unwrap_err().is_new_run());
     assert!(rig.start().await.unwrap_err().is_destination_gone());
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_an_emptied_partition_is_reported_unless_it_is_known_to_have_been_empty() {
+    let others = "CREATE TABLE other PARTITION OF t FOR VALUES IN ('b');
+                  CREATE TABLE unused PARTITION OF t FOR VALUES IN ('c')";
+    let forget = "SELECT pg_stat_reset_single_table_counters(relid) FROM pg_partition_tree('t')";
+    for (change, is_reported) in [
+        ("VACUUM FULL t".to_owned(), false),
+        ("TRUNCATE part; ANALYZE t".to_owned(), true),
+        (format!("TRUNCATE part; ANALYZE t; {forget}"), true),
+    ] {
+        let mut rig = Rig::new(&format!("{TABLE} {PARTITIONS}; {others}")).await;
+        for (key, partition) in [("a", "part"), ("b", "other")] {
+            rig.put(key, "1").await.unwrap();
+            rig.wait_for(&format!("pg_stat_get_tuples_inserted('{partition}'::regclass) > 0")).await;
+        }
+        rig.run(&change).await;
+        rig.start().await.unwrap();
+        assert_eq!(rig.context.findings.gap().is_some(), is_reported, "{change}");
+    }
+}
