@@ -148,6 +148,7 @@ struct Flawed(MemSink, Option<SinkInstance>);
 #[async_trait::async_trait]
 impl Sink for Flawed {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        ctx.findings.set_unreadable(true);
         if *self.1.get_or_insert(ctx.instance) == ctx.instance {
             ctx.findings
                 .note_risk("moved_keys", || ("has left old values".to_owned(), "use a new topic".to_owned()));
@@ -189,6 +190,7 @@ fn a_gap_that_a_sink_finds_in_its_destination_is_reported_until_it_is_accepted()
         world.tree(0).put("k", "2").await.expect("written");
         sleep(10 * SECOND).await;
         assert!(!cluster.has_problem(problem_kinds::SINK_INCOMPLETE), "{:?}", cluster.problems());
+        cluster.demand_problem(problem_kinds::SINK_CANNOT_READ, &["sink out", "grant Read"]);
     });
 }
 

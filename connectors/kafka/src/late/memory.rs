@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tidewire_core::id::{Epoch, SinkInstance};
 use tokio::time::Instant;
 
+use super::clients::AbandonedClients;
 use super::range::SuspectRange;
 use super::suspect::Suspect;
 
@@ -81,6 +82,7 @@ pub(super) struct LateMemory {
     pub(super) has_overflowed: bool,
     /// Whether `first_sent` lacks messages of a run before the present one.
     lacks_earlier_run: bool,
+    pub(super) abandoned: AbandonedClients,
     /// When the sink last guessed, and how long to wait until the next time.
     last_guess: Option<(Instant, Duration)>,
 }
@@ -132,7 +134,9 @@ impl LateMemory {
     /// `follows_own` says whether the present run wrote to the partition before that message. If it did not, only an
     /// earlier run can have sent the newer value.
     pub(super) fn may_miss_key(&self, follows_own: bool) -> bool {
-        self.lacks_earlier_run || self.has_overflowed && follows_own
+        self.lacks_earlier_run
+            || self.has_overflowed && follows_own
+            || self.abandoned.may_have_sent(follows_own)
     }
 
     /// Returns the messages that may have arrived late, or `None` if it is too early to ask again. The pause doubles each

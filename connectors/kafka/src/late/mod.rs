@@ -8,6 +8,7 @@
 //! 2. [`Watcher`] reads the messages there, and compares them with the tree.
 //! 3. The run sends the current state of the outdated keys before its next batch.
 
+mod clients;
 mod memory;
 pub(super) mod offsets;
 mod range;
@@ -28,6 +29,7 @@ use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::tree::Change;
 use tokio::sync::{Notify, oneshot};
 
+use self::clients::AbandonedClients;
 use self::memory::{FIRST_BYTES, LateMemory, Repair};
 use self::offsets::{OffsetMap, most_unchecked, offsets_before};
 use self::suspect::{Suspect, state_before};
@@ -121,6 +123,12 @@ impl LateWatch {
         self.shared.memory.lock().skip_watch_time();
     }
 
+    /// Whether the sink would report an unreadable message in a partition that the run has not written to.
+    #[cfg(test)]
+    pub(super) fn may_miss_key(&self) -> bool {
+        self.shared.memory.lock().may_miss_key(false)
+    }
+
     fn with_repair<T>(&self, action: impl FnOnce(&mut Repair) -> T) -> Option<T> {
         self.shared.memory.lock().repair.as_mut().map(action)
     }
@@ -136,6 +144,9 @@ impl KafkaRun {
             return false;
         }
         self.late.switched_ms = switch::note_delivery(&self.ctx, self.exactly_once.is_some());
+        if self.exactly_once.is_none() || self.late.switched_ms.is_some() {
+            memory.abandoned.begin(&self.ctx, self.exactly_once.is_some());
+        }
         if self.exactly_once.is_some() {
             self.late.is_needed = self.late.switched_ms.is_some();
             return self.late.is_needed;
@@ -199,6 +210,8 @@ impl KafkaRun {
             .collect();
         if self.progress.counts().total < self.next {
             memory.abandon_client();
+        } else if self.late.is_needed {
+            AbandonedClients::note_sending(&self.ctx, false);
         }
         self.late.watcher.take().map(WatcherHandle::stop)
     }

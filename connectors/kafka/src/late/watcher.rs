@@ -127,10 +127,17 @@ impl Watcher<'_> {
             for (topic, held) in held.drain(..).filter(|_| !is_repairing) {
                 let may_read = may_read.entry(topic.name.clone()).or_insert(true);
                 let unreadable = self.examine(&topic, &held, may_read, &mut repair);
-                // Without reading, a late request looks like the marker of a transaction.
-                if !unreadable.is_empty()
-                    && self.switched_ms.is_none()
-                    && let Some(sent) = guessed.get_or_init(|| self.late.memory.lock().guess(self.interval))
+                if unreadable.is_empty() {
+                    continue;
+                }
+                if self.switched_ms.is_some() {
+                    // Without reading, a late request looks like the marker of a transaction.
+                    if self.late.memory.lock().abandoned.exist() {
+                        topic.note_risk(TopicRisk::UnreadMessages);
+                        topic.report_risk(&self.ctx);
+                    }
+                } else if let Some(sent) =
+                    guessed.get_or_init(|| self.late.memory.lock().guess(self.interval))
                 {
                     self.guess(&topic, sent, &unreadable, &mut repair, held.len());
                 }

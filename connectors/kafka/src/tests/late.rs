@@ -365,3 +365,51 @@ async fn assert_unreadable_message_is_reported(repeats_range: bool, has_state: b
     assert!(context.findings.gap().unwrap().0.contains("late requests"));
     sink.close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unconfirmed_requests_are_remembered_across_restarts_until_the_topic_is_accepted() {
+    let world = world();
+    let mut context = world.context(world.beginning());
+    // Each run stands for a new process. The one after a crash knows the keys, because it repeats them.
+    for (step, is_risk) in [
+        ("stop", false),
+        ("stop", false),
+        ("crash", false),
+        ("stop", false),
+        ("stop", true),
+        ("accept", false),
+        ("stop", false),
+    ] {
+        context.restart.is_accepted = step == "accept";
+        let mut run = KafkaRun::new(config(&world), context.clone());
+        run.begin_watch();
+        assert_eq!(run.late.may_miss_key(), is_risk, "{step}");
+        if step != "crash" {
+            run.stop().await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unreadable_message_is_reported_after_a_switch_with_unconfirmed_requests() {
+    let world = world();
+    let (switched, context) = before_switch(&world).await;
+    assert_eq!(context.findings.note("sending").as_deref(), Some("no"));
+    // This run never stops, as in a crash.
+    KafkaRun::new(config(&world), context.clone()).begin_watch();
+    send_late(&world, "order", 0);
+
+    let mut run = KafkaRun::new(switched, context.clone());
+    assert!(run.begin_watch());
+    run.recognise(Arc::default()).await.unwrap();
+    let forbidden = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED; 1_000];
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &forbidden);
+    run.start_watcher();
+    let deadline = Instant::now() + PATIENCE * 2;
+    while context.findings.gap().is_none() {
+        assert!(Instant::now() < deadline, "nothing is reported");
+        sleep(Duration::from_millis(50)).await;
+    }
+    assert!(context.findings.gap().unwrap().0.contains("not allowed to read"));
+    run.stop().await;
+}

@@ -493,3 +493,26 @@ async fn no_report_hides_a_later_risk() {
     }
     assert!(remedy.contains("300 partitions") && remedy.contains("grant Read"), "{remedy}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sink_says_whether_it_may_read_its_topic() {
+    let world = World::new();
+    let context = context_after(&world, "a").await;
+    let config = KafkaConfig { partition_check: Duration::from_millis(100).into(), ..world.config() };
+    let forbidden = [RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED; 1_000];
+    world.cluster.request_errors(RDKafkaApiKey::Fetch, &forbidden);
+    for is_unreadable in [true, false] {
+        let mut sink = KafkaSink::new(config.clone()).unwrap();
+        sink.resume(&context).await.unwrap();
+        let deadline = tokio::time::Instant::now() + PATIENCE * 2;
+        while context.findings.is_unreadable() != is_unreadable {
+            assert!(tokio::time::Instant::now() < deadline, "expected {is_unreadable}");
+            if let Ok(durable) = tokio::time::timeout(Duration::from_millis(100), sink.durable()).await {
+                durable.unwrap();
+            }
+        }
+        sink.close().await.unwrap();
+        world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
+    }
+    assert_eq!(context.findings.gap(), None);
+}

@@ -78,6 +78,14 @@ impl TopicAudits {
         Ok(found)
     }
 
+    /// Whether the sink may not read one of its topics. A refused mark is not read again, so a newer one decides.
+    pub(crate) fn has_forbidden_topic(&self) -> bool {
+        self.0.lock().values().any(|audit| {
+            audit.sightings.values().any(|sighting| *sighting == Sighting::Forbidden)
+                && !audit.sightings.values().any(|sighting| matches!(sighting, Sighting::Present { .. }))
+        })
+    }
+
     /// Pretends that compaction has removed a message, which the mock cluster cannot do.
     #[cfg(test)]
     pub(crate) fn believe_compacted(&self, topic: &str, mark: &Mark) {

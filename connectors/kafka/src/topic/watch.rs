@@ -136,6 +136,7 @@ impl TopicWatch {
                 }
             }
             if result.is_ok() && !caller.is_gone() {
+                findings.set_unreadable(audits.has_forbidden_topic());
                 if config.is_exactly_once() {
                     blocked.lock().check(&last_marks, Instant::now(), &findings, |topic, partition| {
                         let reader = client.of_topic(topic);

@@ -100,6 +100,7 @@ struct Found {
     /// The origin of the last late write, and when it was delivered.
     late: Option<(String, Instant)>,
     separates_elements: bool,
+    is_unreadable: bool,
     shared_key: Option<Bytes>,
     risks: SinkRisks,
     notes: SinkNotes,
@@ -284,6 +285,16 @@ impl Findings {
     /// Says whether the sink delivers the key and the element of a change in separate fields.
     pub fn set_separates_elements(&self, separates: bool) {
         self.0.lock().separates_elements = separates;
+    }
+
+    /// Says whether the sink lacks the permission to read its destination, which weakens its checks.
+    pub fn set_unreadable(&self, is_unreadable: bool) {
+        self.0.lock().is_unreadable = is_unreadable;
+    }
+
+    /// Returns the last value of [`set_unreadable`](Self::set_unreadable).
+    pub fn is_unreadable(&self) -> bool {
+        self.0.lock().is_unreadable
     }
 
     /// Returns the origin of the last late write, if that was recent.

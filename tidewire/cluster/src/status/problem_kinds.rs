@@ -199,6 +199,8 @@ problem_kinds! {
     SINK_DEAD_LETTERS = "sink_dead_letters", Degraded;
     /// The destination lacks keys under a prefix that was added later, or may have missed deletes.
     SINK_INCOMPLETE = "sink_incomplete", Degraded;
+    /// A sink may not read its destination, so it can miss losses there.
+    SINK_CANNOT_READ = "sink_cannot_read", Notice;
     /// A sink has lately delivered a write that is older than one of its resolved marks.
     SINK_LATE_WRITES = "sink_late_writes", Degraded;
     /// A source is failing, paused or waiting.

@@ -267,7 +267,16 @@ impl Sinks {
             let (cause, remedy) = self.handle(&place.0, &place.1).ok()?.findings().gap()?;
             describe(place, &cause, &format!("{remedy}, or keep the destination as it is with"))
         });
-        of_keys.chain(of_deletes).chain(reported).collect()
+        let unreadable = places.iter().filter_map(|(tree, name)| {
+            self.handle(tree, name).ok().filter(|handle| handle.findings().is_unreadable())?.check_owner().ok()?;
+            let subject = ProblemSubject::of_tree(tree).sink(name);
+            let description = format!(
+                "sink {name} ({tree}) is not allowed to read its topic, so it may not notice lost messages or old values"
+            );
+            let problem = HealthProblem::new(problem_kinds::SINK_CANNOT_READ, subject, description);
+            Some(problem.with_advice("grant Read on the topic"))
+        });
+        of_keys.chain(of_deletes).chain(reported).chain(unreadable).collect()
     }
 }
 
