@@ -21,7 +21,7 @@ use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
 use crate::tree::handle::Tree;
-use crate::tree::sagas::{find_second_outcome, is_saga_record};
+use crate::tree::sagas::find_second_outcome;
 use crate::tree::store::{GroupOutcome, State, Superseded};
 use crate::wal::Conditional;
 
@@ -152,14 +152,31 @@ impl Tree {
         self.0.seeds.count_replay(restarts_readers).await?;
         // A restart compares the dead letters only with the writes from `at` on, so the notes of earlier ones are stored first.
         let at = self.0.applied.shown().next_lsn;
-        for record in checked.iter().flat_map(Letter::parsed).filter(|record| is_saga_record(record.key)) {
-            find_second_outcome(&self.0.applied.read(), record.key, record.value, self.loss_notes());
-        }
+        self.find_losses_in_letters(&self.0.applied.read(), &checked);
         self.loss_notes().store().await?;
         letters.settle_all(&checked, Fate::Replayed(at)).await?;
         let tree = self.clone();
         self.before_next_round(Box::new(move || tree.show_letters(&checked))).await;
         Ok(())
+    }
+
+    /// Notes the saga outcomes and the items of key streams for which `letters` have a second value.
+    fn find_losses_in_letters(&self, state: &State, letters: &[Letter]) {
+        for letter in letters {
+            for record in letter.parsed() {
+                find_second_outcome(state, record.key, record.value, self.loss_notes());
+                if record.kind == Kind::Set {
+                    let version = Version { hlc: record.hlc, origin: letter.origin };
+                    self.0.streams.find_overwrite(
+                        state,
+                        record.key,
+                        record.value,
+                        version,
+                        self.loss_notes(),
+                    );
+                }
+            }
+        }
     }
 
     /// Has the committer run `change` at the start of a round of conditional writes. At that moment all earlier rounds
@@ -193,9 +210,7 @@ impl Tree {
             let mut state = self.0.applied.decide();
             state.set_parked(self.0.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
             let records = || letters.iter().flat_map(Letter::parsed);
-            for record in records() {
-                find_second_outcome(&state, record.key, record.value, self.loss_notes());
-            }
+            self.find_losses_in_letters(&state, letters);
             if records().all(|record| record.kind != Kind::DeleteRange) {
                 self.0.seeds.note_patched(records().map(|record| record.key));
             }

@@ -25,19 +25,24 @@ impl KeyStreams {
             return;
         }
         for block in group.blocks().iter().map(|framed| &framed.block) {
-            let (origin, progress) = (block.origin(), state.progress());
+            let origin = block.origin();
             for record in block.records().flatten().filter(|record| record.kind == Kind::Set) {
-                let version = Version { hlc: record.hlc, origin };
-                let is_replaced = |known: &Known| match state.find(record.key) {
-                    // If this write loses, readers on its own site may have passed it.
-                    Some(entry) if entry.is_live() => !entry.has_value(record.value),
-                    Some(tombstone) => tombstone.version < version,
-                    // Unless its first value is still on its way, the item was removed and its tombstone is gone.
-                    None => state.interest().contains(record.key) && progress.frontier.covers(&known.writes),
-                };
-                self.with_items(record.key, |index, item| index.check_item(item, losses, is_replaced));
+                self.check_put(state, record.key, record.value, Version { hlc: record.hlc, origin }, losses);
             }
         }
+    }
+
+    fn check_put(&self, state: &State, key: &[u8], value: &[u8], version: Version, losses: &LossNotes) {
+        let is_replaced = |known: &Known| match state.find(key) {
+            // If this write loses, readers on its own site may have passed it.
+            Some(entry) if entry.is_live() => !entry.has_value(value),
+            Some(tombstone) => tombstone.version < version,
+            // A repair or a dead letter can bring the item's first value.
+            None if version.hlc <= known.writes.get(version.origin) => false,
+            // Unless its first value is still on its way, the item was removed and its tombstone is gone.
+            None => state.interest().contains(key) && state.progress().frontier.covers(&known.writes),
+        };
+        self.with_items(key, |index, item| index.check_item(item, losses, is_replaced));
     }
 }
 
@@ -45,6 +50,18 @@ impl Streams {
     /// Examines a group that is about to be applied to `state`.
     pub(in crate::tree) fn find_overwrites(&self, state: &State, group: &Group, losses: &LossNotes) {
         self.key_streams.find_overwrites(state, group, losses);
+    }
+
+    /// Examines a value that a repair or a dead letter is about to add to `state`.
+    pub(in crate::tree) fn find_overwrite(
+        &self,
+        state: &State,
+        key: &[u8],
+        value: &[u8],
+        version: Version,
+        losses: &LossNotes,
+    ) {
+        self.key_streams.check_put(state, key, value, version, losses);
     }
 
     /// Returns the path of each key stream that `key` belongs to, with the number of its item.

@@ -1,5 +1,6 @@
 //! Tests key streams on one site: numbering, gaps, removed keys, refusals and consumers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,11 +9,16 @@ use tokio::time::{Instant, sleep};
 use super::KeySource;
 use crate::disk::MemDisk;
 use crate::error::{ErrorDetail, ErrorKind};
-use crate::meta::MemMeta;
+use crate::meta::{FaultyMeta, MemMeta};
 use crate::record::Mutation;
+use crate::tree::replication::verify::tests::{Near, ship};
 use crate::tree::streams::{Append, Appended, Fork, Stream, StreamOptions, StreamStart};
-use crate::tree::tests::Site;
-use crate::tree::{Batch, Claimed, Consumer, ConsumerOptions, Outcome, Source, Tree};
+use crate::tree::tests::{Site, letter_of, ready_groups};
+use crate::tree::write::loss_notes::LossKind;
+use crate::tree::{
+    ApplyTarget, Batch, Claimed, Consumer, ConsumerOptions, Outcome, Prefer, RepairOptions, RepairOutcome,
+    Source, Tree,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -269,5 +275,61 @@ async fn a_replay_finds_an_overwrite_whose_note_was_not_stored() {
             tree.load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
             assert_eq!(tree.loss_notes().all().len(), losses, "{key} = {value}, snapshot: {has_snapshot}");
         }
+    }
+}
+
+/// Returns a tree with a key stream, a peer that has written its only item, and the metadata of the first.
+async fn with_peer(sites: &mut [Site; 2], sent: &mut usize) -> (Tree, Tree, FaultyMeta) {
+    let peer = with_keys(&mut sites[0], &MemDisk::new(), &["1"]).await;
+    let tree = with_keys(&mut sites[1], &MemDisk::new(), &[]).await;
+    let meta = FaultyMeta::new(Arc::new(MemMeta::new()));
+    tree.load_partners(Arc::new(meta.clone())).await.expect("loaded");
+    let stream = create(&tree).await;
+    ship(&peer, &tree, sent).await;
+    assert_eq!(read(&stream, StreamStart::Beginning), "1");
+    sleep(5 * SECOND).await;
+    (tree, peer, meta)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repair_reports_an_item_that_it_replaces_but_not_one_that_it_restores() {
+    for is_replaced in [false, true] {
+        let mut sites = [Site::new("a", 1), Site::new("b", 2)];
+        let (tree, peer, meta) = Box::pin(with_peer(&mut sites, &mut 0)).await;
+        let (peer, barred) = (Near(peer), BTreeSet::new());
+        let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
+        if is_replaced {
+            assert!(tree.flip_value(b"e/1"));
+            meta.fail_commits_after(0);
+            tree.repair_from(&peer, &options, &barred).await.expect_err("the note cannot be stored");
+            meta.heal();
+        } else {
+            assert!(tree.lose_key(b"e/1"));
+        }
+        let report = tree.repair_from(&peer, &options, &barred).await.expect("repaired");
+        assert_eq!(report.count(RepairOutcome::Repaired), 1);
+        assert_eq!(tree.loss_notes().all().contains_key(&LossKind::OverwrittenItem), is_replaced);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_letter_replaces_an_item_only_after_storing_the_report() {
+    for (value, is_replaced) in [("1", false), ("other", true)] {
+        let (mut sites, mut sent) = ([Site::new("a", 1), Site::new("b", 2)], 0);
+        let (tree, peer, meta) = Box::pin(with_peer(&mut sites, &mut sent)).await;
+        peer.put("e/1", value).await.expect("written");
+        let letter = letter_of(&ready_groups(&peer).await[sent..], "e/1");
+        tree.park(vec![letter.clone()]).await.expect("parked");
+        ship(&peer, &tree, &mut sent).await;
+        // The write may have been reported when it arrived, but readers have still got the first value since then.
+        tree.loss_notes().accept(tree.size().log.next).await.expect("accepted");
+        if is_replaced {
+            meta.fail_commits_after(0);
+            tree.replay_letter(letter.dot()).await.expect_err("the note cannot be stored");
+            meta.heal();
+        }
+        tree.replay_letter(letter.dot()).await.expect("replayed");
+        assert_eq!(read(&tree.stream("s"), StreamStart::Beginning), value);
+        assert_eq!(tree.loss_notes().all().contains_key(&LossKind::OverwrittenItem), is_replaced);
     }
 }

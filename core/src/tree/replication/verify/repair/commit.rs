@@ -24,7 +24,7 @@ use crate::tree::Tree;
 use crate::tree::replication::verify::sums::Era;
 use crate::tree::sagas::find_second_outcome;
 use crate::tree::snapshot::{ChunkBuilder, cannot_write};
-use crate::tree::store::{NewEntry, ReapGuard};
+use crate::tree::store::{NewEntry, ReapGuard, State};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::loss_notes::LossNotes;
 
@@ -96,7 +96,12 @@ impl Tree {
         let pace = self.0.limits.snapshot_bytes_per_second.saturating_mul(SPEEDUP);
         let tree = self.clone();
         let read = move |applied: &AppliedState, chunk: &mut ChunkBuilder, after: Option<&[u8]>, most| {
-            read_repaired(applied, &changes, tree.loss_notes(), chunk, after, most)
+            let (last, bytes) = read_repaired(applied, &changes, tree.loss_notes(), chunk, after, most);
+            if last.is_none() {
+                // The snapshot stores these notes. A restart examines only the writes after its end.
+                tree.find_replaced_items(&applied.read(), &changes);
+            }
+            (last, bytes)
         };
         if let Err(error) = self.write_snapshot_with(&header, pace, Arc::new(read)).await {
             // The file may be complete, and a restart would then show a repair that has failed.
@@ -120,12 +125,24 @@ impl Tree {
         }
     }
 
+    /// Notes the items of key streams for which `changes` have a second value.
+    fn find_replaced_items(&self, state: &State, changes: &EntryChanges) {
+        for (key, change) in changes {
+            if let EntryChange::Plain(entry) = change
+                && let Some(value) = entry.resident()
+            {
+                self.0.streams.find_overwrite(state, key, value, entry.version, self.loss_notes());
+            }
+        }
+    }
+
     /// Applies the changes under one lock, and notifies everything that follows the tree. Returns the changed keys
     /// with their new versions.
     fn apply_in_memory(&self, changes: &EntryChanges) -> Vec<(Bytes, Version)> {
         let mut changed = Vec::new();
         let stream_bytes = {
             let mut state = self.0.applied.decide();
+            self.find_replaced_items(&state, changes);
             for (key, change) in changes {
                 find_second_outcome(&state, key, change.value(), self.loss_notes());
                 let Some(entry) = change.resolve(key, &state) else { continue };
