@@ -8,7 +8,7 @@ use super::tests::{append, at, leased, opened};
 use super::*;
 use crate::disk::MemDisk;
 use crate::error::ErrorKind;
-use crate::tree::streams::{Fork, path_of_state, write};
+use crate::tree::streams::{Append, Fork, StreamOptions, path_of_state, write};
 use crate::tree::tests::{Site, letter_of, ready_groups};
 use crate::tree::{ApplyTarget, Batch, Tree};
 
@@ -310,4 +310,20 @@ async fn skip_drops_no_other_item_after_the_failed_stream_was_deleted() {
     assert_eq!(consumer.skip("").await.expect_err("nothing to skip").kind(), ErrorKind::Conflict);
     consumer.resume().await.expect("resumed");
     assert_eq!(drain(&consumer).await, ["s1:1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeating_an_acknowledged_position_does_not_renew_the_stream() {
+    let (_site, _disk, tree) = opened(1).await;
+    let options = StreamOptions { ttl_seconds: Some(10), ..StreamOptions::default() };
+    let first = Append { items: vec!["x".into()], ..Append::default() };
+    tree.stream("s").create(options, first).await.expect("created");
+    let consumer = created(&tree, Source::stream("s")).await;
+    let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else { panic!("there is an item") };
+    let done = [("s".to_owned(), lease.next.item.position)];
+    for _ in 0..4 {
+        consumer.acknowledge(lease.epoch, &done, false).await.expect("acknowledged");
+        tokio::time::sleep(Duration::from_secs(3)).await;
+    }
+    assert_eq!(tree.stream("s").info().expect("readable"), None);
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 
 use super::checkpoints::start;
 use super::claims::{Delivery, MAX_FAILURES, unless_changed};
@@ -41,6 +41,11 @@ impl Change {
     /// Like [`set`](Self::set), but only checks the key if it already has this value.
     pub(super) fn update(&mut self, key: Bytes, seen: Bytes, value: Bytes) {
         if seen == value { self.seen.push((key, Some(seen))) } else { self.set(key, Some(seen), value) }
+    }
+
+    /// Returns whether `mutation` writes the value that its key already has.
+    fn is_stored(&self, mutation: &Mutation) -> bool {
+        self.seen.iter().any(|(key, value)| *key == mutation.key && value.as_ref() == Some(&mutation.value))
     }
 }
 
@@ -355,11 +360,17 @@ impl Consumer {
     pub(super) async fn commit(&self, change: Change, effects: Batch) -> Result<bool, Error> {
         self.tree.check_mutations(&change.mutations)?;
         // Renew first, so that a crash at the stream's home cannot keep the progress and lose the renewal.
+        let mut visits = Vec::new();
         for mutation in &change.mutations {
-            if let Some(path) = path_of_checkpoint(&mutation.key) {
-                self.tree.stream(path).visit_for_consumer().await;
+            let Some(path) = path_of_checkpoint(&mutation.key) else { continue };
+            let stream = self.tree.stream(path);
+            // An idle worker may repeat its position to keep its lease.
+            if stream.has_ttl() && !change.is_stored(mutation) {
+                visits.push(async move { stream.visit_for_consumer().await });
             }
         }
+        // Concurrent renewals can share a sync of the log.
+        join_all(visits).await;
         let (write, has_changed) = unless_changed(change.seen, change.mutations);
         match self.tree.commit_with(effects, Some(write)).await {
             Ok(_) => Ok(true),

@@ -255,6 +255,12 @@ impl MissedVisits {
 }
 
 impl Stream {
+    /// Returns whether the stream exists and has a time to live.
+    pub(in crate::tree) fn has_ttl(&self) -> bool {
+        self.chain()
+            .is_ok_and(|chain| chain.stretches.last().is_some_and(|now| now.options.ttl_seconds.is_some()))
+    }
+
     /// Renews the time to live for a consumer. A failure does not stop the consumer: it is retried and reported.
     pub(in crate::tree) async fn visit_for_consumer(&self) {
         let Ok(chain) = self.chain() else { return };
