@@ -72,12 +72,16 @@ impl Run {
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             problem_kinds::SAGA_ENDED_TWICE,
             problem_kinds::EXPIRED_EARLY,
+            problem_kinds::DELETED_KEY_RETURNED,
         ];
+        let had_two_homes = self.round.has_failover || self.round.has_rivals || self.round.restored.is_some();
         let is_advised = self.cluster(at).problems().iter().any(|problem| {
             // Only a restored site may doubt the sinks that it does not have.
             let doubts_other_sinks =
                 problem.is(problem_kinds::SINK_MAY_DIFFER) && problem.subject.sink.is_none();
-            kinds.iter().any(|kind| problem.is(*kind)) || doubts_other_sinks && self.states[at].was_restored
+            kinds.iter().any(|kind| problem.is(*kind))
+                || doubts_other_sinks && self.states[at].was_restored
+                || had_two_homes && problem.is(problem_kinds::CONSUMER_RAN_TWICE)
         });
         if is_advised {
             self.cluster(at).accept_loss(None).await.expect("accepted");

@@ -48,6 +48,7 @@ pub use claims::{Claimed, Delivery, Lease};
 pub use effects::{Effects, Outcome};
 pub use handle::{Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream};
 pub use handler::Handling;
+pub(super) use homes::find_rival_progress;
 pub(super) use keys::describe_consumer_key;
 pub(super) use metrics::ConsumerMetrics;
 pub use operators::SkippedItem;

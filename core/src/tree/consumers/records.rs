@@ -234,6 +234,9 @@ pub(super) struct Checkpoint {
     /// The epoch of that lease.
     #[prost(uint64, tag = "8")]
     pub(super) lease: u64,
+    /// The consumer starts at this position, and has not processed the items before it.
+    #[prost(bool, tag = "9")]
+    is_start: bool,
 }
 
 impl Checkpoint {
@@ -242,9 +245,15 @@ impl Checkpoint {
         Self { epoch: position.epoch.to_bytes().to_vec(), number: position.number, ..Self::default() }
     }
 
-    /// Moves the checkpoint, and keeps its attempts and failures.
+    /// Sets the starting point of a checkpoint that has no position, and keeps its attempts and failures.
     pub(super) fn set_position(&mut self, position: StreamPosition) {
+        self.is_start = position.number > 0;
         (self.epoch, self.number) = (position.epoch.to_bytes().to_vec(), position.number);
+    }
+
+    /// Returns whether the consumer has got past its starting point.
+    pub(super) fn has_progress(&self) -> bool {
+        self.number > 0 && !self.is_start
     }
 
     /// Returns whether the next item was delivered, and its worker has not reported the outcome.

@@ -31,10 +31,16 @@ pub enum LossKind {
     UncheckedPeer,
     /// The sender of a seed had dropped writes, which this site now lacks too.
     InheritedDrop,
+    /// A seed has brought back a value although this site had a newer delete.
+    ReturnedKey,
+    /// Two sites have independently made progress as the home of one consumer.
+    RivalConsumer,
+    /// Two sites have independently added entries to one Redis stream.
+    RivalEntries,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 9] = [
+const NAMES: [(LossKind, &str); 12] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
@@ -44,6 +50,9 @@ const NAMES: [(LossKind, &str); 9] = [
     (LossKind::ReusedOffsets, "reused"),
     (LossKind::UncheckedPeer, "unchecked"),
     (LossKind::InheritedDrop, "inherited"),
+    (LossKind::ReturnedKey, "returned"),
+    (LossKind::RivalConsumer, "consumer"),
+    (LossKind::RivalEntries, "entries"),
 ];
 
 /// One line of text for the first loss of each kind.

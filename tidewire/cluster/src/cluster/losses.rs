@@ -2,10 +2,11 @@
 //! or handover does that.
 
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::TreeName;
 use tidewire_core::tree::{LossKind, Tree};
 
 use super::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::{HealthProblem, ProblemKind, ProblemSubject, problem_kinds};
 
 /// Returns a problem for each kind of loss that a tree has noted.
 pub(super) fn noted_losses(tree: &Tree) -> Vec<HealthProblem> {
@@ -14,7 +15,21 @@ pub(super) fn noted_losses(tree: &Tree) -> Vec<HealthProblem> {
 
 fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
     let name = &tree.identity().tree;
-    let (kind, description, remedy) = match loss {
+    let (kind, description, remedy) = explain(name, loss, keys);
+    HealthProblem::new(kind, ProblemSubject::of_tree(name), format!("tree {name}: {description}"))
+        .with_advice(format!("{remedy}; then run `tidewire trees accept-loss {name}`"))
+}
+
+const EXPIRED_EARLY: &str = "while memory was full, this site or the sender of its seed freed values whose deadlines were extended \
+    elsewhere, such as";
+const SKIPPED_DELETE: &str = "while memory was full, this site could not store the deletes of keys that it did not have; older \
+    values have arrived since and may have survived them, such as";
+const REUSED_OFFSETS: &str = "this site was restored and wrote before it had recovered, so these sinks of other sites may have \
+    skipped or repeated stream items:";
+
+/// Returns the kind of problem, its description and its remedy.
+fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String, String) {
+    match loss {
         LossKind::KeptDespiteSeed => (
             problem_kinds::SEED_LACKED_KEYS,
             format!("a seed lacked values that no delete explains, so this site has kept them: {keys}"),
@@ -32,10 +47,7 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
         ),
         LossKind::ExpiredEarly => (
             problem_kinds::EXPIRED_EARLY,
-            format!(
-                "while memory was full, this site or the sender of its seed freed values whose deadlines were extended \
-                 elsewhere, such as {keys}"
-            ),
+            format!("{EXPIRED_EARLY} {keys}"),
             format!(
                 "find them with `tidewire verify {name} --peer PEER`, and write them again; the other sites keep them for \
                  two hours after the extension"
@@ -48,18 +60,12 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
         ),
         LossKind::SkippedDelete => (
             problem_kinds::DELETE_SKIPPED,
-            format!(
-                "while memory was full, this site could not store the deletes of keys that it did not have; older \
-                 values have arrived since and may have survived them, such as {keys}"
-            ),
+            format!("{SKIPPED_DELETE} {keys}"),
             "once this site has caught up, repeat the deletes of that time, or clear the tree if it is a cache".to_owned(),
         ),
         LossKind::ReusedOffsets => (
             problem_kinds::SINK_MAY_DIFFER,
-            format!(
-                "this site was restored and wrote before it had recovered, so these sinks of other sites may have \
-                 skipped or repeated stream items: {keys}"
-            ),
+            format!("{REUSED_OFFSETS} {keys}"),
             "if one of them delivers streams, check its destination or reset it".to_owned(),
         ),
         LossKind::UncheckedPeer => (
@@ -67,21 +73,35 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
             format!("a peer may differ, because the run history is too short or was damaged, and cannot confirm its version {keys}"),
             format!("if this site ever ran on copied files, check each peer with `tidewire verify {name} --peer PEER`"),
         ),
+        LossKind::ReturnedKey => (
+            problem_kinds::DELETED_KEY_RETURNED,
+            format!("a seed has brought back values that are older than their deletes: {keys}"),
+            "repeat the deletes that were made while a site was sealed or retired".to_owned(),
+        ),
+        LossKind::RivalConsumer => (
+            problem_kinds::CONSUMER_RAN_TWICE,
+            format!("another site has also acted as the home of {keys}, so items may be processed twice"),
+            "check the effects of this consumer, and of others that ran on both sites".to_owned(),
+        ),
+        LossKind::RivalEntries => (
+            problem_kinds::STREAM_KEY_OVERWRITTEN,
+            format!("two homes have added to the Redis stream {keys}, so entries may have been replaced or missed"),
+            "read it again with XRANGE, as well as other streams that both homes wrote".to_owned(),
+        ),
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("{keys} was written again, and readers that had passed it do not get the new value"),
             "make your program write each number once, and put the values that readers need under new numbers".to_owned(),
         ),
-    };
-    HealthProblem::new(kind, ProblemSubject::of_tree(name), format!("tree {name}: {description}"))
-        .with_advice(format!("{remedy}; then run `tidewire trees accept-loss {name}`"))
+    }
 }
 
 impl Cluster {
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
     /// These are `saga_ended_twice`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
-    /// `delete_skipped` and `stream_key_overwritten` of one tree. They include its `keys_differ` about a peer that the
+    /// `delete_skipped`, `deleted_key_returned`, `consumer_ran_twice` and `stream_key_overwritten` of one tree.
+    /// They include its `keys_differ` about a peer that the
     /// run history cannot confirm, and its `sink_may_differ` about the sinks of other sites. Without a tree, they are those
     /// of all trees, and `metadata_lost`. Afterwards a backup may replace an earlier one that still has the data.
     ///

@@ -105,6 +105,10 @@ problem_kinds! {
     EXPIRED_EARLY = "expired_early", Degraded;
     /// A full site could not store the deletes of absent keys, and older values have arrived since.
     DELETE_SKIPPED = "delete_skipped", Degraded;
+    /// A seed has brought back values that are older than their deletes.
+    DELETED_KEY_RETURNED = "deleted_key_returned", Degraded;
+    /// Two sites have independently processed items as the home of one consumer.
+    CONSUMER_RAN_TWICE = "consumer_ran_twice", Degraded;
     /// Keys outside the tree's new interest are being removed.
     DROPPING_KEYS = "dropping_keys", Degraded;
     /// The configured interest is not applied, because no other site is known to have the keys that it would remove.
@@ -220,7 +224,7 @@ problem_kinds! {
     STREAM_ROLLED_BACK = "stream_rolled_back", Degraded;
     /// A key stream stops at a missing key.
     STREAM_KEY_MISSING = "stream_key_missing", Degraded;
-    /// An item of a key stream was written again after readers could have passed it.
+    /// An item of a key stream was written again after readers could have passed it, or two homes added to a Redis stream.
     STREAM_KEY_OVERWRITTEN = "stream_key_overwritten", Degraded;
     /// A read on this site could not renew a stream's time to live, so the stream can expire early.
     STREAM_NOT_RENEWED = "stream_not_renewed", Degraded;

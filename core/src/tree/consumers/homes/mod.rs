@@ -7,6 +7,7 @@ mod calls;
 mod epochs;
 mod forwarding;
 mod moving;
+mod rivals;
 
 #[cfg(test)]
 mod tests;
@@ -14,3 +15,4 @@ mod tests;
 pub(super) use calls::{Action, Call};
 pub(super) use epochs::stored_rank;
 pub(super) use forwarding::serve_call;
+pub(in crate::tree) use rivals::find_rival_progress;

@@ -6,6 +6,7 @@ mod long_members;
 mod readmission;
 mod reaping;
 mod redis_streams;
+mod rival_consumers;
 mod seeds;
 
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::id::Lsn;
 use crate::record::ReadyGroup;
 use crate::record::merged::{HiddenKey, Part, contributions, element_value};
 use crate::tree::tests::Site;
-use crate::tree::{ApplyTarget, LogView, Members, ReapTerms, Tree};
+use crate::tree::{ApplyTarget, LogView, LossKind, Members, ReapTerms, Tree};
 
 /// A site with its disk and its open tree.
 struct Node {
@@ -66,6 +67,19 @@ impl Node {
 
     async fn remove(&self, key: &'static str, member: &'static str) {
         self.tree.remove(key, [member]).await.expect("removed");
+    }
+
+    fn has_noted(&self, kind: LossKind) -> bool {
+        self.tree.loss_notes().all().contains_key(&kind)
+    }
+
+    /// Gets the writes of `other` from a seed or from its log.
+    async fn receive(&self, other: &Self, is_seed: bool) {
+        if is_seed {
+            super::seed::tests::seed(&self.tree, &other.tree).await.expect("seeded");
+        } else {
+            other.send_to(self).await;
+        }
     }
 
     fn text(&self, key: &str) -> String {

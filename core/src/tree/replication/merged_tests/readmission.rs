@@ -6,7 +6,7 @@ use crate::error::ErrorKind;
 use crate::id::Dot;
 use crate::tree::replication::seed::tests::seed;
 use crate::tree::tests::letter_of;
-use crate::tree::{ApplyTarget, Members};
+use crate::tree::{ApplyTarget, LossKind, Members};
 
 fn seal(on: &Node, others: &[&Node]) {
     let sealed = others.iter().map(|node| node.tree.identity().cluster.clone()).collect();
@@ -268,5 +268,31 @@ async fn assert_nothing_is_repeated(nodes: &[&Node]) {
     assert_eq!(nodes[0].tree.progress().watermarks, before);
     for node in nodes {
         assert!(node.tree.last_reaping().is_some_and(|report| !report.has_open_removals));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_key_that_a_seed_brings_back_is_noted() {
+    for (is_range, returns) in [(false, true), (true, true), (false, false), (true, false)] {
+        let [a, away, c] = three_nodes().await;
+        away.tree.put("k", "stale").await.expect("written");
+        a.tree.0.clock.observe(away.tree.local_closed().await);
+        if is_range {
+            a.tree.delete_range("k", "l").await.expect("deleted");
+        } else {
+            a.tree.delete("k").await.expect("deleted");
+        }
+        a.send_to(&c).await;
+        if returns {
+            tokio::time::sleep(a.tree.0.limits.gc_floor).await;
+            move_on_without(&a, &[&away, &c], false).await;
+            seed(&away.tree, &a.tree).await.expect("seeded");
+        }
+        seed(&c.tree, &away.tree).await.expect("seeded");
+        assert_eq!(
+            [c.tree.get("k").is_some(), c.has_noted(LossKind::ReturnedKey)],
+            [returns; 2],
+            "{is_range}"
+        );
     }
 }

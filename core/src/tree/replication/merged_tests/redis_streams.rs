@@ -4,11 +4,15 @@ use super::{Node, assert_same, exchange, three_nodes};
 use crate::error::{Error, ErrorKind};
 use crate::latest::Latest;
 use crate::tree::replication::seed::tests::seed;
-use crate::tree::{EntryId, Feature, TreeHome, ValueType};
+use crate::tree::{EntryId, Feature, LossKind, TreeHome, ValueType};
 
 async fn add(node: &Node, millis: u64) -> Result<(), Error> {
+    add_value(node, millis, b"v").await
+}
+
+async fn add_value(node: &Node, millis: u64, value: &'static [u8]) -> Result<(), Error> {
     let id = EntryId { millis, sequence: 0 };
-    node.tree.transact(move |it| Ok(it.add_entry(b"x", id, [(&b"f"[..], &b"v"[..])])?)).await.map(drop)
+    node.tree.transact(move |it| Ok(it.add_entry(b"x", id, [(&b"f"[..], value)])?)).await.map(drop)
 }
 
 async fn trim(node: &Node, count: usize) {
@@ -119,4 +123,33 @@ async fn the_first_stream_needs_the_support_of_every_node_of_its_site() {
     assert_eq!(add(&a, 1).await.expect_err("an older standby").kind(), ErrorKind::Conflict);
     of_nodes.set(Feature::all().collect());
     add(&a, 1).await.expect("added");
+}
+
+#[tokio::test(start_paused = true)]
+async fn entries_of_two_homes_are_noted_unless_the_move_was_orderly() {
+    for case in ["below", "same ID", "trimmed", "orderly"] {
+        for is_seed in [false, true] {
+            let [former, heir, c] = three_nodes().await;
+            former.tree.set_home(TreeHome::Here);
+            add(&former, 1).await.expect("added");
+            former.send_to(&heir).await;
+            add(&former, 2).await.expect("added");
+            if case == "orderly" {
+                former.send_to(&heir).await;
+            }
+            heir.tree.0.clock.observe(former.tree.local_closed().await);
+            heir.tree.set_home(TreeHome::Here);
+            add_value(&heir, if case == "same ID" { 2 } else { 3 }, b"other").await.expect("added");
+            if case == "trimmed" {
+                trim(&heir, 2).await;
+            }
+            // The third site gets the later entry first.
+            heir.send_to(&c).await;
+            heir.send_to(&former).await;
+            former.send_to(&c).await;
+            heir.receive(&former, is_seed).await;
+            let noted = [&former, &heir, &c].map(|node| node.has_noted(LossKind::RivalEntries));
+            assert_eq!(noted, [false, case != "orderly", false], "{case}, seed: {is_seed}");
+        }
+    }
 }

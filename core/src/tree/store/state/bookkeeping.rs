@@ -9,6 +9,11 @@ use crate::record::Interest;
 use crate::tree::store::{RangeTombstones, Superseded};
 
 impl State {
+    /// The site that this state belongs to.
+    pub(crate) fn origin(&self) -> OriginTag {
+        self.origin
+    }
+
     /// The position after the last applied record.
     pub(crate) fn next_lsn(&self) -> Lsn {
         self.next_lsn

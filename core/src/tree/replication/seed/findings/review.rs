@@ -8,19 +8,23 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{MergedChange, Progress};
 use crate::dead_letters::DroppedWrites;
 use crate::error::Error;
 use crate::id::{Hlc, Version};
-use crate::record::merged::{HiddenKey, is_merged_key};
+use crate::record::merged::{HiddenKey, Part, is_merged_key};
 use crate::sink::SinkHost;
 use crate::tree::Tree;
+use crate::tree::consumers::find_rival_progress;
+use crate::tree::merged::find_rival_entry;
 use crate::tree::replication::contribution_pairs::pairs;
 use crate::tree::replication::seed::join::{JoinedKey, stand};
 use crate::tree::replication::seed::late::lacks_deletes_up_to;
-use crate::tree::replication::seed::rules::{MergeChoice, MergeRules};
+use crate::tree::replication::seed::rules::{KeyStatus, MergeChoice, MergeRules};
 use crate::tree::replication::seed::survey::SeedSummary;
 use crate::tree::sagas::{compare_outcomes, is_saga_record};
+use crate::tree::store::RangeTombstones;
 use crate::tree::write::loss_notes::{LossKind, LossNotes};
 
 /// The most bytes of a key that a report shows.
@@ -79,7 +83,7 @@ fn joined_key(stored: &Bytes) -> Bytes {
 /// The findings of one merge.
 pub(in crate::tree::replication::seed) struct SeedReview {
     tree: Tree,
-    /// The number of lost values, and the key of the first.
+    /// The number of lost or returned values, and the key of the first.
     losses: BTreeMap<LossKind, (u64, Bytes)>,
     recovered: DroppedWrites,
 }
@@ -113,7 +117,22 @@ impl SeedReview {
             compare_outcomes(key, stored, arriving, self.tree.loss_notes());
         }
         let was_live = here.is_some_and(|here| here.live);
+        if new.live && !was_live && self.undoes_delete(rules, pair, new) {
+            self.count(LossKind::ReturnedKey, key);
+        }
         if !rules.covers(&rules.mine, key, new.version) {
+            if is_stream_key(key)
+                && new.version.origin != rules.own
+                && let Some(arriving) = &pair.row
+                && let Some(value) = arriving.resident()
+            {
+                find_rival_progress(
+                    &self.tree.0.applied.read(),
+                    (&key[..], value),
+                    new.version,
+                    self.tree.loss_notes(),
+                );
+            }
             if was_live && new.live && !pair.is_same_value() {
                 self.tree.0.streams.note_replaced_key(key, self.tree.loss_notes());
             }
@@ -125,9 +144,32 @@ impl SeedReview {
         }
     }
 
+    /// Returns whether a live row becomes visible although this site has a newer tombstone or range delete.
+    fn undoes_delete(&self, rules: &MergeRules, pair: &JoinedKey, row: KeyStatus) -> bool {
+        let (key, here) = (&pair.key, pair.here.as_ref().map(stand));
+        let has_tombstone = here.is_some_and(|here| here.version > row.version);
+        let is_in =
+            |ranges: &RangeTombstones| ranges.covering(key).is_some_and(|cut| cut.version > row.version);
+        let was_deleted = has_tombstone || is_in(&rules.ranges);
+        // An internal key that returns is often invisible, for example in a superseded epoch.
+        if !was_deleted || is_stream_key(key) || rules.resolve(key, here, Some(row)) != MergeChoice::Row {
+            return false;
+        }
+        let (now, state) = (self.tree.0.clock.shown_millis(), self.tree.0.applied.read());
+        (has_tombstone || is_in(state.range_tombstones()))
+            && rules.deleted_since(state.range_tombstones(), key, row).is_none()
+            && pair.row.as_ref().and_then(|row| row.deadline_ms).is_none_or(|deadline| deadline > now)
+    }
+
     fn examine_contributions(&mut self, rules: &MergeRules, pair: &JoinedKey) {
         let (key, (here, row)) = (&pair.key, pair.values());
+        let is_stream = HiddenKey::parse(key).is_some_and(|hidden| hidden.part == Part::Stream);
         for (here, row) in pairs(here, row) {
+            if let Some(new) = row.filter(|row| is_stream && row.is_live() && row.site != rules.own)
+                && !rules.covers(&rules.mine, key, new.version())
+            {
+                find_rival_entry(&self.tree.0.applied.read(), key, &new, self.tree.loss_notes());
+            }
             if let Some(here) = here.filter(|here| here.is_live() && row.is_none_or(|row| row.hlc < here.hlc))
             {
                 self.note_missing(rules, key, here.version(), false);
@@ -146,8 +188,12 @@ impl SeedReview {
         if rules.was_removed_there(key, version)
             && let Some(kind) = rules.horizons.loss(version, expires)
         {
-            self.losses.entry(kind).or_insert_with(|| (0, joined_key(key))).0 += 1;
+            self.count(kind, key);
         }
+    }
+
+    fn count(&mut self, kind: LossKind, key: &Bytes) {
+        self.losses.entry(kind).or_insert_with(|| (0, joined_key(key))).0 += 1;
     }
 
     /// Stores the findings. Call it before the merge becomes durable, so that no crash can hide them.
@@ -155,7 +201,7 @@ impl SeedReview {
         let Self { tree, losses, recovered } = self;
         let name = &tree.0.identity.tree;
         for (kind, (count, key)) in losses {
-            tracing::warn!(tree = %name, count, outcome = ?kind, "the sender of a seed lacks values that no delete explains");
+            tracing::warn!(tree = %name, count, outcome = ?kind, "a seed lacks values or restores deleted ones");
             let key = key[..key.len().min(SHOWN_KEY_BYTES)].escape_ascii();
             let others = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
             tree.loss_notes().note(kind, || format!("\"{key}\"{others}"));
