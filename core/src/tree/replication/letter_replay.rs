@@ -23,6 +23,7 @@ use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
 use crate::tree::handle::Tree;
 use crate::tree::sagas::find_second_outcome;
 use crate::tree::store::{GroupOutcome, State, Superseded};
+use crate::tree::write::rival_homes::find_rival_write;
 use crate::wal::Conditional;
 
 impl State {
@@ -160,11 +161,12 @@ impl Tree {
         Ok(())
     }
 
-    /// Notes the saga outcomes and the items of key streams for which `letters` have a second value.
+    /// Notes the saga outcomes and the items of key streams for which `letters` have a second value, and rival homes.
     fn find_losses_in_letters(&self, state: &State, letters: &[Letter]) {
         for letter in letters {
             for record in letter.parsed() {
                 find_second_outcome(state, record.key, record.value, self.loss_notes());
+                find_rival_write(state, &record, letter.origin, self.loss_notes());
                 if record.kind == Kind::Set {
                     let version = Version { hlc: record.hlc, origin: letter.origin };
                     self.0.streams.find_overwrite(
