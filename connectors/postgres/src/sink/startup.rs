@@ -88,6 +88,11 @@ pub(super) async fn resume(
                 format!("run `tidewire sinks reset {} --tree {} --to beginning`", ctx.sink, ctx.tree);
             (cause.to_owned(), remedy)
         });
+        // The commit below records the partition's new file, so a later run would not notice it.
+        ctx.findings
+            .store_now()
+            .await
+            .map_err(|error| SinkError::new(SinkErrorKind::Transient, error.to_string()))?;
     }
     let epoch = session.raise_epoch(ctx, &identity_of(config, &table), &progress).await?;
     session.mark_table(table.oid).await?;

@@ -175,7 +175,7 @@ impl Findings {
         Ok(())
     }
 
-    /// Sets where [`store_mark`](Self::store_mark) writes.
+    /// Sets where [`store_now`](Self::store_now) writes.
     pub(super) fn set_location(&self, meta: &Arc<dyn MetaStore>, key: String) {
         self.0.lock().location = Some((Arc::downgrade(meta), key));
     }
@@ -186,6 +186,14 @@ impl Findings {
     /// Fails if the metadata store does. The mark must then not be delivered.
     pub async fn store_mark(&self, mark: &ResolvedMark, at: Lsn) -> Result<(), Error> {
         self.note_mark(mark, at);
+        self.store_now().await
+    }
+
+    /// Stores the findings before the next checkpoint, for a sink that is about to remove the evidence for one.
+    ///
+    /// # Errors
+    /// Fails if the metadata store does.
+    pub async fn store_now(&self) -> Result<(), Error> {
         let location = self.0.lock().location.clone();
         let Some((meta, key)) = location.and_then(|(meta, key)| Some((meta.upgrade()?, key))) else {
             return Ok(());
