@@ -23,6 +23,7 @@ impl Run {
     ) {
         let (journal, name) = (self.journal.clone(), format!("{step:?} {arguments} on {}", self.id(at)));
         journal.note(&name);
+        self.has_excluded_site |= matches!(step, Step::Seal | Step::Retire);
         self.states[at].commands.spawn(async move {
             let result = timeout(120 * SECOND, command).await;
             assert!(result.is_ok(), "{name} hangs");

@@ -72,8 +72,8 @@ impl Run {
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             problem_kinds::SAGA_ENDED_TWICE,
             problem_kinds::EXPIRED_EARLY,
-            problem_kinds::DELETED_KEY_RETURNED,
         ];
+        let keys_may_return = self.has_excluded_site || self.states.iter().any(|state| state.was_restored);
         let had_two_homes = self.round.has_failover || self.round.has_rivals || self.round.restored.is_some();
         let is_advised = self.cluster(at).problems().iter().any(|problem| {
             // Only a restored site may doubt the sinks that it does not have.
@@ -81,6 +81,7 @@ impl Run {
                 problem.is(problem_kinds::SINK_MAY_DIFFER) && problem.subject.sink.is_none();
             kinds.iter().any(|kind| problem.is(*kind))
                 || doubts_other_sinks && self.states[at].was_restored
+                || keys_may_return && problem.is(problem_kinds::DELETED_KEY_RETURNED)
                 || had_two_homes && problem.is(problem_kinds::CONSUMER_RAN_TWICE)
         });
         if is_advised {

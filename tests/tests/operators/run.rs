@@ -109,6 +109,8 @@ pub(super) struct Run {
     pub(super) round: Round,
     pub(super) sink: SharedSink,
     pub(super) was_sink_reset: bool,
+    /// Whether a seal or a retirement was issued in any round.
+    pub(super) has_excluded_site: bool,
     /// The keys of the dead letters that were dropped in earlier rounds.
     pub(super) dropped_earlier: BTreeSet<Vec<u8>>,
     /// A long wait costs as much as a whole round, so a run has only one.
@@ -165,6 +167,7 @@ impl Run {
             round: Round::default(),
             sink: SharedSink::new(SINK, "a", 2),
             was_sink_reset: false,
+            has_excluded_site: false,
             dropped_earlier: BTreeSet::new(),
             has_waited: false,
             has_intact_probe: false,
