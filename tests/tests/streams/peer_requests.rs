@@ -8,7 +8,7 @@ use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{Append, Claimed, ConsumerOptions, ErrorKind, Source, StreamOptions, Tree};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{ProblemQueries, World, stream_items, virtual_time};
+use tidewire_tests::{Edge, ProblemQueries, World, stream_items, virtual_time};
 
 /// Starts the sites `a` and `b` with the stream `s`, whose home is `a`. The link for appends from `b` is open.
 async fn linked(options: StreamOptions) -> (World, [Tree; 2]) {
@@ -222,4 +222,55 @@ fn a_failed_renewal_of_a_stream_that_a_consumer_keeps_is_reported_and_retried() 
             world.tree(0).stream("s").existing().expect("the retry has renewed it");
         });
     }
+}
+
+/// Returns a world in which the third site cannot append to `s`, and has consumed an item every 20 s through a relay.
+/// The time to live is 60 s.
+async fn consumed_behind_relay(may_write: bool, items: usize) -> World {
+    let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+    let edges = [(0, 1), (1, 0), (1, 2), (2, 1)].map(|(from, to)| Edge { from, to, forward: true });
+    let mut world = World::of_edges(1, 3, &edges, &Limits::default());
+    if !may_write {
+        let peer = world.sites[2].id().clone();
+        let read_only = TreeRight { tree: "t".to_owned(), read: true, write: false };
+        world.sites[0].exchange(&peer, |peer| peer.rights = vec![read_only.clone()]);
+    }
+    world.start_all().await;
+    pass(2).await;
+    let options = StreamOptions { ttl_seconds: Some(60), ..StreamOptions::default() };
+    let first = Append { items: vec![Bytes::from("x"); items], ..Append::default() };
+    world.tree(0).stream("s").create(options, first).await.expect("created");
+    pass(2).await;
+    world.tree(2).stream("s").append("y").await.expect_err("there is no direct link");
+    let consumer = world.tree(2).consumer("c");
+    consumer.create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
+    for _ in 0..items {
+        assert!(!world.cluster(2).has_problem(problem_kinds::STREAM_NOT_RENEWED));
+        let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else { panic!("there is an item") };
+        let done = [("s".to_owned(), lease.next.item.position)];
+        consumer.acknowledge(lease.epoch, &done, true).await.expect("acknowledged");
+        pass(20).await;
+    }
+    world
+}
+
+#[test]
+fn a_consumer_behind_a_relay_renews_the_stream() {
+    virtual_time(async {
+        let world = consumed_behind_relay(true, 10).await;
+        world.tree(2).consumer("c").remove().await.expect("removed");
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        world.tree(0).stream("s").existing().expect("the renewal outlasts the consumer");
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert_eq!(world.tree(0).stream("s").info().expect("readable"), None);
+    });
+}
+
+#[test]
+fn a_consumer_without_the_right_to_append_is_reported() {
+    virtual_time(async {
+        // The home refuses this site's checkpoints too.
+        let world = consumed_behind_relay(false, 2).await;
+        assert!(world.cluster(2).has_problem(problem_kinds::STREAM_NOT_RENEWED));
+    });
 }

@@ -20,7 +20,7 @@ use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
 use crate::tree::write::loss_notes::{LossKind, LossNotes};
-use crate::tree::write::rival_homes::find_rival_homes;
+use crate::tree::write::rival_writes::find_rival_writes;
 use crate::wal::{Decider, DurableGroups, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.
@@ -86,7 +86,7 @@ impl StateApplier {
     pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
         self.streams.find_overwrites(state, group, &self.losses);
         find_second_outcomes(state, group, &self.losses);
-        find_rival_homes(state, group, &self.losses);
+        find_rival_writes(state, group, &self.losses);
         let known = self.known.get();
         let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
         self.examine_late_writes(state, group);

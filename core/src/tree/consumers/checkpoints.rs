@@ -101,7 +101,7 @@ impl Consumer {
         let earliest = stream.start_for_consumers(&info)?;
         let skipped = last_before_creation(record, &stream, &info)?;
         let position = skipped.filter(|skipped| skipped.number >= earliest.number).unwrap_or(earliest);
-        checkpoint.set_position(position);
+        checkpoint.set_start(position);
         let mutation = Mutation::set(self.keys.checkpoint(path), write(&checkpoint));
         Ok((position.number > 0).then_some((mutation, seen)))
     }

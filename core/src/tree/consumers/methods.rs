@@ -11,7 +11,7 @@ use super::effects::{Effects, Outcome};
 use super::handle::{Consumer, ConsumerInfo, ConsumerState};
 use super::handler::Handling;
 use super::homes::serve_call;
-use super::needs::first_needed_item;
+use super::needs::{first_needed_item, stored_progress};
 use super::retries::StuckStream;
 use super::source::Source;
 use super::upkeep::resume_upkeep;
@@ -258,6 +258,11 @@ impl Tree {
     pub fn failing_consumers(&self, after: Duration) -> Vec<(String, Duration, String)> {
         resume_upkeep(self);
         self.0.consumers.failing_for(after, |name| self.consumer(name))
+    }
+
+    /// Returns the position of each consumer of a stream, and when it was written.
+    pub(in crate::tree) fn stored_progress(&self, path: &str) -> Result<Vec<(StreamPosition, u64)>, Error> {
+        stored_progress(self, path)
     }
 
     /// Returns the number of the first item of a stream that some consumer needs, and the writes that record this. Streams

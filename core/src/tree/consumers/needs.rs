@@ -1,13 +1,29 @@
-//! Determines which items of a stream its consumers still need, for trimming.
+//! Determines which items of a stream its consumers still need, for trimming and expiry.
 
+use super::catalog::ConsumerCatalog;
 use super::checkpoints::start;
 use super::handle::Consumer;
 use super::keys::{self, Part};
-use super::records::ConsumerRecord;
+use super::records::{Checkpoint, ConsumerRecord, read};
 use super::transfer::INCOMPLETE;
 use crate::causal::VersionVector;
 use crate::error::Error;
-use crate::tree::streams::{Stream, StreamInfo, StreamStart};
+use crate::tree::handle::Tree;
+use crate::tree::streams::{Stream, StreamInfo, StreamPosition, StreamStart};
+
+/// Returns the position of each consumer of `path`, and when it was written, in milliseconds since 1970. It must not query
+/// the stream, which calls this to decide whether it has expired.
+pub(super) fn stored_progress(tree: &Tree, path: &str) -> Result<Vec<(StreamPosition, u64)>, Error> {
+    let names = tree.0.consumers.stored_sources.lock().candidates(ConsumerCatalog::of(tree), path);
+    let mut all = Vec::new();
+    for name in names {
+        if let Some(stored) = tree.get(ConsumerCatalog::of(tree).keys_of(&name).checkpoint(path)) {
+            let position = read::<Checkpoint>(&name, &stored.value)?.position();
+            all.extend(position.map(|position| (position, stored.version.hlc.millis())));
+        }
+    }
+    Ok(all)
+}
 
 /// Returns the number of the first item that some consumer needs, and the writes that record this progress. A
 /// stream without consumers keeps all its items, because its first consumer may be yet to come.

@@ -212,7 +212,7 @@ impl Consumer {
                 if checkpoint.position().is_none() {
                     // Tie the attempts to this stream, so that a later one at the same path does not inherit them.
                     let number = item.position.number - 1;
-                    checkpoint.set_position(StreamPosition { number, ..item.position });
+                    checkpoint.set_start(StreamPosition { number, ..item.position });
                 }
                 if checkpoint.failures > 0 {
                     self.note_stuck(record, &path);

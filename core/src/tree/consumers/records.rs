@@ -246,7 +246,7 @@ impl Checkpoint {
     }
 
     /// Sets the starting point of a checkpoint that has no position, and keeps its attempts and failures.
-    pub(super) fn set_position(&mut self, position: StreamPosition) {
+    pub(super) fn set_start(&mut self, position: StreamPosition) {
         self.is_start = position.number > 0;
         (self.epoch, self.number) = (position.epoch.to_bytes().to_vec(), position.number);
     }

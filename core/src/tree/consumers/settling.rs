@@ -357,16 +357,28 @@ impl Consumer {
     }
 
     /// Commits a change with its effects. Returns false if the consumer was changed concurrently.
-    pub(super) async fn commit(&self, change: Change, effects: Batch) -> Result<bool, Error> {
+    pub(super) async fn commit(&self, mut change: Change, effects: Batch) -> Result<bool, Error> {
         self.tree.check_mutations(&change.mutations)?;
         // Renew first, so that a crash at the stream's home cannot keep the progress and lose the renewal.
-        let mut visits = Vec::new();
+        let (mut visits, mut repeated) = (Vec::new(), Vec::new());
         for mutation in &change.mutations {
             let Some(path) = path_of_checkpoint(&mutation.key) else { continue };
             let stream = self.tree.stream(path);
-            // An idle worker may repeat its position to keep its lease.
-            if stream.has_ttl() && !change.is_stored(mutation) {
+            if !stream.has_ttl() {
+                continue;
+            }
+            let is_new = !change.is_stored(mutation);
+            if is_new {
                 visits.push(async move { stream.visit_for_consumer().await });
+            } else {
+                repeated.push(mutation.key.clone());
+            }
+        }
+        // An idle worker may repeat its position to keep its lease. Writing it again would keep the stream too.
+        if !repeated.is_empty() && effects.is_empty() {
+            change.mutations.retain(|mutation| !repeated.contains(&mutation.key));
+            if change.mutations.is_empty() {
+                return self.tree.checked_read(Ok(true)).await;
             }
         }
         // Concurrent renewals can share a sync of the log.

@@ -99,7 +99,7 @@ impl Consumer {
             if checkpoint.position().is_none()
                 && let StreamStart::Behind(position) = start(record, &self.tree.stream(path), &checkpoint)?
             {
-                checkpoint.set_position(position);
+                checkpoint.set_start(position);
                 rows.insert(suffix, write(&checkpoint));
             }
         }

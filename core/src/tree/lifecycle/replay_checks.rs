@@ -2,12 +2,13 @@
 
 use crate::id::Lsn;
 use crate::record::Group;
+use crate::tree::Feature;
 use crate::tree::handle::Tree;
 use crate::tree::sagas::find_second_outcomes;
 use crate::tree::store::State;
 use crate::tree::streams::ReplayedKeyStreams;
 use crate::tree::write::loss_notes::{LossNotes, ReplayedLosses};
-use crate::tree::write::rival_homes::find_rival_homes;
+use crate::tree::write::rival_writes::find_rival_writes;
 
 /// The checks of one replay, and their findings.
 #[derive(Default)]
@@ -26,11 +27,12 @@ impl ReplayChecks {
     /// Examines a group that is about to be applied to `state`.
     pub(super) fn examine(&mut self, state: &State, group: &Group) {
         let at = group.first_lsn();
-        if state.has_streams() || state.has_sagas() || state.has_merged_values() {
+        if state.has_streams() || state.has_sagas() || state.merged_features().contains(Feature::RedisStreams)
+        {
             let notes = LossNotes::default();
             if at >= self.snapshot_end {
                 self.key_streams.find_overwrites(state, group, &notes);
-                find_rival_homes(state, group, &notes);
+                find_rival_writes(state, group, &notes);
             }
             // The order of two outcomes does not matter, and the snapshot of a repair can have one that this group never met.
             find_second_outcomes(state, group, &notes);

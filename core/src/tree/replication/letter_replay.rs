@@ -23,7 +23,7 @@ use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
 use crate::tree::handle::Tree;
 use crate::tree::sagas::find_second_outcome;
 use crate::tree::store::{GroupOutcome, State, Superseded};
-use crate::tree::write::rival_homes::find_rival_write;
+use crate::tree::write::rival_writes::find_rival_write;
 use crate::wal::Conditional;
 
 impl State {

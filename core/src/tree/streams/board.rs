@@ -19,7 +19,7 @@ use super::records::{EpochRecord, StreamState, read};
 use super::room::Largest;
 use super::rules::{UnfinishedRules, rule_for};
 use super::transfer::UnfinishedLoads;
-use super::visits::MissedVisits;
+use super::visits::{MissedVisits, RemoteProgress};
 use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
@@ -141,6 +141,7 @@ pub(in crate::tree) struct Streams {
     pub(super) key_streams: KeyStreams,
     pub(super) unforwarded: UnforwardedAppends,
     pub(in crate::tree) missed_visits: MissedVisits,
+    pub(super) remote_progress: RemoteProgress,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.
@@ -185,6 +186,7 @@ impl Streams {
             key_streams: KeyStreams::default(),
             unforwarded: UnforwardedAppends::default(),
             missed_visits: MissedVisits::default(),
+            remote_progress: RemoteProgress::default(),
             gauges,
             largest: tokio::sync::Mutex::default(),
             opened,
@@ -296,6 +298,9 @@ impl Streams {
         for (record, is_own) in records {
             let Some((path, _, rest)) = Some(record.key).filter(|key| is_stream_key(key)).and_then(parse)
             else {
+                if !is_own && let Some(path) = path_of_checkpoint(record.key) {
+                    self.remote_progress.note(path);
+                }
                 if trims_consumed
                     && let Some(path) = path_of_checkpoint(record.key)
                     && rule_for(&self.rules, path).is_some_and(|rule| rule.trim_consumed)

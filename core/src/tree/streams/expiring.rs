@@ -7,6 +7,7 @@ use super::catalog::StreamCatalog;
 use super::handle::{Stream, StreamOptions};
 use super::key_streams::start_key_streams;
 use super::rules::start_rules;
+use super::visits::start_renewals;
 use crate::error::Error;
 use crate::opaque::Opaque;
 use crate::tasks::BackgroundLoop;
@@ -22,9 +23,10 @@ pub(in crate::tree) fn resume_upkeep(tree: &Tree) {
     }
 }
 
-/// Starts the tasks that delete expired streams, apply the retention rules and follow key streams.
+/// Starts the tasks that renew and expire streams, apply the retention rules and follow key streams.
 pub(super) fn start_upkeep(tree: &Tree) {
     start_rules(tree);
+    start_renewals(tree);
     start_key_streams(tree);
     let expiry = watch(Arc::downgrade(&tree.0), tree.0.tasks.background_loop(PAUSE));
     tree.0.tasks.spawn_until_stopped(format!("expiry of streams of {}", tree.0.identity.tree), expiry);
@@ -55,6 +57,7 @@ async fn watch(tree: Weak<Opaque<TreeInner>>, mut rounds: BackgroundLoop) {
         let expiring = std::mem::take(&mut *tree.0.streams.expiring.lock());
         for path in expiring {
             let stream = tree.stream(&*path);
+            stream.renew_from_checkpoints().await;
             match stream.expire().await {
                 Ok(false) => continue,
                 Ok(true) => {}

@@ -173,6 +173,29 @@ impl Stream {
     /// Returns whether the stream has expired. Only the home decides this, because only it knows about all visits.
     /// Other sites wait for the deletion to be replicated.
     pub(super) fn has_expired(&self, now: &Stretch, state: &StreamState) -> bool {
+        // A stream whose consumers cannot be read is kept.
+        self.is_past_deadline(now, state) && !self.is_renewed_by_consumers(now).unwrap_or(true)
+    }
+
+    /// Returns whether a consumer has made progress within the time to live. That never extends a fixed expiry time.
+    fn is_renewed_by_consumers(&self, now: &Stretch) -> Result<bool, Error> {
+        let Some(ttl) = now.options.ttl_seconds.filter(|ttl| *ttl > 0) else { return Ok(false) };
+        let wall = self.tree.0.clock.shown_millis();
+        if now.options.expires_at_ms.is_some_and(|end| end <= wall) {
+            return Ok(false);
+        }
+        Ok(self.last_consumed_ms()? > wall.saturating_sub(ttl.saturating_mul(1_000)))
+    }
+
+    /// Returns when a consumer last stored its position in this stream, or 0.
+    pub(super) fn last_consumed_ms(&self) -> Result<u64, Error> {
+        let (chain, progress) = (self.chain()?, self.tree.stored_progress(self.path())?);
+        let current = progress.into_iter().filter(|(position, _)| chain.holds(*position));
+        Ok(current.map(|(_, written_ms)| written_ms).max().unwrap_or(0))
+    }
+
+    /// Like [`has_expired`](Self::has_expired), but ignores consumers, and so does not read the tree.
+    pub(super) fn is_past_deadline(&self, now: &Stretch, state: &StreamState) -> bool {
         let StreamOptions { ttl_seconds, expires_at_ms, .. } = now.options;
         if !can_expire(&now.options) || self.check_home(now).is_err() {
             return false;

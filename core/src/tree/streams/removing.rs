@@ -85,8 +85,9 @@ impl Stream {
         if !self.is_over(&now)? {
             return Ok(());
         }
+        // The condition runs inside the write, where it must not read the consumers.
         let stream = self.clone();
-        self.delete_if(Some(now.epoch), move |state| stream.has_expired(&now, state)).await
+        self.delete_if(Some(now.epoch), move |state| stream.is_past_deadline(&now, state)).await
     }
 
     async fn delete_if(

@@ -100,10 +100,10 @@ impl Cluster {
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
     /// These are `saga_ended_twice`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
-    /// `delete_skipped`, `deleted_key_returned`, `consumer_ran_twice` and `stream_key_overwritten` of one tree.
-    /// They include its `keys_differ` about a peer that the
-    /// run history cannot confirm, and its `sink_may_differ` about the sinks of other sites. Without a tree, they are those
-    /// of all trees, and `metadata_lost`. Afterwards a backup may replace an earlier one that still has the data.
+    /// `delete_skipped`, `deleted_key_returned`, `consumer_ran_twice` and `stream_key_overwritten` of one tree. They
+    /// include its `keys_differ` about a peer that the run history cannot confirm, and its `sink_may_differ` about the
+    /// sinks of other sites. Without a tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may
+    /// replace an earlier one that still has the data.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such tree, `Corrupt` if it is damaged, and `Unavailable` if the decision cannot

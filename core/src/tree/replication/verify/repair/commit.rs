@@ -126,6 +126,9 @@ impl Tree {
     }
 
     /// Notes the items of key streams for which `changes` have a second value.
+    ///
+    /// A repair does not look for rival homes of consumers and Redis streams. Those checks rely on the order in which
+    /// writes first arrive, so a former home's write that was merely damaged here would look like a rival's.
     fn find_replaced_items(&self, state: &State, changes: &EntryChanges) {
         for (key, change) in changes {
             if let EntryChange::Plain(entry) = change

@@ -1,24 +1,19 @@
-//! Tells a stream's home of the reads on this site, which renew its time to live. Failed attempts are repeated.
+//! [`MissedVisits`]: stores, retries and reports the reads that have not renewed their streams.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures::FutureExt;
 use parking_lot::Mutex;
 use prost::Message;
 
-use super::append::Append;
-use super::handle::Stream;
-use super::records::{read, write};
 use crate::error::Error;
 use crate::id::TreeName;
 use crate::meta::{MetaChange, MetaStore};
 use crate::tree::handle::Tree;
+use crate::tree::streams::{Append, read, write};
 
-/// The longest pause between two forwarded visits to a stream whose renewal has not been replicated back.
-const VISIT_PAUSE_MILLIS: u64 = 1_000;
 /// How long one round of retries may delay the other upkeep of streams.
 const RETRY_TIME: Duration = Duration::from_secs(30);
 /// The most bytes of missed visits in a tree. They are stored as one value, so this also limits each write.
@@ -30,16 +25,16 @@ const OVERFLOW_REPORT_MILLIS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A read that the home has not learned of.
 #[derive(Clone, PartialEq, Eq, Message)]
-struct MissedVisit {
+pub(super) struct MissedVisit {
     #[prost(string, tag = "1")]
-    path: String,
+    pub(super) path: String,
     #[prost(uint64, tag = "2")]
-    read_ms: u64,
+    pub(super) read_ms: u64,
     /// The last renewal that this site had seen by then.
     #[prost(uint64, tag = "3")]
-    touched_ms: u64,
+    pub(super) touched_ms: u64,
     #[prost(uint64, tag = "4")]
-    ttl_ms: u64,
+    pub(super) ttl_ms: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -151,7 +146,7 @@ impl MissedVisits {
     }
 
     /// Records and stores a failed visit. Warns unless earlier ones are still waiting.
-    async fn note(&self, visit: MissedVisit, error: &Error) {
+    pub(super) async fn note(&self, visit: MissedVisit, error: &Error) {
         let has_changed = {
             let mut list = self.list.lock();
             if list.by_path.is_empty() {
@@ -180,7 +175,7 @@ impl MissedVisits {
     }
 
     /// Returns an unrenewed stream that has used half of its time to live, or whose visit did not fit.
-    pub(super) fn find_endangered(&self, tree: &Tree) -> Option<Arc<str>> {
+    pub(in crate::tree::streams) fn find_endangered(&self, tree: &Tree) -> Option<Arc<str>> {
         let found = self.all().into_iter().find(|visit| {
             let idle_ms = tree.0.clock.shown_millis().saturating_sub(visit.touched_ms);
             idle_ms >= visit.ttl_ms / 2 && visit.is_owed(tree)
@@ -190,7 +185,7 @@ impl MissedVisits {
     }
 
     /// Removes the visits that no longer matter, stores the others, and sends them again.
-    pub(super) async fn retry_and_store(&self, tree: &Tree) {
+    pub(in crate::tree::streams) async fn retry_and_store(&self, tree: &Tree) {
         for visit in self.all() {
             if !visit.is_owed(tree) {
                 self.remove(&visit);
@@ -251,52 +246,6 @@ impl MissedVisits {
                 failed_homes.insert(now.home.clone());
             }
         }
-    }
-}
-
-impl Stream {
-    /// Returns whether the stream exists and has a time to live.
-    pub(in crate::tree) fn has_ttl(&self) -> bool {
-        self.chain()
-            .is_ok_and(|chain| chain.stretches.last().is_some_and(|now| now.options.ttl_seconds.is_some()))
-    }
-
-    /// Renews the time to live for a consumer. A failure does not stop the consumer: it is retried and reported.
-    pub(in crate::tree) async fn visit_for_consumer(&self) {
-        let Ok(chain) = self.chain() else { return };
-        let Some(now) = chain.stretches.last() else { return };
-        let Some(ttl_seconds) = now.options.ttl_seconds else { return };
-        let Err(error) = self.visit().boxed().await else { return };
-        let Ok(touched_ms) = self.stored_state(now).map(|state| state.touched_ms) else { return };
-        let (read_ms, ttl_ms) = (self.tree.0.clock.shown_millis(), ttl_seconds.saturating_mul(1_000));
-        let visit = MissedVisit { path: self.path.to_string(), read_ms, touched_ms, ttl_ms };
-        self.tree.0.streams.missed_visits.note(visit, &error).boxed().await;
-    }
-
-    /// Asks the home to renew the time to live, with an empty append. The reader does not wait for the answer.
-    pub(super) fn forward_visit(&self, home: &str, now_ms: u64, touched_ms: u64, ttl_seconds: u64) {
-        let pause = ttl_seconds.saturating_mul(100).min(VISIT_PAUSE_MILLIS);
-        let last = &self.slot.forwarded_visit_ms;
-        if now_ms.abs_diff(last.load(Ordering::Relaxed)) < pause {
-            return;
-        }
-        last.store(now_ms, Ordering::Relaxed);
-        let ttl_ms = ttl_seconds.saturating_mul(1_000);
-        let visit = MissedVisit { path: self.path.to_string(), read_ms: now_ms, touched_ms, ttl_ms };
-        // An expired stream stays readable here until its home deletes it, but such a read renews nothing.
-        let is_in_time = now_ms.saturating_sub(touched_ms) < ttl_seconds.saturating_mul(1_100);
-        let (streams, replica) = (self.tree.0.streams.clone(), self.tree.replica(home));
-        let name = format!("visit of a stream of {}", self.tree.identity().tree);
-        self.tree.0.tasks.spawn_until_stopped(name, async move {
-            let empty = Append::default();
-            let result = match replica {
-                Ok(replica) => replica.append(&visit.path, &empty).await,
-                Err(error) => Err(error),
-            };
-            if is_in_time && let Err(error) = result {
-                streams.missed_visits.note(visit, &error).await;
-            }
-        });
     }
 }
 

@@ -10,7 +10,7 @@ use crate::tree::merged::find_rival_entry;
 use crate::tree::store::State;
 
 /// Examines a group that is about to be applied to `state`.
-pub(in crate::tree) fn find_rival_homes(state: &State, group: &Group, losses: &LossNotes) {
+pub(in crate::tree) fn find_rival_writes(state: &State, group: &Group, losses: &LossNotes) {
     if !state.merged_features().contains(Feature::RedisStreams) && !state.has_streams() {
         return;
     }
