@@ -82,6 +82,12 @@ pub trait Source: Send + Sync + 'static {
         None
     }
 
+    /// Returns a notice about rows that were discarded without making the tree differ, if a stored timeline notes any.
+    #[doc(hidden)]
+    fn discarded_rows(&self, _timeline: &[u8]) -> Option<String> {
+        None
+    }
+
     /// Returns the tables that a stored timeline lists.
     #[doc(hidden)]
     fn tables(&self, _timeline: &[u8]) -> Vec<SourceTable> {
@@ -134,6 +140,10 @@ macro_rules! forward_source {
 
             fn divergence(&self, position: &[u8], timeline: &[u8]) -> Option<String> {
                 (**self).divergence(position, timeline)
+            }
+
+            fn discarded_rows(&self, timeline: &[u8]) -> Option<String> {
+                (**self).discarded_rows(timeline)
             }
 
             fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {

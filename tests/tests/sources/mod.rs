@@ -28,6 +28,7 @@ struct Slot {
     /// The number of transactions.
     end: u64,
     confirmed: u64,
+    has_discarded_rows: bool,
 }
 
 /// A system like a replication slot that all sites can reach. Transaction N sets the keys `GENERATION/N` and `last`.
@@ -42,6 +43,10 @@ fn parse_position(position: &[u8]) -> (u64, u64) {
 
 #[async_trait]
 impl Source for Upstream {
+    fn discarded_rows(&self, _timeline: &[u8]) -> Option<String> {
+        self.slot().has_discarded_rows.then(|| "rows of table items".to_owned())
+    }
+
     fn timeline_for_resync(
         &self,
         timeline: &[u8],

@@ -2,7 +2,8 @@
 
 use tidewire_cluster::ErrorKind;
 use tidewire_cluster::retirement::{RetireOptions, RetirementState};
-use tidewire_cluster::status::problem_kinds::SOURCE_STALLED;
+use tidewire_cluster::status::ProblemSeverity;
+use tidewire_cluster::status::problem_kinds::{SOURCE_DISCARDED_ROWS, SOURCE_STALLED};
 use tidewire_tests::{ProblemQueries, seeds, values, virtual_time};
 
 use super::*;
@@ -214,5 +215,17 @@ fn a_standby_that_was_seeded_can_take_over() {
         upstream.produce(5);
         until(world, "it continues", || upstream.is_confirmed()).await;
         assert_eq!((status(world, 2).applied, values(&world.tree(2)).len()), (2 * 5, 16));
+    });
+}
+
+#[test]
+fn discarded_rows_are_only_a_notice() {
+    scenario(async |world, upstream| {
+        upstream.0.lock().has_discarded_rows = true;
+        let site = cluster(world, 0);
+        until(world, "health has the notice", || site.has_problem(SOURCE_DISCARDED_ROWS)).await;
+        site.demand_problem(SOURCE_DISCARDED_ROWS, &["source in", "table items"]);
+        assert_eq!(site.problems_like(SOURCE_DISCARDED_ROWS)[0].severity, ProblemSeverity::Notice);
+        assert_eq!(status(world, 0).problem, None);
     });
 }

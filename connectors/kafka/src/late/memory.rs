@@ -14,7 +14,7 @@ use super::suspect::Suspect;
 
 /// How long after a client was abandoned its requests are expected. Linux retransmits for about 15 minutes. A proxy or a
 /// frozen broker can hold a request for any time, so the watch only slows down afterwards.
-const WATCH_TIME: Duration = Duration::from_hours(1);
+pub(super) const WATCH_TIME: Duration = Duration::from_hours(1);
 /// The memory for the first messages of one run. Those of two runs are kept.
 pub(super) const FIRST_BYTES: usize = 4 << 20;
 /// The number of keys that are repaired before the sink waits for the brokers.

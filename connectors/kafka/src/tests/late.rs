@@ -391,6 +391,24 @@ async fn unconfirmed_requests_are_remembered_across_restarts_until_the_topic_is_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_crash_is_forgotten_after_the_watch_time() {
+    let world = world();
+    let context = world.context(world.beginning());
+    for _ in 0..2 {
+        KafkaRun::new(config(&world), context.clone()).begin_watch();
+    }
+    let crashed_ms: u64 = context.findings.note("abandoned").unwrap().parse().unwrap();
+    for (minutes, is_risk) in [(50, true), (61, false)] {
+        context.findings.set_note("sending", Some("no"));
+        context.findings.set_note("abandoned", Some(&(crashed_ms - minutes * 60_000).to_string()));
+        let mut run = KafkaRun::new(config(&world), context.clone());
+        run.begin_watch();
+        assert_eq!(run.late.may_miss_key(), is_risk, "{minutes}");
+    }
+    assert_eq!(context.findings.note("abandoned").as_deref(), Some("no"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_unreadable_message_is_reported_after_a_switch_with_unconfirmed_requests() {
     let world = world();
     let (switched, context) = before_switch(&world).await;

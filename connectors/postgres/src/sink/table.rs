@@ -299,13 +299,14 @@ impl Table {
         }
         // `TRUNCATE` counts no deletes, so a partition was empty if its inserts and deletes balance. A crash or a
         // failover resets these counters, so they are trusted only if they account for the other partitions' rows.
+        // Half is enough, because the estimates include rows that were deleted after the last `ANALYZE`.
         let sql = "
             SELECT FROM (
                 SELECT oid = ANY ($1) AND reltuples = 0 AS is_suspect, greatest(reltuples, 0)::float8 AS estimate,
                     pg_stat_get_tuples_inserted(oid) - pg_stat_get_tuples_deleted(oid) AS balance
                 FROM pg_class WHERE oid = ANY ($2) AND relkind = 'r') partitions
             HAVING bool_or(is_suspect AND balance <> 0)
-                OR bool_or(is_suspect) AND sum(balance::float4::float8) < greatest(sum(estimate), 1)";
+                OR bool_or(is_suspect) AND sum(balance) < greatest(sum(estimate) / 2, 1)";
         let all: Vec<u32> = self.partitions.iter().map(|(oid, _)| *oid).chain([self.oid]).collect();
         let found = client.query_typed(sql, &[(&rewritten, Type::OID_ARRAY), (&all, Type::OID_ARRAY)]).await;
         Ok(!found.map_err(failed)?.is_empty())

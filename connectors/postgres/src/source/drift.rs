@@ -8,7 +8,9 @@ use bytes::Bytes;
 use tidewire_source::{SourceContext, SourceError};
 
 use super::catalog::Catalog;
-use super::fingerprints::{CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, PARTITION_ATTACHED, UNCOPIED};
+use super::fingerprints::{
+    CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, OUTBOX, PARTITION_ATTACHED, TRANSIENT_ROWS, UNCOPIED,
+};
 use super::ledger::Ledger;
 use super::pgoutput::Relation;
 use super::position::Lsn;
@@ -134,4 +136,16 @@ impl DriftWatch {
         });
         ledger.describe(catalog, &checked).await
     }
+}
+
+/// Examines a table in which the committing transaction has inserted and deleted a row. Ordinary tables have such rows
+/// too, but an outbox keeps none of the transaction's inserts, or is named as one. Returns whether that is a new finding.
+pub(super) fn check_outbox(ledger: &mut Ledger, table: &Table, keeps_inserts: bool) -> bool {
+    let is_outbox = !keeps_inserts || table.name.table.to_lowercase().contains("outbox");
+    let finding = if is_outbox { OUTBOX } else { TRANSIENT_ROWS };
+    let is_new = ledger.findings(table.oid) & (OUTBOX | finding) == 0;
+    if is_new {
+        ledger.entry(table).findings |= finding;
+    }
+    is_new
 }

@@ -27,6 +27,8 @@ pub(super) const LEFT_OUT: u16 = 128;
 pub(super) const LARGE_ROWS: u16 = 256;
 /// An operator has asked for the comparison, which may therefore replace changes that cannot be applied.
 pub(super) const REQUESTED: u16 = 512;
+/// A row was inserted and deleted in one transaction, but the table does not look like an outbox.
+pub(super) const TRANSIENT_ROWS: u16 = 1024;
 pub(super) const STALE: u16 = COLUMNS_CHANGED | PARTITION_REMOVED | PARTITION_ATTACHED;
 
 /// The number of tables that health names for each finding.
@@ -72,7 +74,7 @@ impl Fingerprint {
     /// Returns the fingerprint of a new copy. That does not bring back the rows of an outbox.
     pub(super) fn renewed(&self, shape: &TableShape) -> Self {
         let (name, findings, estimated_rows) =
-            (self.name.clone(), self.findings & OUTBOX, self.estimated_rows);
+            (self.name.clone(), self.findings & (OUTBOX | TRANSIENT_ROWS), self.estimated_rows);
         let mut new = Self { name, findings, estimated_rows, ..Self::default() };
         new.update(shape);
         new
@@ -284,6 +286,21 @@ impl Fingerprints {
         Ok(Self(tables))
     }
 
+    /// Names the tables with discarded transient rows, except for the outboxes, which count as a divergence.
+    pub(super) fn notice(&self, config: &PostgresSourceConfig) -> Option<String> {
+        let tables =
+            self.0.values().filter(|known| known.findings & (OUTBOX | TRANSIENT_ROWS) == TRANSIENT_ROWS);
+        let names: Vec<&TableName> = tables.map(|known| &known.name).collect();
+        (config.on_transient_row == OnTransientRow::Report && !names.is_empty()).then(|| {
+            format!(
+                "rows of {} were inserted and deleted in one transaction, so only their deletes arrived; set \
+                 on_transient_row to \"deliver\" if readers need such rows, or else to \"skip\", and reload the \
+                 configuration",
+                name_tables(&names)
+            )
+        })
+    }
+
     /// Describes the findings for health.
     pub(super) fn divergence(&self, config: &PostgresSourceConfig) -> Option<String> {
         let (mut groups, mut outboxes) = (BTreeMap::<_, (TableState, Vec<&TableName>)>::new(), Vec::new());
@@ -315,9 +332,8 @@ impl Fingerprints {
         }
         if !outboxes.is_empty() {
             parts.push(format!(
-                "rows of {} are inserted and deleted in one transaction, so only their deletes arrive, although the \
-                 tree still matches the table; set on_transient_row to \"deliver\" for an outbox or to \"skip\" for \
-                 ordinary tables, and reload the configuration",
+                "rows of {} are inserted and deleted in one transaction, so only their deletes arrive; set \
+                 on_transient_row to \"deliver\" or \"skip\", and reload the configuration",
                 name_tables(&outboxes)
             ));
         }

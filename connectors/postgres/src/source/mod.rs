@@ -101,6 +101,10 @@ impl Source for PostgresSource {
         Position::decode(position).ok().map(|position| position.lsn.to_string())
     }
 
+    fn discarded_rows(&self, timeline: &[u8]) -> Option<String> {
+        StoredTables::decode(timeline).ok()?.fingerprints.notice(&self.config)
+    }
+
     fn divergence(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
         StoredTables::decode(timeline).ok()?.fingerprints.divergence(&self.config)
     }

@@ -11,8 +11,8 @@ use tidewire_connectors_base::internal::{Hop, Lineage};
 use tidewire_source::{SourceBatch, SourceContext, SourceError};
 use tokio::time::Instant;
 
-use super::drift::{CatalogLook, DriftWatch};
-use super::fingerprints::{LARGE_ROWS, OUTBOX};
+use super::drift::{CatalogLook, DriftWatch, check_outbox};
+use super::fingerprints::LARGE_ROWS;
 use super::ledger::Ledger;
 use super::pgoutput::{Relation, RowChange};
 use super::position::{Lsn, PartialTransaction, fingerprint};
@@ -48,6 +48,8 @@ struct Transaction {
     described: Option<u32>,
     /// The tables in which a delete has replaced an insert.
     transient: BTreeSet<u32>,
+    /// The number of inserts into each table that no delete has replaced.
+    kept_inserts: BTreeMap<u32, i64>,
 }
 
 pub(super) struct TransactionWriter<'a> {
@@ -204,10 +206,10 @@ impl<'a> TransactionWriter<'a> {
 
     pub(super) async fn commit(&mut self, end: Lsn) -> Result<(), SourceError> {
         for oid in std::mem::take(&mut self.transaction.transient) {
+            let keeps_inserts = self.transaction.kept_inserts.get(&oid).is_some_and(|count| *count > 0);
             if let Some(table) = self.wanted_table(oid)
-                && self.ledger.findings(oid) & OUTBOX == 0
+                && check_outbox(self.ledger, table, keeps_inserts)
             {
-                self.ledger.entry(table).findings |= OUTBOX;
                 self.store_tables().await?;
             }
         }
@@ -380,6 +382,7 @@ impl<'a> TransactionWriter<'a> {
         if let Some(old_key) = removed.filter(|key| key.len() <= limits.key_bytes) {
             // A row that moves to another key still counts as inserted.
             is_insert = self.drift.inserted.remove(&old_key);
+            *self.transaction.kept_inserts.entry(table).or_default() -= i64::from(is_insert);
             if is_insert && added.is_none() {
                 match self.session.config.on_transient_row {
                     OnTransientRow::Deliver => self.write_part().await?,
@@ -401,6 +404,7 @@ impl<'a> TransactionWriter<'a> {
             }
             if is_insert {
                 self.drift.inserted.insert(key.clone());
+                *self.transaction.kept_inserts.entry(table).or_default() += 1;
             }
             if self.batch_tables.last() != Some(&table) {
                 self.batch_tables.push(table);

@@ -77,6 +77,9 @@ pub struct SourceReport {
     pub problem: Option<String>,
     /// Set if the source has found that the tree differs from the other system. It keeps running.
     pub divergence: Option<String>,
+    /// A notice about rows that were discarded without making the tree differ.
+    #[doc(hidden)]
+    pub discarded_rows: Option<String>,
     /// The tables, if the source reads a database.
     #[doc(hidden)]
     pub tables: Vec<SourceTable>,
@@ -244,6 +247,7 @@ impl SourceShared {
             if let Some(position) = &current.position {
                 report.divergence =
                     self.source.divergence(position, &timeline).map(|text| self.complete_advice(&text));
+                report.discarded_rows = self.source.discarded_rows(&timeline);
                 let mut copying = report.tables.pop();
                 let newest = |stored: SourceTable| {
                     copying.take_if(|table| table.name == stored.name).unwrap_or(stored)

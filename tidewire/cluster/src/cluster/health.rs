@@ -181,6 +181,7 @@ impl Cluster {
             problems.extend(self.dead_letter_problems(sinks));
             problems.extend(self.0.sinks.troubles());
             problems.extend(sources.iter().filter_map(source_problem));
+            problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
             problems.extend(self.comparison_problems());
             let redis = self.0.redis.lock().clone();

@@ -162,6 +162,7 @@ async fn needs_stores_an_emptied_partition_is_reported_unless_it_is_known_to_hav
     let forget = "SELECT pg_stat_reset_single_table_counters(relid) FROM pg_partition_tree('t')";
     for (change, is_reported) in [
         ("VACUUM FULL t".to_owned(), false),
+        ("ANALYZE t; DELETE FROM part".to_owned(), false),
         ("TRUNCATE part; ANALYZE t".to_owned(), true),
         (format!("TRUNCATE part; ANALYZE t; {forget}"), true),
     ] {
@@ -171,6 +172,10 @@ async fn needs_stores_an_emptied_partition_is_reported_unless_it_is_known_to_hav
             rig.wait_for(&format!("pg_stat_get_tuples_inserted('{partition}'::regclass) > 0")).await;
         }
         rig.run(&change).await;
+        if change.contains("DELETE") {
+            rig.wait_for("pg_stat_get_tuples_deleted('part'::regclass) > 0").await;
+            rig.run("VACUUM FULL unused").await;
+        }
         rig.start().await.unwrap();
         assert_eq!(rig.context.findings.gap().is_some(), is_reported, "{change}");
     }

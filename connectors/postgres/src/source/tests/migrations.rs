@@ -154,14 +154,22 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     let tables = "CREATE TABLE signals (id int PRIMARY KEY); CREATE TABLE outbox (id int PRIMARY KEY);";
     let mut database = Database::new(&format!("{ITEMS} {tables} {PUBLISH_ALL}")).await;
     let mut rig = database.start().await;
-    database.run("INSERT INTO items VALUES (1, 0); UPDATE items SET id = 2").await;
-    database.run("INSERT INTO outbox VALUES (1); DELETE FROM outbox").await;
-    // Neither the name of a table nor a lasting row keeps it from being reported.
+    database.run("INSERT INTO items VALUES (1, 0); DELETE FROM items; INSERT INTO items VALUES (2, 0)").await;
+    // One outbox is recognized by its name, and the other by an event that follows a leftover row.
     database.run("INSERT INTO signals VALUES (0), (1); DELETE FROM signals WHERE id = 1").await;
-    database.wait_until_equal(&rig, &["items", "signals"]).await;
+    database.run("INSERT INTO outbox VALUES (0), (1); DELETE FROM outbox WHERE id = 1").await;
+    database
+        .run("INSERT INTO signals VALUES (1); DELETE FROM signals WHERE id = 1; UPDATE items SET n = 1")
+        .await;
+    database.wait_until_equal(&rig, &["items", "outbox", "signals"]).await;
     let report = wait_for_report(&rig, "signals").await;
-    assert!(report.contains("\"outbox\"") && !report.contains("items"), "{report}");
-    assert!(report.contains("still matches") && report.contains("\"skip\" for ordinary"), "{report}");
+    assert!(report.contains("\"outbox\""), "{report}");
+    assert!(report.contains("on_transient_row") && !report.contains("items"), "{report}");
+    // The ordinary table gets a notice, which outlasts a restart.
+    rig.start(database.source()).await;
+    let notice = rig.report().discarded_rows.unwrap();
+    assert!(notice.contains("items") && notice.contains("on_transient_row"), "{notice}");
+    assert!(!notice.contains("signals"), "{notice}");
 
     database.config.on_transient_row = OnTransientRow::Deliver;
     rig.start(database.source()).await;
@@ -170,6 +178,7 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     database.wait_until_equal(&rig, &["items", "signals"]).await;
     let events = rig.history().await.into_iter().filter(|(key, value)| key == "outbox/2" && value.is_some());
     assert_eq!((events.count(), rig.report().divergence), (2, None));
+    assert_eq!(rig.report().discarded_rows, None);
     database.finish(rig).await;
 }
 

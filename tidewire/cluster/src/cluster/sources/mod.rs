@@ -19,7 +19,7 @@ use tidewire_core::limits::Limits;
 use tidewire_core::tree::Tree;
 use tidewire_source::{SourceHandle, SourceHost, SourceState, SourceTable};
 
-use crate::status::{SourceStatus, SourceTableStatus};
+use crate::status::{HealthProblem, ProblemSubject, SourceStatus, SourceTableStatus, problem_kinds};
 
 /// How long a stopping site waits for the writes that its sources have in flight.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
@@ -53,6 +53,17 @@ impl Sources {
     pub(super) fn of_tree(&self, tree: &TreeName) -> Vec<String> {
         let running = self.running.lock();
         running.keys().filter(|(of, _)| of == tree.as_str()).map(|(_, name)| name.clone()).collect()
+    }
+
+    /// Returns a notice for each source that has discarded rows.
+    pub(super) fn notices(&self) -> Vec<HealthProblem> {
+        let running = self.running.lock().clone();
+        let notices = running.iter().filter_map(|((tree, name), handle)| {
+            let description = format!("source {name} ({tree}): {}", handle.report().discarded_rows?);
+            let subject = ProblemSubject::of_tree(tree).source(name);
+            Some(HealthProblem::new(problem_kinds::SOURCE_DISCARDED_ROWS, subject, description))
+        });
+        notices.collect()
     }
 
     /// Stops all sources at a shutdown, before the trees stop taking writes.
