@@ -221,9 +221,11 @@ impl Execution {
                 return Err(discarded(&TOO_SLOW));
             }
             // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
-            // An unreadable value must not do that either.
+            // An unreadable value or a key that the site does not store must not do that either.
             if let Err(error) = self.answers.decide(&mut keyspace, &self.commands, index)
-                && (error.text().starts_with(b"OOM ") || keyspace.has_failed_read())
+                && (error.text().starts_with(b"OOM ")
+                    || keyspace.has_failed_read()
+                    || data::is_about_interest(&error))
             {
                 return Err(discarded(&error));
             }

@@ -199,10 +199,19 @@ pub(crate) fn check_interest(view: &Transaction<'_>, command: &Command, args: Ar
     Ok(command.keys.check_each(args, |key| view.check_interest(key))?)
 }
 
-/// Whether a read-only command names a key outside the site's interest.
+/// Whether a read-only command names or searches for a key outside the site's interest.
 #[cfg(feature = "lua")]
 pub(crate) fn reads_unstored_key(view: &Transaction<'_>, command: &Command, args: Args<'_>) -> bool {
+    if let Some(prefix) = scans::searched_prefix(command, args) {
+        return view.check_interest(prefix).is_err();
+    }
     command.has(READONLY) && command.keys.check_each(args, |key| view.check_interest(key)).is_err()
+}
+
+/// Whether an error refuses a key outside the site's interest. Only its text survives the way through a script.
+pub(crate) fn is_about_interest(error: &CommandError) -> bool {
+    const ADVICE: &[u8] = b", or widen interest";
+    error.text().windows(ADVICE.len()).any(|part| part == ADVICE)
 }
 
 /// The error for a script or transaction that writes, although it has read or watched a key that the site does not store.

@@ -111,6 +111,18 @@ impl KeyList {
     }
 }
 
+/// Returns the prefix of all keys that a command examines, if it searches the database.
+#[cfg(feature = "lua")]
+pub(super) fn searched_prefix<'a>(command: &Command, args: Args<'a>) -> Option<&'a [u8]> {
+    let pattern = match command.name {
+        "keys" => args.get(1)?,
+        "scan" => ScanOptions::parse(args.skip(2), true).ok()?.pattern,
+        "dbsize" => b"*".as_slice(),
+        _ => return None,
+    };
+    pattern.split(|byte| b"*?[\\".contains(byte)).next()
+}
+
 struct ScanOptions<'a> {
     pattern: &'a [u8],
     count: usize,

@@ -96,8 +96,7 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             || self.keyspace.has_failed_read()
             || needs_home && !self.keyspace.is_single_writer()
             || commands::unsupported::explain(args).is_some()
-            || commands::find(args)
-                .is_some_and(|command| data::check_interest(self.keyspace, command, args).is_err())
+            || data::is_about_interest(error)
     }
 
     fn execute(&mut self) -> Result<&'static Command, CommandError> {

@@ -232,7 +232,9 @@ async fn a_write_is_refused_if_any_of_its_keys_is_outside_the_interest() {
         "BLMOVE us/l eu/l LEFT LEFT 1",
         "BZPOPMIN us/z 1",
     ] {
-        for (request, count) in [(format!("{command}|"), 1), (format!("MULTI|{command}|EXEC|"), 4)] {
+        for (request, count) in
+            [(format!("{command}|"), 1), (format!("MULTI|SREM eu/s x|{command}|EXEC|"), 4)]
+        {
             let reply = lines(&mut client, &request, count).await.concat();
             assert!(reply.contains("widen interest"), "{request}: {reply}");
         }
@@ -258,10 +260,22 @@ async fn a_write_that_depends_on_a_key_outside_the_interest_is_refused() {
             "if not redis.call('get','us/k') then redis.call('del','eu/k') end",
             "redis.pcall('mget','eu/k','us/k') redis.pcall('del','eu/k') return 1",
             "redis.call('del','eu/k') return redis.call('hgetall','us/job')",
+            "redis.call('keys','us/*') redis.call('del','eu/k')",
+            "redis.call('scan',0,'match','e*') redis.call('del','eu/k')",
+            "redis.call('dbsize') redis.call('del','eu/k')",
         ] {
             let reply = lines(&mut client, &format!("EVAL \"{script}\" 0|"), 1).await.concat();
             assert!(reply.contains("widen interest"), "{script}: {reply}");
         }
+        let request = "MULTI|DEL eu/k|EVAL \"redis.call('set','us/k','v')\" 0|EXEC|";
+        let reply = lines(&mut client, request, 4).await.concat();
+        assert!(reply.contains("EXECABORT"), "{reply}");
+        exchange(
+            &mut client,
+            "EVAL \"return redis.call('incrby','eu/n',#redis.call('keys','eu/*'))\" 0|",
+            ":1|",
+        )
+        .await;
         exchange(&mut client, "EVAL \"return redis.call('exists','eu/k','us/k')\" 0|", ":1|").await;
     }
     let reply = lines(&mut client, "WATCH us/k|MULTI|DEL eu/k|EXEC|", 4).await.concat();
