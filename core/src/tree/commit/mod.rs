@@ -3,4 +3,5 @@
 
 pub(super) mod batch;
 pub(super) mod closed;
+pub(super) mod rival_writes;
 pub(super) mod state_applier;

@@ -12,6 +12,7 @@ use crate::clock::HybridClock;
 use crate::id::{Incarnation, Lsn, OriginTag, TreeName, Version};
 use crate::record::Group;
 use crate::record::merged::visible_key;
+use crate::tree::commit::rival_writes::find_rival_writes;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
 use crate::tree::sagas::find_second_outcomes;
@@ -20,7 +21,6 @@ use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
 use crate::tree::write::loss_notes::{LossKind, LossNotes};
-use crate::tree::write::rival_writes::find_rival_writes;
 use crate::wal::{Decider, DurableGroups, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.

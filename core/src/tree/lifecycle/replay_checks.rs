@@ -3,12 +3,12 @@
 use crate::id::Lsn;
 use crate::record::Group;
 use crate::tree::Feature;
+use crate::tree::commit::rival_writes::find_rival_writes;
 use crate::tree::handle::Tree;
 use crate::tree::sagas::find_second_outcomes;
 use crate::tree::store::State;
 use crate::tree::streams::ReplayedKeyStreams;
 use crate::tree::write::loss_notes::{LossNotes, ReplayedLosses};
-use crate::tree::write::rival_writes::find_rival_writes;
 
 /// The checks of one replay, and their findings.
 #[derive(Default)]

@@ -49,7 +49,6 @@ pub(super) use overlay::Overlay;
 pub(crate) use part_decider::PartDecider;
 pub(super) use pipeline::KeysRead;
 pub use pipeline::{Decided, Finished, Lane, Pipeline, Submitted};
-pub(super) use redis_stream::find_rival_entry;
 pub use redis_stream::{RedisStream, StreamHead};
 pub(super) use seed_status::SeedStatus;
 pub use transaction::Transaction;

@@ -11,10 +11,8 @@ use super::error::OperationError;
 use super::transaction::Transaction;
 use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_BATCH_OPERATIONS;
-use crate::record::merged::{Contribution, EntryId, HiddenKey, Part, SortName, contributions};
+use crate::record::merged::{EntryId, HiddenKey, Part, SortName};
 use crate::tree::formats::field_list::FieldList;
-use crate::tree::store::{KeyTag, State};
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
 
 /// A bound for the size of the record that removes an entry, without the key of the stream.
 const REMOVAL_BYTES: usize = 256;
@@ -37,7 +35,7 @@ impl StreamHead {
             .into()
     }
 
-    fn of(fields: &FieldList) -> Option<Self> {
+    pub(in crate::tree) fn of(fields: &FieldList) -> Option<Self> {
         Some(Self {
             last_id: EntryId::parse(fields.get("last_id")?)?,
             max_deleted_id: EntryId::parse(fields.get("max_deleted_id")?)?,
@@ -123,41 +121,6 @@ impl RedisStream<'_> {
         let decode = |head: ElementRef<'_>| StreamHead::of(&FieldList::decode(&head.value())?);
         let stored = self.head.map_or(Some(StreamHead::default()), decode).ok_or_else(damaged)?;
         Ok(StreamHead { last_id: stored.last_id.max(self.top_id().unwrap_or_default()), ..stored })
-    }
-}
-
-/// Examines a contribution from another site that is about to be applied to `state`.
-///
-/// A new home waits for all writes of its predecessors. So if an entry arrives that is older than the last one that this
-/// site has added, both sites have assigned IDs. On at least one of them, an entry lands at or below the last ID.
-pub(in crate::tree) fn find_rival_entry(
-    state: &State,
-    hidden_key: &[u8],
-    arriving: &Contribution<'_>,
-    losses: &LossNotes,
-) {
-    let Some(hidden) = HiddenKey::parse(hidden_key).filter(|hidden| hidden.part == Part::Stream) else {
-        return;
-    };
-    let merged = state.merged_id(KeyTag::of(&hidden.key), &hidden.key).and_then(|id| state.merged_key(id));
-    let newer = merged.filter(|merged| merged.version > arriving.version());
-    let Some(order) = newer.and_then(|merged| merged.order(Part::Stream)) else { return };
-    let Some(id) = EntryId::from_name(hidden.name).filter(|id| *id != EntryId::ZERO) else { return };
-    let conflicts_with = |rank: usize| {
-        let element = state.entry(order.slot_at(rank)?);
-        let own = contributions(element.resident()?)
-            .live()
-            .find(|own| own.site == state.origin() && own.version() > arriving.version())?;
-        // The head stands for the entries that were removed.
-        let is_entry = EntryId::from_name(HiddenKey::parse(element.key())?.name)? != EntryId::ZERO;
-        Some(is_entry || id <= StreamHead::of(&FieldList::decode(own.value)?)?.last_id)
-    };
-    let stored = state.find(hidden_key).and_then(|entry| entry.resident()).unwrap_or_default();
-    let is_known = contributions(stored).any(|known| {
-        known.value == arriving.value || known.site == arriving.site && known.hlc >= arriving.hlc
-    });
-    if !is_known && [0, order.len().saturating_sub(1)].map(conflicts_with).contains(&Some(true)) {
-        losses.note(LossKind::RivalEntries, || format!("\"{}\" near the ID {id}", hidden.key.escape_ascii()));
     }
 }
 

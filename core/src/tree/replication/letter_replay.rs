@@ -20,10 +20,10 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
+use crate::tree::commit::rival_writes::find_rival_write;
 use crate::tree::handle::Tree;
 use crate::tree::sagas::find_second_outcome;
 use crate::tree::store::{GroupOutcome, State, Superseded};
-use crate::tree::write::rival_writes::find_rival_write;
 use crate::wal::Conditional;
 
 impl State {

@@ -11,7 +11,6 @@ pub(super) mod known_origins;
 pub(super) mod loss_notes;
 pub(super) mod observer;
 pub(super) mod operation;
-pub(super) mod rival_writes;
 mod write_times;
 
 #[cfg(test)]
