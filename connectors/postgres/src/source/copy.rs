@@ -51,8 +51,7 @@ pub(super) async fn copy_new_tables(
         let look =
             begin_snapshot(session, &mut connection, ctx, &create_slot_sql(session, &pid, has_slot)).await?;
         if ledger.position.tables.is_empty() {
-            ledger.position =
-                Position { system: ledger.position.system, lsn: look.ended, ..Position::default() };
+            ledger.skip_to(look.ended, &tables, session.config.on_transient_row);
         }
         ledger.has_position = true;
         ledger.store(ctx).await?;

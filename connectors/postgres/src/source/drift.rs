@@ -9,7 +9,8 @@ use tidewire_source::{SourceContext, SourceError};
 
 use super::catalog::Catalog;
 use super::fingerprints::{
-    CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, OUTBOX, PARTITION_ATTACHED, TRANSIENT_ROWS, UNCOPIED,
+    CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, MISSED_ROWS, OUTBOX, PARTITION_ATTACHED, TRANSIENT_ROWS,
+    UNCOPIED,
 };
 use super::ledger::Ledger;
 use super::pgoutput::Relation;
@@ -129,7 +130,7 @@ impl DriftWatch {
             if !is_gone(*oid) {
                 return true;
             }
-            let is_unread = known.findings & (UNCOPIED | CHANGES_UNREAD) != 0;
+            let is_unread = known.findings & (UNCOPIED | CHANGES_UNREAD | MISSED_ROWS) != 0;
             known.findings = CHANGES_UNREAD;
             unread += usize::from(is_unread);
             is_unread && unread <= MAX_UNREAD_TABLES
@@ -140,12 +141,13 @@ impl DriftWatch {
 
 /// Examines a table in which the committing transaction has inserted and deleted a row. Ordinary tables have such rows
 /// too, but an outbox keeps none of the transaction's inserts, or is named as one. Returns whether that is a new finding.
-pub(super) fn check_outbox(ledger: &mut Ledger, table: &Table, keeps_inserts: bool) -> bool {
-    let is_outbox = !keeps_inserts || table.name.table.to_lowercase().contains("outbox");
+pub(super) fn check_outbox(ledger: &mut Ledger, oid: u32, keeps_inserts: bool) -> bool {
+    let Some(known) = ledger.stored.fingerprints.0.get_mut(&oid) else { return false };
+    let is_outbox = !keeps_inserts || known.name.table.to_lowercase().contains("outbox");
     let finding = if is_outbox { OUTBOX } else { TRANSIENT_ROWS };
-    let is_new = ledger.findings(table.oid) & (OUTBOX | finding) == 0;
+    let is_new = known.findings & (OUTBOX | finding) == 0;
     if is_new {
-        ledger.entry(table).findings |= finding;
+        known.findings |= finding;
     }
     is_new
 }

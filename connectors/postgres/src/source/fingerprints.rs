@@ -29,6 +29,10 @@ pub(super) const LARGE_ROWS: u16 = 256;
 pub(super) const REQUESTED: u16 = 512;
 /// A row was inserted and deleted in one transaction, but the table does not look like an outbox.
 pub(super) const TRANSIENT_ROWS: u16 = 1024;
+/// With `OnTransientRow::Deliver`, an insert was skipped in favor of a copy that the stream has not reached yet.
+pub(super) const SKIPPED_INSERT: u16 = 2048;
+/// With `OnTransientRow::Deliver`, rows may have been inserted and deleted again before the copy.
+pub(super) const MISSED_ROWS: u16 = 4096;
 pub(super) const STALE: u16 = COLUMNS_CHANGED | PARTITION_REMOVED | PARTITION_ATTACHED;
 
 /// The number of tables that health names for each finding.
@@ -73,8 +77,8 @@ fn hash_labels(shape: &TableShape, count: u32) -> u32 {
 impl Fingerprint {
     /// Returns the fingerprint of a new copy. That does not bring back the rows of an outbox.
     pub(super) fn renewed(&self, shape: &TableShape) -> Self {
-        let (name, findings, estimated_rows) =
-            (self.name.clone(), self.findings & (OUTBOX | TRANSIENT_ROWS), self.estimated_rows);
+        let findings = self.findings & (OUTBOX | TRANSIENT_ROWS | SKIPPED_INSERT | MISSED_ROWS);
+        let (name, estimated_rows) = (self.name.clone(), self.estimated_rows);
         let mut new = Self { name, findings, estimated_rows, ..Self::default() };
         new.update(shape);
         new
@@ -247,7 +251,7 @@ impl Fingerprint {
 pub(super) struct Fingerprints(pub(super) BTreeMap<u32, Fingerprint>);
 
 impl Fingerprints {
-    /// Requests a comparison of one table or all. For a table that has left the publication, it ends the report.
+    /// Requests a comparison of one table or all. It also ends the reports of missed rows and of removed tables.
     pub(super) fn request_resync(&mut self, table: Option<&str>) -> Result<(), Error> {
         let is_chosen = |known: &Fingerprint| table.is_none_or(|table| known.name.matches(table));
         let chosen = self.0.values().filter(|known| is_chosen(known));
@@ -266,7 +270,7 @@ impl Fingerprints {
         }
         self.0.retain(|_, known| !is_chosen(known) || known.findings & CHANGES_UNREAD == 0);
         for known in self.0.values_mut().filter(|known| is_chosen(known) && known.findings & LEFT_OUT == 0) {
-            known.findings |= RESYNC | REQUESTED;
+            known.findings = known.findings & !MISSED_ROWS | RESYNC | REQUESTED;
         }
         Ok(())
     }
@@ -316,12 +320,7 @@ impl Fingerprints {
         }
         let mut parts = Vec::new();
         for (problem, (state, names)) in groups.into_iter().take(NAMED_TABLES) {
-            let resync = match &names[..] {
-                [_, _, _, _, ..] => {
-                    "`tidewire sources resync {source}`, or select each table with --table".to_owned()
-                }
-                few => few.iter().map(|name| name.resync_command()).collect::<Vec<_>>().join(" and "),
-            };
+            let resync = resync_commands(&names);
             let advice = match state {
                 TableState::LeftOut => ", or use a publication that lists only the other tables".to_owned(),
                 TableState::Removed => format!("; publish the table again, or accept that with {resync}"),
@@ -329,6 +328,20 @@ impl Fingerprints {
                 TableState::Stale | TableState::Uncopied => format!("; run {resync}"),
             };
             parts.push(format!("{}: {problem}{advice}", name_tables(&names)));
+        }
+        let missed: Vec<&TableName> = self
+            .0
+            .values()
+            .filter(|known| known.findings & MISSED_ROWS != 0)
+            .map(|known| &known.name)
+            .collect();
+        if !missed.is_empty() {
+            parts.push(format!(
+                "{}: a copy has replaced unread changes, so any rows that were inserted and deleted before it were \
+                 not delivered; have the application send those events again, then end this report with {}",
+                name_tables(&missed),
+                resync_commands(&missed)
+            ));
         }
         if !outboxes.is_empty() {
             parts.push(format!(
@@ -338,6 +351,15 @@ impl Fingerprints {
             ));
         }
         (!parts.is_empty()).then(|| parts.join("; "))
+    }
+}
+
+fn resync_commands(names: &[&TableName]) -> String {
+    match names {
+        [_, _, _, _, ..] => {
+            "`tidewire sources resync {source}`, or select each table with --table".to_owned()
+        }
+        few => few.iter().map(|name| name.resync_command()).collect::<Vec<_>>().join(" and "),
     }
 }
 

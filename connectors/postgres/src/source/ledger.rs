@@ -7,14 +7,15 @@ use tidewire_source::{SourceContext, SourceError};
 use super::catalog::Catalog;
 use super::descriptions::Descriptions;
 use super::fingerprints::{
-    CHANGES_UNREAD, Fingerprint, Fingerprints, LEFT_OUT, REQUESTED, RESYNC, STALE, UNCOPIED,
+    CHANGES_UNREAD, Fingerprint, Fingerprints, LEFT_OUT, MISSED_ROWS, REQUESTED, RESYNC, SKIPPED_INSERT,
+    STALE, UNCOPIED,
 };
 use super::position::{CopiedTable, Lsn, Position};
 use super::revisions::Revisions;
 use super::tables::{self, Table};
 use super::timeline::{TIMELINE_BYTES, Timeline};
 use super::wire::Cursor;
-use super::{OnMigration, PostgresSourceConfig};
+use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
 
 /// The contents of the timeline's key. They change rarely, and always in one write with the position.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -143,12 +144,40 @@ impl Ledger {
         known.findings = known.findings & !(LEFT_OUT | CHANGES_UNREAD) | UNCOPIED;
     }
 
+    /// Once the stream has reached the copy of a table, that copy has delivered the inserts that were skipped for it.
+    fn settle_skipped_inserts(&mut self) {
+        for copied in &self.position.tables {
+            if copied.copied_at <= self.position.lsn
+                && let Some(known) = self.stored.fingerprints.0.get_mut(&copied.oid)
+            {
+                known.findings &= !SKIPPED_INSERT;
+            }
+        }
+    }
+
+    /// Moves the position to a snapshot from which all `tables` are copied. If every row has to be delivered, the stream
+    /// is still read to find the missed ones. That is impossible for a new publication, so its tables are reported.
+    pub(super) fn skip_to(&mut self, snapshot: Lsn, tables: &[&Table], on_transient_row: OnTransientRow) {
+        let publication = tables.first().map_or(self.stored.publication, |table| table.publication);
+        if self.has_position && on_transient_row == OnTransientRow::Deliver {
+            if self.stored.publication == publication {
+                return;
+            }
+            for table in tables {
+                self.entry(table).findings |= MISSED_ROWS;
+            }
+        }
+        self.stored.publication = publication;
+        self.position = Position { system: self.position.system, lsn: snapshot, ..Position::default() };
+    }
+
     /// Decides what to do with each of the `published` tables, and returns those that the run reads.
     pub(super) fn admit(
         &mut self,
         published: &[Table],
         revisions: &Revisions,
     ) -> Result<Vec<Table>, SourceError> {
+        self.settle_skipped_inserts();
         let (revised, mut admitted) = (self.stored.revisions.changed_in(revisions), Vec::new());
         for table in published {
             let current = table.copied_at(Lsn::default());
@@ -186,7 +215,7 @@ impl Ledger {
     pub(super) fn recall_removed(&mut self, published: &[Table]) -> Vec<Table> {
         let publication = published.first().map_or(self.stored.publication, |table| table.publication);
         // The server cannot stream the changes from before a publication had its name.
-        let is_same_publication = std::mem::replace(&mut self.stored.publication, publication) == publication;
+        let is_same_publication = self.stored.publication == publication;
         let mut removed = Vec::new();
         self.position.tables.retain_mut(|copied| {
             if tables::find(published, copied.oid).is_some() {
@@ -202,6 +231,10 @@ impl Ledger {
             removed.extend(known.map(Table::recalled));
             is_kept
         });
+        // Otherwise `skip_to` stores the new publication together with a position from which it can be streamed.
+        if !self.has_position || !self.position.tables.is_empty() {
+            self.stored.publication = publication;
+        }
         removed
     }
 
@@ -245,6 +278,7 @@ impl Ledger {
             return Ok(());
         }
         self.is_format_2 = ctx.are_successors_upgraded().unwrap_or(self.is_format_2);
+        self.settle_skipped_inserts();
         self.stored.copied.clone_from(&self.position.tables);
         let fingerprints = &self.stored.fingerprints;
         let is_settled =

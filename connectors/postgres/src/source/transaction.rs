@@ -1,7 +1,8 @@
 //! [`TransactionWriter`]: turns each transaction of the stream into a batch, or into several if it is too large.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::hash::BuildHasher as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use tidewire_source::{SourceBatch, SourceContext, SourceError};
 use tokio::time::Instant;
 
 use super::drift::{CatalogLook, DriftWatch, check_outbox};
-use super::fingerprints::LARGE_ROWS;
+use super::fingerprints::{LARGE_ROWS, LEFT_OUT, MISSED_ROWS, SKIPPED_INSERT};
 use super::ledger::Ledger;
 use super::pgoutput::{Relation, RowChange};
 use super::position::{Lsn, PartialTransaction, fingerprint};
@@ -24,6 +25,8 @@ use crate::marks::Mark;
 
 /// How long reads from the tables may keep every position from being consistent before health reports it.
 const REREAD_PATIENCE: Duration = Duration::from_mins(1);
+/// How many skipped inserts of one transaction are remembered. A bulk load must not fill the memory.
+const MAX_SKIPPED_KEYS: usize = 10_000;
 
 /// The transaction that is being received.
 #[derive(Default)]
@@ -50,6 +53,36 @@ struct Transaction {
     transient: BTreeSet<u32>,
     /// The number of inserts into each table that no delete has replaced.
     kept_inserts: BTreeMap<u32, i64>,
+    /// Hashes of the table and the replica identity of each row whose insert was skipped.
+    skipped_keys: HashSet<u64>,
+}
+
+impl Transaction {
+    /// Finds transient rows among skipped changes, for which there is no layout and therefore no key.
+    fn track_skipped(&mut self, relation: &Relation, change: &RowChange<'_>) {
+        let hash = |row: &[Field<'_>]| {
+            let mut parts: Vec<&str> = Vec::new();
+            for (column, field) in relation.columns.iter().zip(row) {
+                if relation.identity.as_ref().is_none_or(|names| names.contains(&column.name)) {
+                    parts.push(if let Field::Text(text) = field { &**text } else { "\0" });
+                }
+            }
+            self.skipped_keys.hasher().hash_one((relation.oid, parts))
+        };
+        let (old, new) = (change.old.as_deref().map(hash), change.new.as_deref().map(hash));
+        // A row that moves to another key still counts as inserted.
+        let was_inserted = old.is_some_and(|key| self.skipped_keys.remove(&key));
+        if !change.is_insert && !was_inserted {
+            return;
+        }
+        *self.kept_inserts.entry(relation.oid).or_default() +=
+            i64::from(new.is_some()) - i64::from(was_inserted);
+        if new.is_none() {
+            self.transient.insert(relation.oid);
+        } else if self.skipped_keys.len() < MAX_SKIPPED_KEYS {
+            self.skipped_keys.extend(new);
+        }
+    }
 }
 
 pub(super) struct TransactionWriter<'a> {
@@ -207,9 +240,7 @@ impl<'a> TransactionWriter<'a> {
     pub(super) async fn commit(&mut self, end: Lsn) -> Result<(), SourceError> {
         for oid in std::mem::take(&mut self.transaction.transient) {
             let keeps_inserts = self.transaction.kept_inserts.get(&oid).is_some_and(|count| *count > 0);
-            if let Some(table) = self.wanted_table(oid)
-                && check_outbox(self.ledger, table, keeps_inserts)
-            {
+            if check_outbox(self.ledger, oid, keeps_inserts) {
                 self.store_tables().await?;
             }
         }
@@ -233,7 +264,7 @@ impl<'a> TransactionWriter<'a> {
                 self.ledger.entry(table).truncated_by = xid;
                 self.store_tables().await?;
             } else {
-                self.skip_change(*oid).await?;
+                self.skip_change(*oid, None).await?;
             }
             self.transaction.handled += 1;
         }
@@ -252,30 +283,67 @@ impl<'a> TransactionWriter<'a> {
                 Some((_, Some(layout))) => Some(layout.clone()),
                 _ => Box::pin(self.adopt_relation(table)).await?,
             };
+            let (is_insert, is_delete) = (change.is_insert, change.new.is_none());
             match layout {
                 Some(layout) if layout.has_key(&change) => self.apply(&layout, change).await?,
                 _ if self.session.config.on_migration == OnMigration::Resync => self.abandon(table).await?,
                 _ => self.abandon_or_fail(table, table.key_changed()).await?,
             }
+            // The change at which a table is abandoned is skipped too.
+            if self.ledger.position.table(table.oid).is_none()
+                && self.note_undelivered(table.oid, is_insert, is_delete)
+            {
+                self.store_tables().await?;
+            }
         } else {
-            self.skip_change(change.table).await?;
+            self.skip_change(change.table, Some(&change)).await?;
         }
         self.transaction.handled += 1;
         Ok(())
     }
 
-    /// Notes the change if the tree has no copy of its table. Removing a sink's table is the remedy for a loop.
-    async fn skip_change(&mut self, oid: u32) -> Result<(), SourceError> {
+    /// Notes what is lost by skipping a change, which is `None` for a truncation.
+    async fn skip_change(&mut self, oid: u32, change: Option<&RowChange<'_>>) -> Result<(), SourceError> {
         let Transaction { commit, handled, stored, .. } = self.transaction;
-        if handled >= stored
-            && self.transaction.sink_tree.is_none()
-            && self.ledger.position.table(oid).is_none()
-            && let Some((relation, _)) = self.relations.get(&oid)
-            && self.drift.note_uncopied(self.ledger, self.session.catalog, relation, commit).await?
+        // Removing a sink's table is the remedy for a loop.
+        let is_remedy =
+            self.transaction.sink_tree.is_some() && tables::find(self.session.tables, oid).is_none();
+        if handled < stored || is_remedy || self.ledger.findings(oid) & LEFT_OUT != 0 {
+            return Ok(());
+        }
+        let Some((relation, _)) = self.relations.get(&oid) else { return Ok(()) };
+        let is_first = self.ledger.position.table(oid).is_none()
+            && self.drift.note_uncopied(self.ledger, self.session.catalog, relation, commit).await?;
+        if let Some(change) = change
+            && self.session.config.on_transient_row == OnTransientRow::Report
         {
+            self.transaction.track_skipped(relation, change);
+        }
+        let (is_insert, is_delete) =
+            change.map_or((false, true), |change| (change.is_insert, change.new.is_none()));
+        if self.note_undelivered(oid, is_insert, is_delete) || is_first {
             self.store_tables().await?;
         }
         Ok(())
+    }
+
+    /// Notes a skipped change if every row has to be delivered, and returns whether that is a new finding. A copy lacks
+    /// the rows that were deleted before it. The insert and the delete may arrive in different runs.
+    fn note_undelivered(&mut self, oid: u32, is_insert: bool, is_delete: bool) -> bool {
+        if self.session.config.on_transient_row != OnTransientRow::Deliver {
+            return false;
+        }
+        // A change after the copy is skipped only if the table is gone and another one has its name.
+        let is_replaced =
+            self.ledger.position.table(oid).is_some_and(|copied| copied.copied_at <= self.transaction.commit);
+        let Some(known) = self.ledger.stored.fingerprints.0.get_mut(&oid) else { return false };
+        let before = known.findings;
+        if is_insert {
+            known.findings |= if is_replaced { MISSED_ROWS } else { SKIPPED_INSERT };
+        } else if is_delete && before & SKIPPED_INSERT != 0 {
+            known.findings |= MISSED_ROWS;
+        }
+        known.findings != before
     }
 
     /// Skips this and all later changes of a table, which is then compared, or reported if it has left the publication.

@@ -199,3 +199,59 @@ async fn needs_stores_a_dropped_table_is_reported_while_many_others_wait_for_the
     wait_for_report(&rig, "brief").await;
     database.finish(rig).await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_events_that_a_copy_has_replaced_are_reported_until_a_resync() {
+    let create = "CREATE TABLE events (id int PRIMARY KEY); INSERT INTO events VALUES (1)";
+    for steps in [
+        [create, "DELETE FROM events"],
+        [create, "TRUNCATE events"],
+        // In these two cases, no copied table is left.
+        ["INSERT INTO items VALUES (1, 0); DELETE FROM items", "ALTER TABLE items RENAME TO events"],
+        ["ALTER TABLE items RENAME TO events; DROP PUBLICATION p", PUBLISH_ALL],
+    ] {
+        let mut database = Database::new(&format!("{ITEMS} {PUBLISH_ALL}")).await;
+        database.config.on_transient_row = OnTransientRow::Deliver;
+        let mut rig = database.start().await;
+        rig.stop().await;
+        for sql in steps {
+            database.run(sql).await;
+        }
+        rig.start(database.source()).await;
+        wait_for_report(&rig, "events").await;
+        rig.start(database.source()).await;
+        let report = wait_for_report(&rig, "events").await;
+        assert!(report.contains("not delivered") && report.contains("--table events"), "{report}");
+        // Once this row has arrived through the stream, no skipped change is left to renew the report.
+        rig.wait_until("the source streams", |rig| rig.report().state == SourceState::Running).await;
+        database.run("INSERT INTO events VALUES (2)").await;
+        database.wait_until_equal(&rig, &["events"]).await;
+        rig.handle().resync(Some("events")).await.unwrap();
+        rig.wait_until("the report ends", |rig| rig.report().divergence.is_none()).await;
+        database.finish(rig).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_new_outbox_is_reported_but_a_new_ordinary_table_is_not() {
+    for (setting, ordinary) in [
+        (OnTransientRow::Report, "INSERT INTO plain VALUES (2); DELETE FROM plain WHERE id = 1"),
+        (OnTransientRow::Deliver, "UPDATE plain SET n = 1"),
+    ] {
+        let mut database = Database::new(&format!("{ITEMS} {PUBLISH_ALL}")).await;
+        database.config.on_transient_row = setting;
+        let mut rig = database.start().await;
+        rig.stop().await;
+        database.run("CREATE TABLE plain (id int PRIMARY KEY, n int); INSERT INTO plain VALUES (1)").await;
+        database.run(ordinary).await;
+        database.run("CREATE TABLE events (id int PRIMARY KEY, n int)").await;
+        database.run("INSERT INTO events VALUES (1, 7); DELETE FROM events").await;
+        rig.start(database.source()).await;
+        let report = wait_for_report(&rig, "events").await;
+        assert!(!report.contains("plain"), "{report}");
+        assert_eq!(rig.report().discarded_rows, None);
+        database.finish(rig).await;
+    }
+}
