@@ -181,6 +181,7 @@ impl Cluster {
             problems.extend(self.dead_letter_problems(sinks));
             problems.extend(self.0.sinks.troubles());
             problems.extend(sources.iter().filter_map(source_problem));
+            problems.extend(sources.iter().filter_map(paused_divergence));
             problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
             problems.extend(self.comparison_problems());
@@ -334,6 +335,14 @@ fn source_problem(source: &SourceStatus) -> Option<HealthProblem> {
     };
     let description = format!("source {name} ({tree}){halted}: {cause}");
     Some(HealthProblem::new(kind, ProblemSubject::of_tree(tree).source(name), description))
+}
+
+/// A pause takes the place of the source's problem, but must not hide that its tree has diverged.
+fn paused_divergence(source: &SourceStatus) -> Option<HealthProblem> {
+    if source.state != "paused" || source.problem == source.divergence {
+        return None;
+    }
+    source_problem(&SourceStatus { problem: source.divergence.clone(), ..source.clone() })
 }
 
 fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
