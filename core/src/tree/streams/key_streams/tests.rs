@@ -296,6 +296,15 @@ async fn a_repair_reports_an_item_that_it_replaces_but_not_one_that_it_restores(
     for is_replaced in [false, true] {
         let mut sites = [Site::new("a", 1), Site::new("b", 2)];
         let (tree, peer, meta) = Box::pin(with_peer(&mut sites, &mut 0)).await;
+        // A repair restores a lost key only from a peer that has all later writes, such as the stream's creation.
+        let (me, mut own) = (tree.identity(), ready_groups(&tree).await);
+        own.retain_mut(|group| {
+            group.blocks.retain(|(block, _)| block.origin() == me.origin());
+            !group.blocks.is_empty()
+        });
+        peer.enroll(&me.cluster, me.incarnation).await.expect("enrolled");
+        peer.apply(own).await.expect("applied");
+        peer.advance(me.origin(), tree.0.writer.local_promise().await.expect("nothing is in flight"));
         let (peer, barred) = (Near(peer), BTreeSet::new());
         let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
         if is_replaced {
