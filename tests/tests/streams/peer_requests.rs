@@ -168,6 +168,56 @@ fn a_read_of_an_expired_stream_is_not_reported() {
     });
 }
 
+#[test]
+fn a_deletion_is_reported_until_accepted_only_if_a_missed_read_would_have_prevented_it() {
+    // The stream expires after 660 s. A read after 400 s should keep it until 1,000 s.
+    for (read_after, is_deleted, is_lost) in [(400, false, true), (400, true, false), (670, false, false)] {
+        virtual_time(async {
+            let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+            let options = StreamOptions { ttl_seconds: Some(600), ..StreamOptions::default() };
+            let (mut world, _) = linked(options).await;
+            world.cluster(0).pause_peer("b").await.expect("paused");
+            pass(read_after).await;
+            world.tree(1).stream("s").visit().await.expect("visited");
+            if is_deleted {
+                world.tree(0).stream("s").delete().await.expect("deleted");
+            }
+            pass(700).await;
+            world.tree(0).stream("s").append("new").await.expect("recreated");
+            world.cluster(0).resume_peer("b").await.expect("resumed");
+            pass(120).await;
+            world.kill_and_start(1).await;
+            pass(5).await;
+            assert_eq!(world.cluster(1).has_problem(problem_kinds::EXPIRED_EARLY), is_lost);
+            world.cluster(1).accept_loss(None).await.expect("accepted");
+            assert!(!world.cluster(1).has_problem(problem_kinds::EXPIRED_EARLY));
+        });
+    }
+}
+
+#[test]
+fn an_expiry_in_a_short_outage_is_reported_unless_the_reads_had_stopped() {
+    for (last_read, is_lost) in [(30, true), (2, false)] {
+        virtual_time(async {
+            let options = StreamOptions { ttl_seconds: Some(10), ..StreamOptions::default() };
+            let (world, [a, b]) = linked(options).await;
+            world.cluster(0).pause_peer("b").await.expect("paused");
+            for second in 1..150 {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                if second == 14 {
+                    world.cluster(0).resume_peer("b").await.expect("resumed");
+                }
+                if second <= last_read {
+                    b.stream("s").visit().await.expect("visited");
+                }
+            }
+            assert_eq!(a.stream("s").info().expect("readable"), None);
+            assert_eq!(world.cluster(1).has_problem(problem_kinds::EXPIRED_EARLY), is_lost);
+            assert!(!world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
+        });
+    }
+}
+
 /// Returns a world in which only the consumer `c` on site `home` has kept `s` alive. It has just acknowledged the first
 /// of two items, and the time to live is 600 s.
 async fn kept_by_consumer(home: usize) -> World {

@@ -85,6 +85,7 @@ impl StateApplier {
     /// Applies a group to the locked state. Returns the outcome and the size of the streams.
     pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
         self.streams.find_overwrites(state, group, &self.losses);
+        self.streams.find_early_expiries(group, &self.losses);
         find_second_outcomes(state, group, &self.losses);
         find_rival_writes(state, group, &self.losses);
         let known = self.known.get();

@@ -19,7 +19,7 @@ use super::records::{EpochRecord, StreamState, read};
 use super::room::Largest;
 use super::rules::{UnfinishedRules, rule_for};
 use super::transfer::UnfinishedLoads;
-use super::visits::{MissedVisits, RemoteProgress};
+use super::visits::{MissedVisit, MissedVisits, RemoteProgress};
 use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
@@ -83,6 +83,8 @@ pub(super) struct Slot {
     pub(super) gap: AtomicU64,
     /// When a reader's visit was last forwarded to the stream's home, in milliseconds since 1970.
     pub(super) forwarded_visit_ms: AtomicU64,
+    /// The last forwarded visit within the time to live. The stream's deletion can arrive before the answer does.
+    pub(super) timely_visit: Mutex<Option<MissedVisit>>,
     /// Whether the slot is in [`Streams::kept`].
     is_kept: AtomicBool,
     /// The index that lists this slot.
@@ -215,11 +217,17 @@ impl Streams {
             chain: Mutex::default(),
             gap: AtomicU64::new(0),
             forwarded_visit_ms: AtomicU64::new(0),
+            timely_visit: Mutex::default(),
             is_kept: AtomicBool::new(false),
             index: self.slots.clone(),
         });
         slots.insert(path, Arc::downgrade(&slot));
         slot
+    }
+
+    /// Returns the slot of a path if it is in use or cached.
+    pub(super) fn find_slot(&self, path: &str) -> Option<Arc<Slot>> {
+        self.slots.lock().get(path).and_then(Weak::upgrade)
     }
 
     /// Caches the slot of an existing stream, replacing the oldest one if the cache is full.

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use super::append::{Append, Appended};
 use super::handle::Stream;
-use crate::error::{Error, ErrorDetail};
+use crate::error::{Error, ErrorDetail, ErrorKind};
 
 /// How long a forwarded append waits for its items to arrive. They are already durable at the home.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -40,13 +40,28 @@ impl Stream {
             .inspect_err(|_| self.tree.0.streams.unforwarded.note(self.path()))
     }
 
+    /// Adds the remedy for a lost home to the error of an append, unless the home itself has rejected the items.
+    fn with_failover_advice(&self, error: &Error, home: &str) -> Error {
+        if !matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Refused) {
+            return error.clone();
+        }
+        let (path, tree) = (self.path(), &self.tree.identity().tree);
+        error.reworded(format!(
+            "{error}; if {home} is permanently lost, seal it and run `tidewire streams failover {path:?} --tree {tree}`"
+        ))
+    }
+
     async fn forward_append(&self, home: &str, append: &Append) -> Result<Appended, Error> {
-        let Ok(replica) = self.tree.replica(home) else { return Err(self.not_home(home)) };
+        let Ok(replica) = self.tree.replica(home) else {
+            return Err(self.with_failover_advice(&self.not_home(home), home));
+        };
         let items = append.items.iter().map(|item| item.slice(1..)).collect();
         let appended = replica.append(self.path(), &Append { items, ..append.clone() }).await;
         let appended = appended.map_err(|error| match error.detail() {
             Some(ErrorDetail::OutcomeUnknown) => error,
-            _ => error.reworded(format!("{}: {error}", self.not_home(home))),
+            _ => {
+                self.with_failover_advice(&error.reworded(format!("{}: {error}", self.not_home(home))), home)
+            }
         })?;
         if let Appended::Done(last) = &appended {
             let mut moved = self.slot.moved.follow();

@@ -37,10 +37,12 @@ pub enum LossKind {
     RivalConsumer,
     /// Two sites have independently added entries to one Redis stream.
     RivalEntries,
+    /// A stream has expired, because its home did not learn that this site was using it.
+    ExpiredStream,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 12] = [
+const NAMES: [(LossKind, &str); 13] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
@@ -53,6 +55,7 @@ const NAMES: [(LossKind, &str); 12] = [
     (LossKind::ReturnedKey, "returned"),
     (LossKind::RivalConsumer, "consumer"),
     (LossKind::RivalEntries, "entries"),
+    (LossKind::ExpiredStream, "stream"),
 ];
 
 /// One line of text for the first loss of each kind.

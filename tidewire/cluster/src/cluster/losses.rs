@@ -24,6 +24,10 @@ const EXPIRED_EARLY: &str = "while memory was full, this site or the sender of i
     elsewhere, such as";
 const SKIPPED_DELETE: &str = "while memory was full, this site could not store the deletes of keys that it did not have; older \
     values have arrived since and may have survived them, such as";
+const EXPIRED_STREAM: &str = "streams have expired with all their items, because their home did not learn in time that this site \
+    was reading or consuming them, such as";
+const APPEND_AGAIN: &str =
+    "append the unprocessed items again, to a stream with a longer time to live or none";
 const REUSED_OFFSETS: &str = "this site was restored and wrote before it had recovered, so these sinks of other sites may have \
     skipped or repeated stream items:";
 
@@ -88,6 +92,7 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
             format!("two homes have added to the Redis stream {keys}, so entries may have been replaced or missed"),
             "read it again with XRANGE, as well as other streams that both homes wrote".to_owned(),
         ),
+        LossKind::ExpiredStream => (problem_kinds::EXPIRED_EARLY, format!("{EXPIRED_STREAM} {keys}"), APPEND_AGAIN.to_owned()),
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("{keys} was written again, and readers that had passed it do not get the new value"),

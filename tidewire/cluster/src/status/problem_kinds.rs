@@ -101,7 +101,7 @@ problem_kinds! {
     SEED_LACKED_KEYS = "seed_lacked_keys", Degraded;
     /// A saga was committed twice, or committed although it was also aborted.
     SAGA_ENDED_TWICE = "saga_ended_twice", Degraded;
-    /// A full site has freed values whose deadlines another site had extended.
+    /// A full site has freed values whose deadlines another site had extended, or a stream expired while in use here.
     EXPIRED_EARLY = "expired_early", Degraded;
     /// A full site could not store the deletes of absent keys, and older values have arrived since.
     DELETE_SKIPPED = "delete_skipped", Degraded;
@@ -228,7 +228,7 @@ problem_kinds! {
     STREAM_KEY_MISSING = "stream_key_missing", Degraded;
     /// An item of a key stream was written again after readers could have passed it, or two homes added to a Redis stream.
     STREAM_KEY_OVERWRITTEN = "stream_key_overwritten", Degraded;
-    /// A read on this site could not renew a stream's time to live, so the stream can expire early.
+    /// A reader or consumer on this site could not renew a stream's time to live, so the stream can expire early.
     STREAM_NOT_RENEWED = "stream_not_renewed", Degraded;
     /// A stream rule cannot be applied.
     STREAM_RULE_FAILING = "stream_rule_failing", Degraded;

@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::id::TreeName;
 use crate::meta::{MetaChange, MetaStore};
 use crate::tree::handle::Tree;
-use crate::tree::streams::{Append, read, write};
+use crate::tree::streams::{Append, Appended, read, write};
 
 /// How long one round of retries may delay the other upkeep of streams.
 const RETRY_TIME: Duration = Duration::from_secs(30);
@@ -25,7 +25,7 @@ const OVERFLOW_REPORT_MILLIS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A read that the home has not learned of.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(super) struct MissedVisit {
+pub(in crate::tree::streams) struct MissedVisit {
     #[prost(string, tag = "1")]
     pub(super) path: String,
     #[prost(uint64, tag = "2")]
@@ -35,6 +35,9 @@ pub(super) struct MissedVisit {
     pub(super) touched_ms: u64,
     #[prost(uint64, tag = "4")]
     pub(super) ttl_ms: u64,
+    /// Whether the home has answered that the stream is missing, while this read should have kept it.
+    #[prost(bool, tag = "5")]
+    pub(super) was_gone: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -47,7 +50,7 @@ struct StoredVisits {
 
 impl MissedVisit {
     /// Returns the time until which this read should keep the stream.
-    fn end_ms(&self) -> u64 {
+    pub(super) fn end_ms(&self) -> u64 {
         self.read_ms.saturating_add(self.ttl_ms)
     }
 
@@ -57,16 +60,27 @@ impl MissedVisit {
         self.end_ms() / tenth == other.end_ms() / tenth
     }
 
+    /// Returns whether a renewal at `touched_ms` is too old to cover this read.
+    pub(super) fn is_after_renewal(&self, touched_ms: u64) -> bool {
+        touched_ms.saturating_add(self.ttl_ms / 10) <= self.read_ms
+    }
+
+    /// Returns whether the stream still lacks the renewal, or `None` if it is gone.
+    fn lacks_renewal(&self, tree: &Tree) -> Option<bool> {
+        let stream = tree.stream(&*self.path);
+        let chain = stream.chain().ok()?;
+        let state = stream.stored_state(chain.stretches.last()?).ok()?;
+        Some(stream.has_ttl() && self.is_after_renewal(state.touched_ms))
+    }
+
     /// Returns whether the stream can expire, or has expired, earlier than this read allows.
     fn is_owed(&self, tree: &Tree) -> bool {
-        let (stream, now_ms) = (tree.stream(&*self.path), tree.0.clock.shown_millis());
-        let state = stream.chain().ok().and_then(|chain| stream.stored_state(chain.stretches.last()?).ok());
-        let is_unrenewed = match state {
-            Some(state) => state.touched_ms.saturating_add(self.ttl_ms / 10) <= self.read_ms,
+        let now_ms = tree.0.clock.shown_millis();
+        match self.lacks_renewal(tree) {
+            Some(is_unrenewed) => is_unrenewed && (self.was_gone || now_ms < self.end_ms()),
             // A stream that is gone before its time was deleted on purpose.
-            None => now_ms.saturating_sub(self.touched_ms) >= self.ttl_ms,
-        };
-        is_unrenewed && now_ms.saturating_sub(self.read_ms) < self.ttl_ms
+            None => now_ms.saturating_sub(self.touched_ms) >= self.ttl_ms && now_ms < self.end_ms(),
+        }
     }
 }
 
@@ -81,9 +95,15 @@ struct VisitList {
 
 impl VisitList {
     /// Adds a visit. Returns whether the list has to be stored again.
-    fn insert(&mut self, visit: MissedVisit) -> bool {
+    fn insert(&mut self, mut visit: MissedVisit) -> bool {
         if let Some(known) = self.by_path.get_mut(&visit.path) {
-            let is_repeat = known.touched_ms == visit.touched_ms && known.ends_near(&visit);
+            let is_same_renewal = known.touched_ms == visit.touched_ms;
+            if is_same_renewal {
+                // Answers can arrive out of order.
+                visit.read_ms = visit.read_ms.max(known.read_ms);
+                visit.was_gone |= known.was_gone;
+            }
+            let is_repeat = is_same_renewal && known.was_gone == visit.was_gone && known.ends_near(&visit);
             *known = Arc::new(visit);
             return !is_repeat;
         }
@@ -111,7 +131,7 @@ impl VisitList {
     }
 }
 
-/// The last missed visit of each stream. It is kept for at most the stream's time to live.
+/// The last missed visit of each stream. It is kept until the stream's renewal or deletion arrives.
 #[derive(Default)]
 pub(in crate::tree) struct MissedVisits {
     list: Mutex<VisitList>,
@@ -119,6 +139,8 @@ pub(in crate::tree) struct MissedVisits {
     place: OnceLock<(Arc<dyn MetaStore>, String)>,
     /// Whether the metadata store lacks a change.
     has_changed: AtomicBool,
+    /// Whether any visit was forwarded or missed. Until then, deletions are not examined.
+    is_watching: AtomicBool,
     /// Held until a commit returns. True if the last commit failed.
     storing: tokio::sync::Mutex<bool>,
 }
@@ -134,6 +156,7 @@ impl MissedVisits {
     pub(in crate::tree) async fn load(&self, meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<(), Error> {
         let key = format!("missed_visits/{tree}");
         if let Some(bytes) = meta.get(&key).await? {
+            self.watch();
             let stored = read::<StoredVisits>(&key, &bytes).unwrap_or_default();
             let mut list = self.list.lock();
             list.overflow = stored.overflow;
@@ -147,17 +170,45 @@ impl MissedVisits {
 
     /// Records and stores a failed visit. Warns unless earlier ones are still waiting.
     pub(super) async fn note(&self, visit: MissedVisit, error: &Error) {
-        let has_changed = {
-            let mut list = self.list.lock();
-            if list.by_path.is_empty() {
-                tracing::warn!(stream = %visit.path, %error, "could not renew a stream's time to live; will retry");
-            }
-            list.insert(visit)
-        };
+        if self.list.lock().by_path.is_empty() {
+            tracing::warn!(stream = %visit.path, %error, "could not renew a stream's time to live; will retry");
+        }
+        self.add(visit).await;
+    }
+
+    /// Records and stores a visit whose stream the home did not find at `now_ms`.
+    pub(super) async fn note_gone(&self, mut visit: MissedVisit, now_ms: u64) {
+        visit.was_gone |= now_ms < visit.end_ms();
+        self.add(visit).await;
+    }
+
+    async fn add(&self, visit: MissedVisit) {
+        self.watch();
+        let has_changed = self.list.lock().insert(visit);
         if has_changed {
             self.has_changed.store(true, Ordering::SeqCst);
             self.store().await;
         }
+    }
+
+    pub(super) fn watch(&self) {
+        self.is_watching.store(true, Ordering::Release);
+    }
+
+    pub(super) fn is_watching(&self) -> bool {
+        self.is_watching.load(Ordering::Acquire)
+    }
+
+    /// Returns the time of a stream's missed visit, or 0.
+    pub(super) fn last_read_ms(&self, path: &str) -> u64 {
+        self.list.lock().by_path.get(path).map_or(0, |visit| visit.read_ms)
+    }
+
+    /// Removes and returns a stream's missed visit.
+    pub(super) fn take(&self, path: &str) -> Option<MissedVisit> {
+        let visit = self.list.lock().by_path.get(path).cloned()?;
+        self.remove(&visit);
+        Some(Arc::unwrap_or_clone(visit))
     }
 
     /// Removes a visit, unless a later one has replaced it.
@@ -187,7 +238,8 @@ impl MissedVisits {
     /// Removes the visits that no longer matter, stores the others, and sends them again.
     pub(in crate::tree::streams) async fn retry_and_store(&self, tree: &Tree) {
         for visit in self.all() {
-            if !visit.is_owed(tree) {
+            // A visit that has ended stays, because an earlier deletion may still be on its way.
+            if !visit.lacks_renewal(tree).unwrap_or_else(|| visit.is_owed(tree)) {
                 self.remove(&visit);
             }
             tokio::task::yield_now().await;
@@ -232,7 +284,7 @@ impl MissedVisits {
             let stream = tree.stream(&*visit.path);
             let Ok(chain) = stream.chain() else { continue };
             let Some(now) = chain.stretches.last() else { continue };
-            if failed_homes.contains(&now.home) {
+            if failed_homes.contains(&now.home) || visit.end_ms() <= tree.0.clock.shown_millis() {
                 continue;
             }
             // A visit stays in the list until its renewal is visible here.
@@ -240,7 +292,11 @@ impl MissedVisits {
                 stream.visit().await
             } else {
                 let Ok(replica) = tree.replica(&now.home) else { continue };
-                replica.append(&visit.path, &empty).await.map(drop)
+                let answer = replica.append(&visit.path, &empty).await;
+                if matches!(answer, Ok(Appended::Missing)) && visit.lacks_renewal(tree) == Some(true) {
+                    self.note_gone(MissedVisit::clone(&visit), tree.0.clock.shown_millis()).await;
+                }
+                answer.map(drop)
             };
             if result.is_err() {
                 failed_homes.insert(now.home.clone());
@@ -256,7 +312,13 @@ mod tests {
     use crate::tree::streams::tests::opened;
 
     fn missed(number: usize, read_ms: u64) -> MissedVisit {
-        MissedVisit { path: format!("{number:0500}"), read_ms, touched_ms: read_ms, ttl_ms: 600_000 }
+        MissedVisit {
+            path: format!("{number:0500}"),
+            read_ms,
+            touched_ms: read_ms,
+            ttl_ms: 600_000,
+            was_gone: false,
+        }
     }
 
     #[test]

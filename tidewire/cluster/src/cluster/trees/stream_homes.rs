@@ -82,7 +82,8 @@ impl Cluster {
                 }
                 let said = format!(
                     "{home} may still accept appends; run `tidewire streams move` on that site, \
-                 or seal it if it is permanently gone (tidewire peers seal {home})"
+                 or seal it if it is permanently gone (tidewire peers seal {home}); to leave its streams there, \
+                 use a narrower prefix"
                 );
                 Err(Error::new(ErrorKind::Conflict, said))
             };
@@ -146,13 +147,15 @@ impl Cluster {
         unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()
     }
 
-    /// Returns a health problem if a read on this site has failed to renew the time to live of a stream.
+    /// Returns a health problem if a reader or consumer on this site has failed to renew the time to live of a stream.
     pub(in crate::cluster) fn unrenewed_stream(&self, tree: &Tree) -> Option<HealthProblem> {
         let (path, name, site) = (tree.unrenewed_stream()?, &tree.identity().tree, self.id());
         let description = format!(
-            "stream {path:?} of tree {name} can expire early, because {site} could not tell its home of a read"
+            "stream {path:?} of tree {name} can expire early, because {site} could not tell its home of a read or a \
+             consumer's progress"
         );
-        let advice = "read the stream at its home, or let this site append to it".to_owned();
+        let advice =
+            "restore the link to its home, use the stream there, or let this site append to it".to_owned();
         let subject = ProblemSubject::of_tree(name).stream(path.to_string());
         Some(HealthProblem::new(problem_kinds::STREAM_NOT_RENEWED, subject, description).with_advice(advice))
     }
