@@ -228,7 +228,7 @@ async fn kept_by_consumer(home: usize) -> World {
     options.lease_millis = 600_000;
     consumer.create(options).await.expect("created");
     tokio::time::sleep(Duration::from_secs(400)).await;
-    let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else { panic!("there is an item") };
+    let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else { unreachable!("there is an item") };
     tokio::time::sleep(Duration::from_secs(400)).await;
     let done = [("s".to_owned(), lease.next.item.position)];
     consumer.acknowledge(lease.epoch, &done, true).await.expect("acknowledged");
@@ -296,7 +296,9 @@ async fn consumed_behind_relay(may_write: bool, items: usize) -> World {
     consumer.create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
     for _ in 0..items {
         assert!(!world.cluster(2).has_problem(problem_kinds::STREAM_NOT_RENEWED));
-        let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else { panic!("there is an item") };
+        let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else {
+            unreachable!("there is an item")
+        };
         let done = [("s".to_owned(), lease.next.item.position)];
         consumer.acknowledge(lease.epoch, &done, true).await.expect("acknowledged");
         pass(20).await;
