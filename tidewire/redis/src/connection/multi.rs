@@ -222,7 +222,8 @@ impl Execution {
             }
             // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
             // An unreadable value or a key that the site does not store must not do that either.
-            if let Err(error) = self.answers.decide(&mut keyspace, &self.commands, index)
+            let result = self.answers.decide(&mut keyspace, &self.commands, index);
+            if let Some(error) = result.err().or_else(|| self.answers.replied_error(index))
                 && (error.text().starts_with(b"OOM ")
                     || keyspace.has_failed_read()
                     || data::is_about_interest(&error))

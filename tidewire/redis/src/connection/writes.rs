@@ -104,6 +104,12 @@ impl Answers {
         result
     }
 
+    /// Returns the error in the reply of a command. A script that ends with an error counts as a success otherwise.
+    pub(super) fn replied_error(&self, index: usize) -> Option<CommandError> {
+        let text = self.replies.as_bytes()[self.start_of(index)..self.ends[index].0].strip_prefix(b"-")?;
+        Some(CommandError::from_text(text.trim_ascii_end().to_vec()))
+    }
+
     /// Appends the reply of a command whose writes are durable, and publishes its messages. Returns whether it succeeded.
     pub(super) fn copy_to(&self, index: usize, reply: &mut ReplyWriter) -> bool {
         self.messages.get(&index).into_iter().flatten().for_each(StagedMessage::commit);
