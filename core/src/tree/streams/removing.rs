@@ -121,7 +121,7 @@ impl Stream {
         let wall = self.tree.0.clock.shown_millis();
         let (is_home, state) = (self.check_home(now).is_ok(), self.state(now)?);
         let is_noted = wall < state.touched_ms.saturating_add(ttl.saturating_mul(100));
-        if is_noted {
+        if is_noted || now.options.expires_at_ms.is_some_and(|at_ms| wall >= at_ms) {
             return Ok(());
         }
         if !is_home {

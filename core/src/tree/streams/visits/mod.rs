@@ -66,6 +66,8 @@ impl Stream {
                 Ok(Appended::Missing) if awaits_deletion => {
                     streams.missed_visits.note_gone(visit, clock.shown_millis()).await;
                 }
+                // The home has renewed it by its own clock, which may be behind this one.
+                Ok(Appended::Done(_)) => _ = slot.timely_visit.lock().take_if(|last| *last == visit),
                 _ => {}
             }
         });
