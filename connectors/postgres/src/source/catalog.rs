@@ -12,7 +12,7 @@ use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Row, SimpleQueryMessage};
 
 use super::login::SESSION_SETTINGS;
-use super::position::{Lsn, Position};
+use super::position::{Lsn, Position, fingerprint};
 use super::preflight::check_wal_level;
 use super::revisions::{REVISIONS, Revisions};
 use super::rows::RowLayout;
@@ -202,6 +202,13 @@ impl<'a> Catalog<'a> {
             return Ok(Vec::new());
         }
         TableShape::parse(tables, self.query_one(&TableShape::sql(tables)).await?.get(0))
+    }
+
+    /// Returns the same hash as [`Table::publication`], even if the publication has no tables.
+    pub(super) async fn publication_hash(&self) -> Result<u32, SourceError> {
+        let sql = "SELECT concat_ws(' ', oid, pubname) FROM pg_publication WHERE pubname = $1";
+        let rows = self.query(sql, &[(&self.config.publication, Type::TEXT)]).await?;
+        Ok(rows.first().map_or(0, |row| fingerprint([row.get::<_, &str>(0)])))
     }
 
     /// Returns the published tables, ordered by OID.

@@ -9,8 +9,8 @@ use tidewire_source::{SourceContext, SourceError};
 
 use super::catalog::Catalog;
 use super::fingerprints::{
-    CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, MISSED_ROWS, OUTBOX, PARTITION_ATTACHED, TRANSIENT_ROWS,
-    UNCOPIED,
+    CHANGES_UNREAD, COLUMNS_CHANGED, LEFT_OUT, OUTBOX, PARTITION_ATTACHED, TRANSIENT_ROWS, UNCOPIED,
+    UNDELIVERED,
 };
 use super::ledger::Ledger;
 use super::pgoutput::Relation;
@@ -95,7 +95,7 @@ impl DriftWatch {
             }
         }
         let table = known.entry(relation.oid).or_default();
-        (table.name, table.findings) = (relation.name.clone(), findings);
+        (table.name, table.findings) = (relation.name.clone(), table.findings & UNDELIVERED | findings);
         self.surprises.insert(relation.oid, commit);
         Ok(true)
     }
@@ -130,8 +130,8 @@ impl DriftWatch {
             if !is_gone(*oid) {
                 return true;
             }
-            let is_unread = known.findings & (UNCOPIED | CHANGES_UNREAD | MISSED_ROWS) != 0;
-            known.findings = CHANGES_UNREAD;
+            let is_unread = known.findings & (UNCOPIED | CHANGES_UNREAD) != 0 || known.has_missed_rows();
+            known.findings = known.findings & UNDELIVERED | CHANGES_UNREAD;
             unread += usize::from(is_unread);
             is_unread && unread <= MAX_UNREAD_TABLES
         });
@@ -143,7 +143,7 @@ impl DriftWatch {
 /// too, but an outbox keeps none of the transaction's inserts, or is named as one. Returns whether that is a new finding.
 pub(super) fn check_outbox(ledger: &mut Ledger, oid: u32, keeps_inserts: bool) -> bool {
     let Some(known) = ledger.stored.fingerprints.0.get_mut(&oid) else { return false };
-    let is_outbox = !keeps_inserts || known.name.table.to_lowercase().contains("outbox");
+    let is_outbox = !keeps_inserts || known.name.is_outbox();
     let finding = if is_outbox { OUTBOX } else { TRANSIENT_ROWS };
     let is_new = known.findings & (OUTBOX | finding) == 0;
     if is_new {

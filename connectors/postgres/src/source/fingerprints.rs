@@ -29,10 +29,12 @@ pub(super) const LARGE_ROWS: u16 = 256;
 pub(super) const REQUESTED: u16 = 512;
 /// A row was inserted and deleted in one transaction, but the table does not look like an outbox.
 pub(super) const TRANSIENT_ROWS: u16 = 1024;
-/// With `OnTransientRow::Deliver`, an insert was skipped in favor of a copy that the stream has not reached yet.
+/// In a table of events, an insert was skipped in favor of a copy that the stream has not reached yet.
 pub(super) const SKIPPED_INSERT: u16 = 2048;
-/// With `OnTransientRow::Deliver`, rows may have been inserted and deleted again before the copy.
+/// In a table of events, rows may have been inserted and deleted again before the copy.
 pub(super) const MISSED_ROWS: u16 = 4096;
+/// The findings about events, which outlast every change of the table's state.
+pub(super) const UNDELIVERED: u16 = SKIPPED_INSERT | MISSED_ROWS;
 pub(super) const STALE: u16 = COLUMNS_CHANGED | PARTITION_REMOVED | PARTITION_ATTACHED;
 
 /// The number of tables that health names for each finding.
@@ -77,7 +79,7 @@ fn hash_labels(shape: &TableShape, count: u32) -> u32 {
 impl Fingerprint {
     /// Returns the fingerprint of a new copy. That does not bring back the rows of an outbox.
     pub(super) fn renewed(&self, shape: &TableShape) -> Self {
-        let findings = self.findings & (OUTBOX | TRANSIENT_ROWS | SKIPPED_INSERT | MISSED_ROWS);
+        let findings = self.findings & (OUTBOX | TRANSIENT_ROWS | UNDELIVERED);
         let (name, estimated_rows) = (self.name.clone(), self.estimated_rows);
         let mut new = Self { name, findings, estimated_rows, ..Self::default() };
         new.update(shape);
@@ -98,6 +100,11 @@ impl Fingerprint {
     pub(super) fn note_rows(&mut self, partition: u32) -> bool {
         let member = self.members.entry(partition).or_insert(Member { is_recent: true, ..Member::default() });
         !std::mem::replace(&mut member.has_rows, true)
+    }
+
+    /// Missed rows count only once the table is no longer left out, because it may never have been wanted.
+    pub(super) fn has_missed_rows(&self) -> bool {
+        self.findings & (MISSED_ROWS | LEFT_OUT) == MISSED_ROWS
     }
 
     pub(super) fn state(&self) -> TableState {
@@ -329,12 +336,8 @@ impl Fingerprints {
             };
             parts.push(format!("{}: {problem}{advice}", name_tables(&names)));
         }
-        let missed: Vec<&TableName> = self
-            .0
-            .values()
-            .filter(|known| known.findings & MISSED_ROWS != 0)
-            .map(|known| &known.name)
-            .collect();
+        let missed: Vec<&TableName> =
+            self.0.values().filter(|known| known.has_missed_rows()).map(|known| &known.name).collect();
         if !missed.is_empty() {
             parts.push(format!(
                 "{}: a copy has replaced unread changes, so any rows that were inserted and deleted before it were \

@@ -8,7 +8,7 @@ use super::catalog::Catalog;
 use super::descriptions::Descriptions;
 use super::fingerprints::{
     CHANGES_UNREAD, Fingerprint, Fingerprints, LEFT_OUT, MISSED_ROWS, REQUESTED, RESYNC, SKIPPED_INSERT,
-    STALE, UNCOPIED,
+    STALE, UNCOPIED, UNDELIVERED,
 };
 use super::position::{CopiedTable, Lsn, Position};
 use super::revisions::Revisions;
@@ -22,7 +22,7 @@ use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
 pub(super) struct StoredTables {
     pub(super) timeline: Timeline,
     /// A hash of the publication's identity.
-    publication: u32,
+    pub(super) publication: u32,
     revisions: Revisions,
     /// The tables of a position in format 2.
     pub(super) copied: Vec<CopiedTable>,
@@ -155,15 +155,17 @@ impl Ledger {
         }
     }
 
-    /// Moves the position to a snapshot from which all `tables` are copied. If every row has to be delivered, the stream
-    /// is still read to find the missed ones. That is impossible for a new publication, so its tables are reported.
+    /// Moves the position to a snapshot from which all `tables` are copied. If some of them hold events, the stream
+    /// is still read to find the missed ones. That is impossible for a new publication, so those tables are reported.
     pub(super) fn skip_to(&mut self, snapshot: Lsn, tables: &[&Table], on_transient_row: OnTransientRow) {
         let publication = tables.first().map_or(self.stored.publication, |table| table.publication);
-        if self.has_position && on_transient_row == OnTransientRow::Deliver {
-            if self.stored.publication == publication {
-                return;
-            }
-            for table in tables {
+        // Earlier releases have stored no hash, which does not mean that the publication is new.
+        let is_checked = self.stored.publication != 0 || on_transient_row == OnTransientRow::Deliver;
+        if self.has_position && is_checked {
+            for table in tables.iter().filter(|table| table.name.holds_events(on_transient_row)) {
+                if self.stored.publication == publication {
+                    return;
+                }
                 self.entry(table).findings |= MISSED_ROWS;
             }
         }
@@ -193,7 +195,8 @@ impl Ledger {
             if let Some(problem) = table.problem.or(table.denial.filter(|_| is_due || !is_kept)) {
                 self.abandon(table);
                 let known = self.entry(table);
-                (known.findings, known.detail) = (LEFT_OUT, problem.to_owned());
+                (known.findings, known.detail) =
+                    (known.findings & UNDELIVERED | LEFT_OUT, problem.to_owned());
                 continue;
             }
             if !is_kept {

@@ -137,6 +137,7 @@ impl Source for PostgresSource {
         let has_slot = catalog.wait_for_slot(stored.as_ref()).await?;
         if stored.is_none() {
             preflight::check_first_copy(&catalog, &published).await?;
+            ledger.stored.publication = catalog.publication_hash().await?;
         }
         let (tables, removed) = (ledger.admit(&published, &revisions)?, ledger.recall_removed(&published));
         // The other tables keep the description that belongs to the position, until the stream catches up.

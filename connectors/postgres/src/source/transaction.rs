@@ -308,7 +308,7 @@ impl<'a> TransactionWriter<'a> {
         // Removing a sink's table is the remedy for a loop.
         let is_remedy =
             self.transaction.sink_tree.is_some() && tables::find(self.session.tables, oid).is_none();
-        if handled < stored || is_remedy || self.ledger.findings(oid) & LEFT_OUT != 0 {
+        if handled < stored || is_remedy {
             return Ok(());
         }
         let Some((relation, _)) = self.relations.get(&oid) else { return Ok(()) };
@@ -316,6 +316,7 @@ impl<'a> TransactionWriter<'a> {
             && self.drift.note_uncopied(self.ledger, self.session.catalog, relation, commit).await?;
         if let Some(change) = change
             && self.session.config.on_transient_row == OnTransientRow::Report
+            && self.ledger.findings(oid) & LEFT_OUT == 0
         {
             self.transaction.track_skipped(relation, change);
         }
@@ -327,16 +328,16 @@ impl<'a> TransactionWriter<'a> {
         Ok(())
     }
 
-    /// Notes a skipped change if every row has to be delivered, and returns whether that is a new finding. A copy lacks
+    /// Notes a skipped change to a table of events, and returns whether that is a new finding. A copy lacks
     /// the rows that were deleted before it. The insert and the delete may arrive in different runs.
     fn note_undelivered(&mut self, oid: u32, is_insert: bool, is_delete: bool) -> bool {
-        if self.session.config.on_transient_row != OnTransientRow::Deliver {
-            return false;
-        }
         // A change after the copy is skipped only if the table is gone and another one has its name.
         let is_replaced =
             self.ledger.position.table(oid).is_some_and(|copied| copied.copied_at <= self.transaction.commit);
         let Some(known) = self.ledger.stored.fingerprints.0.get_mut(&oid) else { return false };
+        if !known.name.holds_events(self.session.config.on_transient_row) {
+            return false;
+        }
         let before = known.findings;
         if is_insert {
             known.findings |= if is_replaced { MISSED_ROWS } else { SKIPPED_INSERT };

@@ -255,3 +255,32 @@ async fn needs_stores_a_new_outbox_is_reported_but_a_new_ordinary_table_is_not()
         database.finish(rig).await;
     }
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_the_first_table_of_an_empty_publication_is_not_reported() {
+    let mut database = Database::new(PUBLISH_ALL).await;
+    database.config.on_transient_row = OnTransientRow::Deliver;
+    let rig = database.start().await;
+    // The running source finds the table and copies it. The second row arrives through the stream.
+    database.run(&format!("{ITEMS} INSERT INTO items VALUES (1, 0)")).await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    database.run("INSERT INTO items VALUES (2, 0)").await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    assert_eq!(rig.report().divergence, None);
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_missed_rows_of_a_table_named_outbox_are_reported_by_default() {
+    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL}")).await;
+    let mut rig = database.start().await;
+    rig.stop().await;
+    database.run("ALTER TABLE items RENAME TO outbox; INSERT INTO outbox VALUES (1, 0)").await;
+    database.run("DELETE FROM outbox").await;
+    rig.start(database.source()).await;
+    let report = wait_for_report(&rig, "outbox").await;
+    assert!(report.contains("not delivered"), "{report}");
+    database.finish(rig).await;
+}

@@ -316,3 +316,39 @@ async fn needs_stores_a_locked_table_postpones_the_check_of_the_publication() {
     assert!(catalog.is_any_locked(&tables).await.unwrap());
     database.run("ROLLBACK").await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_events_of_a_left_out_table_are_reported_once_it_is_readable() {
+    let mut database = Database::new(&format!("{ITEMS} {PUBLISH_ALL}")).await;
+    let password = text_file::read(database.config.password_file.as_ref().unwrap()).unwrap();
+    database.run(&format!("CREATE ROLE $SLOT LOGIN REPLICATION PASSWORD '{}'", password.trim())).await;
+    database.run("GRANT SELECT ON items TO $SLOT").await;
+    let server = database.config.url.split_once('@').unwrap().1;
+    database.config.url = format!("postgres://{}@{server}", database.config.slot);
+    database.config.on_transient_row = crate::OnTransientRow::Deliver;
+    let mut rig = database.start().await;
+    rig.stop().await;
+    database.run("CREATE TABLE events (id int PRIMARY KEY)").await;
+    // Each step is read by another run, so the findings have to outlast a restart.
+    for (id, sql) in [
+        (1, "INSERT INTO events VALUES (1)"),
+        (2, "DELETE FROM events"),
+        (3, "INSERT INTO events VALUES (2)"),
+    ] {
+        database.run(&format!("{sql}; INSERT INTO items VALUES ({id}, 0)")).await;
+        rig.start(database.source()).await;
+        database.wait_until_equal(&rig, &["items"]).await;
+        let report = super::migrations::wait_for_report(&rig, "events").await;
+        assert!(report.contains("permission denied") && !report.contains("not delivered"), "{report}");
+        rig.stop().await;
+    }
+    database.run("GRANT SELECT ON events TO $SLOT").await;
+    rig.start(database.source()).await;
+    database.wait_until_equal(&rig, &["items", "events"]).await;
+    rig.wait_until("the lost event is reported", |rig| {
+        rig.report().divergence.is_some_and(|report| report.contains("not delivered"))
+    })
+    .await;
+    database.finish(rig).await;
+}
