@@ -88,6 +88,13 @@ pub trait Source: Send + Sync + 'static {
         None
     }
 
+    /// Returns why a check for lost changes cannot run, and what to do. The arguments and `{source}` are as for
+    /// `divergence`.
+    #[doc(hidden)]
+    fn unavailable_check(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
+        None
+    }
+
     /// Returns the tables that a stored timeline lists.
     #[doc(hidden)]
     fn tables(&self, _timeline: &[u8]) -> Vec<SourceTable> {
@@ -144,6 +151,10 @@ macro_rules! forward_source {
 
             fn discarded_rows(&self, timeline: &[u8]) -> Option<String> {
                 (**self).discarded_rows(timeline)
+            }
+
+            fn unavailable_check(&self, position: &[u8], timeline: &[u8]) -> Option<String> {
+                (**self).unavailable_check(position, timeline)
             }
 
             fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {

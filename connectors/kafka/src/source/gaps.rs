@@ -19,6 +19,9 @@ pub(super) struct RetentionHistory {
     /// The greatest lag at a gap that the retention has excused since it was last looked up.
     #[prost(uint64, tag = "3")]
     excused_lag_ms: u64,
+    /// Whether the brokers withheld the topic's settings at the last lookup.
+    #[prost(bool, tag = "4")]
+    pub(super) is_hidden: bool,
 }
 
 impl RetentionHistory {

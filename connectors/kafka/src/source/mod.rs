@@ -185,6 +185,10 @@ impl Source for KafkaSource {
         causes.into_iter().flatten().reduce(|first, second| format!("{first}. {second}"))
     }
 
+    fn unavailable_check(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
+        TopicPosition::decode(position).ok()?.tombstones.unavailable_check(self.config.on_missing_key)
+    }
+
     fn response_timeout(&self) -> Option<Duration> {
         Some(self.config.connect_timeout.get())
     }

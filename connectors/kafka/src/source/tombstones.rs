@@ -69,6 +69,17 @@ impl TombstoneState {
         !self.is_policy_unknown && (self.has_fallen_behind || has_evidence)
     }
 
+    /// Returns a notice while the topic hides its settings, unless the divergence already says so.
+    pub(super) fn unavailable_check(&self, policy: OnMissingKey) -> Option<String> {
+        let is_reported = self.missing_keys > 0 && self.is_policy_unknown;
+        (self.retention.is_hidden && policy != OnMissingKey::Keep && !is_reported).then(|| {
+            "the brokers do not reveal the topic's settings, so missed tombstones can go unnoticed; grant \
+             DescribeConfigs on the topic and then pause and resume the source, or set on_missing_key = \"keep\" if \
+             the topic is not compacted"
+                .to_owned()
+        })
+    }
+
     pub(super) fn divergence(&self) -> Option<String> {
         let remedy = if self.is_policy_unknown {
             "The brokers do not say whether the topic is compacted, so these messages may just have expired. Grant \
@@ -174,6 +185,7 @@ impl TombstoneWatch {
 
     fn observe(&mut self, found: Option<Retention>, state: &mut TombstoneState) {
         self.is_hidden = Some(found.is_none());
+        state.retention.is_hidden = found.is_none();
         let retention_ms = match found {
             Some(Retention::Millis(millis)) => Some(millis),
             Some(_) => None,
@@ -257,6 +269,23 @@ impl TombstoneWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn hidden_settings_give_a_notice_until_a_lookup_succeeds() {
+        use prost::Message as _;
+
+        let has_notice = |state: &TombstoneState| state.unavailable_check(OnMissingKey::Report).is_some();
+        let mut state = TombstoneState::default();
+        let mut watch = TombstoneWatch::new(&[0], false, &mut state);
+        assert!(!has_notice(&state));
+        watch.observe(None, &mut state);
+        let stored = TombstoneState::decode(state.encode_to_vec().as_slice()).unwrap();
+        assert!(has_notice(&stored));
+        assert_eq!(stored.unavailable_check(OnMissingKey::Keep), None);
+        assert!(!has_notice(&TombstoneState { missing_keys: 1, is_policy_unknown: true, ..stored }));
+        watch.observe(Some(Retention::Forever), &mut state);
+        assert!(!has_notice(&state));
+    }
 
     #[test]
     fn only_a_position_without_a_time_is_as_old_as_the_last_message() {

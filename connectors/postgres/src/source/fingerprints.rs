@@ -33,6 +33,8 @@ pub(super) const TRANSIENT_ROWS: u16 = 1024;
 pub(super) const SKIPPED_INSERT: u16 = 2048;
 /// In a table of events, rows may have been inserted and deleted again before the copy.
 pub(super) const MISSED_ROWS: u16 = 4096;
+/// Release 0.3 has copied the table and stored no shape, so migrations before the upgrade are unknown.
+pub(super) const UNKNOWN_HISTORY: u16 = 8192;
 /// The findings about events, which outlast every change of the table's state.
 pub(super) const UNDELIVERED: u16 = SKIPPED_INSERT | MISSED_ROWS;
 pub(super) const STALE: u16 = COLUMNS_CHANGED | PARTITION_REMOVED | PARTITION_ATTACHED;
@@ -308,6 +310,20 @@ impl Fingerprints {
                  on_transient_row to \"deliver\" if readers need such rows, or else to \"skip\", and reload the \
                  configuration",
                 name_tables(&names)
+            )
+        })
+    }
+
+    /// Names the tables whose earlier migrations cannot be detected.
+    pub(super) fn unavailable_check(&self) -> Option<String> {
+        let tables = self.0.values().filter(|known| known.findings & UNKNOWN_HISTORY != 0);
+        let names: Vec<&TableName> = tables.map(|known| &known.name).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "release 0.3 copied {} and kept no record of columns and partitions, so a migration before the \
+                 upgrade may have left rows outdated or missing; run {}",
+                name_tables(&names),
+                resync_commands(&names)
             )
         })
     }

@@ -8,7 +8,7 @@ use super::catalog::Catalog;
 use super::descriptions::Descriptions;
 use super::fingerprints::{
     CHANGES_UNREAD, Fingerprint, Fingerprints, LEFT_OUT, MISSED_ROWS, REQUESTED, RESYNC, SKIPPED_INSERT,
-    STALE, UNCOPIED, UNDELIVERED,
+    STALE, UNCOPIED, UNDELIVERED, UNKNOWN_HISTORY,
 };
 use super::position::{CopiedTable, Lsn, Position};
 use super::revisions::Revisions;
@@ -189,6 +189,9 @@ impl Ledger {
                 // A node of release 0.3 may have copied it in the meantime.
                 self.entry(table).findings &= !(UNCOPIED | LEFT_OUT | CHANGES_UNREAD);
                 self.entry(table).findings |= if revised.contains(&table.oid) { RESYNC } else { 0 };
+                if !self.entry(table).has_shape() {
+                    self.entry(table).findings |= UNKNOWN_HISTORY;
+                }
             }
             let (is_due, is_kept) =
                 (self.is_due(table.oid), copied.is_some_and(|copied| copied.key == current.key));

@@ -109,6 +109,10 @@ impl Source for PostgresSource {
         StoredTables::decode(timeline).ok()?.fingerprints.divergence(&self.config)
     }
 
+    fn unavailable_check(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
+        StoredTables::decode(timeline).ok()?.fingerprints.unavailable_check()
+    }
+
     fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {
         let stored = StoredTables::decode(timeline).unwrap_or_default();
         let mut tables: Vec<_> = stored.fingerprints.0.values().map(Fingerprint::status).collect();

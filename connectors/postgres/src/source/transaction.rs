@@ -27,6 +27,8 @@ use crate::marks::Mark;
 const REREAD_PATIENCE: Duration = Duration::from_mins(1);
 /// How many skipped inserts of one transaction are remembered. A bulk load must not fill the memory.
 const MAX_SKIPPED_KEYS: usize = 10_000;
+/// How many are remembered for each table even then, so that a bulk load does not make other tables look like outboxes.
+const MIN_SKIPPED_KEYS_PER_TABLE: i64 = 100;
 
 /// The transaction that is being received.
 #[derive(Default)]
@@ -55,6 +57,8 @@ struct Transaction {
     kept_inserts: BTreeMap<u32, i64>,
     /// Hashes of the table and the replica identity of each row whose insert was skipped.
     skipped_keys: HashSet<u64>,
+    /// The number of skipped inserts into each table for which `skipped_keys` had no room.
+    untracked_inserts: BTreeMap<u32, u64>,
 }
 
 impl Transaction {
@@ -71,16 +75,27 @@ impl Transaction {
         };
         let (old, new) = (change.old.as_deref().map(hash), change.new.as_deref().map(hash));
         // A row that moves to another key still counts as inserted.
-        let was_inserted = old.is_some_and(|key| self.skipped_keys.remove(&key));
+        let mut was_inserted = old.is_some_and(|key| self.skipped_keys.remove(&key));
+        let untracked = self.untracked_inserts.entry(relation.oid).or_default();
+        // The delete of an unknown row may belong to an untracked insert, so assume that it does.
+        if !was_inserted && new.is_none() && *untracked > 0 {
+            *untracked -= 1;
+            was_inserted = true;
+        }
         if !change.is_insert && !was_inserted {
             return;
         }
-        *self.kept_inserts.entry(relation.oid).or_default() +=
-            i64::from(new.is_some()) - i64::from(was_inserted);
+        let kept = self.kept_inserts.entry(relation.oid).or_default();
+        *kept += i64::from(new.is_some()) - i64::from(was_inserted);
         if new.is_none() {
             self.transient.insert(relation.oid);
-        } else if self.skipped_keys.len() < MAX_SKIPPED_KEYS {
+        } else if was_inserted
+            || self.skipped_keys.len() < MAX_SKIPPED_KEYS
+            || *kept <= MIN_SKIPPED_KEYS_PER_TABLE
+        {
             self.skipped_keys.extend(new);
+        } else {
+            *untracked += 1;
         }
     }
 }

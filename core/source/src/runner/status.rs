@@ -80,6 +80,9 @@ pub struct SourceReport {
     /// A notice about rows that were discarded without making the tree differ.
     #[doc(hidden)]
     pub discarded_rows: Option<String>,
+    /// A notice that a check for lost changes cannot run.
+    #[doc(hidden)]
+    pub unavailable_check: Option<String>,
     /// The tables, if the source reads a database.
     #[doc(hidden)]
     pub tables: Vec<SourceTable>,
@@ -248,6 +251,10 @@ impl SourceShared {
                 report.divergence =
                     self.source.divergence(position, &timeline).map(|text| self.complete_advice(&text));
                 report.discarded_rows = self.source.discarded_rows(&timeline);
+                report.unavailable_check = self
+                    .source
+                    .unavailable_check(position, &timeline)
+                    .map(|text| self.complete_advice(&text));
                 let mut copying = report.tables.pop();
                 let newest = |stored: SourceTable| {
                     copying.take_if(|table| table.name == stored.name).unwrap_or(stored)

@@ -284,3 +284,53 @@ async fn needs_stores_missed_rows_of_a_table_named_outbox_are_reported_by_defaul
     assert!(report.contains("not delivered"), "{report}");
     database.finish(rig).await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_table_copied_by_release_0_3_has_a_notice_until_a_resync() {
+    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
+    let mut rig = database.start().await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    rig.start(WithoutFingerprints).await;
+    rig.wait_halted().await;
+    database.run("CREATE TABLE fresh (id int PRIMARY KEY)").await;
+    for id in 1..=3 {
+        rig.start(database.source()).await;
+        database.run(&format!("INSERT INTO fresh VALUES ({id})")).await;
+        database.wait_until_equal(&rig, &["fresh", "items"]).await;
+        let notice = rig.report().unavailable_check.unwrap();
+        assert!(notice.contains("--table items") && !notice.contains("fresh"), "{notice}");
+        assert_eq!(rig.report().divergence, None);
+    }
+    rig.handle().resync(Some("items")).await.unwrap();
+    rig.wait_until("the notice ends", |rig| rig.report().unavailable_check.is_none()).await;
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_transient_rows_among_many_skipped_inserts_are_reported_but_a_bulk_insert_is_not() {
+    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL}")).await;
+    let mut rig = database.start().await;
+    rig.stop().await;
+    for table in ["bulk", "rotated", "mixed", "events"] {
+        database
+            .run(&format!("CREATE TABLE {table} (id int PRIMARY KEY); INSERT INTO {table} VALUES (0)"))
+            .await;
+    }
+    // The first statement uses up the keys that the source remembers for this transaction.
+    let transaction = "
+        INSERT INTO bulk SELECT generate_series(1, 10001); UPDATE bulk SET id = -1 WHERE id = 10001;
+        INSERT INTO rotated VALUES (1); DELETE FROM rotated WHERE id = 0;
+        INSERT INTO mixed SELECT generate_series(1, 200); DELETE FROM mixed WHERE id = 200;
+        INSERT INTO events SELECT generate_series(1, 200); DELETE FROM events WHERE id > 0";
+    database.run(transaction).await;
+    database.run("INSERT INTO items VALUES (1, 0)").await;
+    rig.start(database.source()).await;
+    rig.wait_until("the transaction is read", |rig| rig.tree().get("items/1").is_some()).await;
+    let (report, notice) = (rig.report().divergence.unwrap(), rig.report().discarded_rows.unwrap());
+    let named = |text: &str| ["bulk", "rotated", "mixed", "events"].map(|table| text.contains(table));
+    assert_eq!(named(&report), [false, false, false, true], "{report}");
+    assert_eq!(named(&notice), [false, false, true, false], "{notice}");
+    database.finish(rig).await;
+}

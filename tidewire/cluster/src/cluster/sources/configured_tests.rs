@@ -12,7 +12,7 @@ use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
 use tidewire_source::testing::MemoryUpstream;
-use tidewire_source::{Source, SourceError};
+use tidewire_source::{Source, SourceContext, SourceError};
 use tokio::time::sleep;
 
 use crate::Cluster;
@@ -224,5 +224,59 @@ async fn a_tree_with_a_source_is_deleted_only_by_force_and_leaves_nothing_behind
     site.second.put("b", "v");
     site.cluster.reload(config(&[source("in", "second")])).await.expect("the reload succeeds");
     site.wait_for_key("b").await;
+    site.cluster.abort().await;
+}
+
+/// Has a divergence or else an unavailable check, once it has stored a position.
+struct SourceWithFinding {
+    upstream: MemoryUpstream,
+    has_diverged: bool,
+}
+
+#[async_trait::async_trait]
+impl Source for SourceWithFinding {
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        self.upstream.run(ctx).await
+    }
+
+    fn divergence(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
+        self.has_diverged.then(|| "rows differ".to_owned())
+    }
+
+    fn unavailable_check(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
+        (!self.has_diverged).then(|| "resync {source}".to_owned())
+    }
+}
+
+async fn site_with_finding(has_diverged: bool) -> TestSite {
+    let site = TestSite::open(&[]).await;
+    let source = SourceWithFinding { upstream: site.first.clone(), has_diverged };
+    site.cluster.add_source("t", "in", Box::new(source)).await.expect("the source is added");
+    site.first.put("a", "v");
+    site.wait_for_key("a").await;
+    site
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paused_source_still_reports_its_divergence() {
+    let site = site_with_finding(true).await;
+    let counts = || {
+        let problems = site.cluster.problems();
+        ["source_diverged", "source_stalled"]
+            .map(|kind| problems.iter().filter(|problem| problem.kind == kind).count())
+    };
+    assert_eq!(counts(), [1, 0]);
+    site.run(SourceAction::Pause).await;
+    assert_eq!(counts(), [1, 1]);
+    site.cluster.abort().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unavailable_check_of_a_source_is_only_a_notice() {
+    let site = site_with_finding(false).await;
+    let problems = site.cluster.problems();
+    let notice = problems.iter().find(|problem| problem.kind == "loss_check_unavailable");
+    assert!(notice.expect("a notice").description.contains("resync in --tree t"), "{problems:?}");
+    assert_eq!(site.cluster.status().health.state, HealthState::Ok);
     site.cluster.abort().await;
 }

@@ -55,15 +55,22 @@ impl Sources {
         running.keys().filter(|(of, _)| of == tree.as_str()).map(|(_, name)| name.clone()).collect()
     }
 
-    /// Returns a notice for each source that has discarded rows.
+    /// Returns a notice for each source that has discarded rows, or cannot check for lost changes.
     pub(super) fn notices(&self) -> Vec<HealthProblem> {
         let running = self.running.lock().clone();
-        let notices = running.iter().filter_map(|((tree, name), handle)| {
-            let description = format!("source {name} ({tree}): {}", handle.report().discarded_rows?);
-            let subject = ProblemSubject::of_tree(tree).source(name);
-            Some(HealthProblem::new(problem_kinds::SOURCE_DISCARDED_ROWS, subject, description))
-        });
-        notices.collect()
+        let mut notices = Vec::new();
+        for ((tree, name), handle) in &running {
+            let report = handle.report();
+            for (kind, cause) in [
+                (problem_kinds::SOURCE_DISCARDED_ROWS, report.discarded_rows),
+                (problem_kinds::LOSS_CHECK_UNAVAILABLE, report.unavailable_check),
+            ] {
+                let Some(cause) = cause else { continue };
+                let subject = ProblemSubject::of_tree(tree).source(name);
+                notices.push(HealthProblem::new(kind, subject, format!("source {name} ({tree}): {cause}")));
+            }
+        }
+        notices
     }
 
     /// Stops all sources at a shutdown, before the trees stop taking writes.
