@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use tidewire_cluster::RepairOptions;
 use tidewire_cluster::config::OnStall;
+use tidewire_cluster::status::problem_kinds::WRITES_DROPPED;
 use tidewire_core::id::Hlc;
 use tidewire_core::random::Random;
-use tidewire_tests::{Edge, Plan, Workload, World, virtual_time};
+use tidewire_tests::{Edge, Plan, ProblemQueries, Workload, World, virtual_time};
 
 const SMALL: usize = 2 * 1024;
 const LARGE: usize = 4 * 1024;
@@ -291,5 +293,48 @@ fn f15_who_is_cut_off_from_an_origin_waits_or_gives_up_causality_alone_as_it_is_
         assert_eq!((given_up(&world, 2), given_up(&world, 3)), (0, 20), "counted, and shown");
         world.network.heal_all();
         world.demand_convergence(Duration::from_secs(60)).await;
+    });
+}
+
+/// Writes a value that is too large for the last site, and drops its dead letter there.
+async fn write_and_drop(world: &World, key: &'static str) {
+    world.tree(0).put(key, vec![1; LARGE]).await.expect("written");
+    until("it is parked", world, |world| letters(world, 2) == 1).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    let tree = world.tree(2);
+    tree.drop_letter(tree.dead_letters()[0].dot()).await.expect("dropped");
+    world.cluster(2).demand_problem(WRITES_DROPPED, &[key, "--repair", "trees accept-loss t"]);
+}
+
+#[test]
+fn a_dropped_write_is_reported_until_it_is_overwritten_or_repaired() {
+    virtual_time(async {
+        let mut world = world(1);
+        world.start_all().await;
+        write_and_drop(&world, "large1").await;
+        world.tree(0).put("large1", "small").await.expect("written");
+        until("it is overwritten", &world, |world| has(world, 2, "large1")).await;
+        assert!(!world.cluster(2).has_problem(WRITES_DROPPED));
+
+        write_and_drop(&world, "large2").await;
+        mend(&mut world, 2).await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert!(world.cluster(2).has_problem(WRITES_DROPPED));
+        world.cluster(2).repair("t", "a", &RepairOptions::default()).await.expect("repaired");
+        assert!(has(&world, 2, "large2") && !world.cluster(2).has_problem(WRITES_DROPPED));
+    });
+}
+
+#[test]
+fn accepting_a_dropped_write_outlasts_a_crash_and_hides_no_later_one() {
+    virtual_time(async {
+        let mut world = world(1);
+        world.start_all().await;
+        write_and_drop(&world, "large1").await;
+        assert_eq!(world.cluster(2).accept_loss(Some("t")).await.expect("accepted").len(), 1);
+        world.sites[2].crash().await;
+        world.start(2).await;
+        assert!(!world.cluster(2).has_problem(WRITES_DROPPED));
+        write_and_drop(&world, "large2").await;
     });
 }

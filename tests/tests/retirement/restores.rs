@@ -112,6 +112,7 @@ fn a_seal_from_a_backup_stands_if_it_is_repeated_or_its_site_is_down_or_has_no_l
                 let backup = world.sites[0].backup();
                 restore(&mut world, backup).await;
                 until_writable(&world).await;
+                assert_eq!(cluster(&world, 0).has_problem(problem_kinds::LOSS_CHECK_UNAVAILABLE), is_down);
             }
         });
     }
@@ -178,6 +179,34 @@ fn a_restored_site_accepts_a_seed_with_the_old_writes_of_a_site_that_was_readmit
             cluster(&world, 0).resume_peer("c").await.expect("readmitted again");
             until(&world, "a has imported a seed", || count(&world, 0, "later") == 1).await;
             demand_only_the_kept_key(&world, 0);
+        });
+    }
+}
+
+#[test]
+fn a_site_that_a_restore_could_not_ask_is_reported_until_it_is_resumed_or_sealed_again() {
+    let kind = problem_kinds::LOSS_CHECK_UNAVAILABLE;
+    for (retires, resumes) in [(false, false), (false, true), (true, false), (true, true)] {
+        virtual_time(async {
+            let mut world = mesh(1, 2, |_| {}).await;
+            let backup = backup_before_readmission(&world, retires).await;
+            world.sites[1].crash().await;
+            restore(&mut world, backup).await;
+            until_writable(&world).await;
+            assert!(cluster(&world, 0).has_problem(kind), "{}", account(&world));
+            world.sites[0].crash().await;
+            world.start(0).await;
+            cluster(&world, 0).demand_problem(kind, &["peers resume b`", "peers seal b`"]);
+
+            if resumes {
+                cluster(&world, 0).resume_peer("b").await.expect("readmitted");
+            } else {
+                cluster(&world, 0).seal_site("b").await.expect("sealed again");
+                assert_eq!(cluster(&world, 0).retirements().len(), usize::from(retires));
+            }
+            assert!(!cluster(&world, 0).has_problem(kind), "{}", account(&world));
+            let (_, meta) = world.sites[0].backup();
+            assert!(meta.list("unchecked_seals/").await.expect("listed").is_empty());
         });
     }
 }

@@ -22,6 +22,8 @@ pub struct TreeLetters {
     letters: Mutex<BTreeMap<String, Letter>>,
     dropped: DroppedStore,
     dropped_deletes: DroppedStore,
+    dropped_stale: DroppedStore,
+    accepted_drops: DroppedStore,
     /// The lock to hold during each change and until its consequences are applied.
     pub turn: tokio::sync::Mutex<()>,
 }
@@ -34,6 +36,8 @@ impl TreeLetters {
     pub async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName, most_bytes: u64) -> Result<Self, Error> {
         let dropped = DroppedStore::open(meta.clone(), format!("dropped/{tree}")).await?;
         let dropped_deletes = DroppedStore::open(meta.clone(), format!("dropped_deletes/{tree}")).await?;
+        let dropped_stale = DroppedStore::open(meta.clone(), format!("dropped_stale/{tree}")).await?;
+        let accepted_drops = DroppedStore::open(meta.clone(), format!("accepted_drops/{tree}")).await?;
         // A sink's name is never empty, so no sink uses this prefix.
         let (store, all) = LetterStore::open(meta, format!("dead/{tree}//"), most_bytes).await?;
         let mut letters = BTreeMap::new();
@@ -46,6 +50,8 @@ impl TreeLetters {
             letters: Mutex::new(letters),
             dropped,
             dropped_deletes,
+            dropped_stale,
+            accepted_drops,
             turn: tokio::sync::Mutex::default(),
         })
     }
@@ -60,6 +66,18 @@ impl TreeLetters {
     #[doc(hidden)]
     pub fn dropped_deletes(&self) -> &DroppedStore {
         &self.dropped_deletes
+    }
+
+    /// Returns the store of stale writes that an operator has dropped. Only health uses it.
+    #[doc(hidden)]
+    pub fn dropped_stale(&self) -> &DroppedStore {
+        &self.dropped_stale
+    }
+
+    /// Returns the store of dropped writes and deletes whose loss an operator has accepted. Only health uses it.
+    #[doc(hidden)]
+    pub fn accepted_drops(&self) -> &DroppedStore {
+        &self.accepted_drops
     }
 
     /// Parks dead letters durably and atomically. Any that are already stored remain unchanged.

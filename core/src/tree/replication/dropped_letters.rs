@@ -6,6 +6,9 @@
 //! delete after that.
 //!
 //! A second list has the keys that outlive a dropped delete. A sink that is added later resends them after a takeover.
+//!
+//! Health reports both lists, and a third with the stale writes, which seeds treat as deleted. Accepting the loss only
+//! copies their entries to a fourth, because seeds and sinks still need them.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +18,7 @@ use futures::future::BoxFuture;
 use super::contribution_pairs::{has_newer_value, pairs};
 use super::dead_letters::check_letter;
 use crate::contract::stream_keys::is_stream_key;
-use crate::dead_letters::{Dropped, DroppedWrites, Fate, Letter};
+use crate::dead_letters::{Dropped, DroppedWrites, Fate, Letter, TreeLetters};
 use crate::error::Error;
 use crate::id::{Dot, Hlc, Version};
 use crate::record::merged::{HiddenKey, Part, contributions, is_merged_key};
@@ -104,17 +107,30 @@ impl Tree {
     /// # Errors
     /// Returns `NotFound` if there is no dead letter with this ID. Also fails if the outcome cannot be stored.
     pub async fn drop_letter(&self, dot: Dot) -> Result<(), Error> {
-        self.drop_letter_boxed(dot).await
+        self.drop_letter_boxed(dot, false).await
+    }
+
+    /// Drops a stale dead letter whose values a comparison has shown to be obsolete, so that health omits them.
+    ///
+    /// # Errors
+    /// Fails like [`drop_letter`](Self::drop_letter).
+    #[doc(hidden)]
+    pub async fn drop_compared_letter(&self, dot: Dot) -> Result<(), Error> {
+        self.drop_letter_boxed(dot, true).await
     }
 
     #[inline(never)]
-    fn drop_letter_boxed(&self, dot: Dot) -> BoxFuture<'_, Result<(), Error>> {
+    fn drop_letter_boxed(&self, dot: Dot, is_compared: bool) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let letters = self.letters()?;
             let _one = letters.turn.lock().await;
             let letter = self.waiting_letter(letters, dot)?;
             self.tell_sinks_of_drop(&letter).await?;
-            let given_up = self.given_up_with(&letter).await;
+            let (given_up, stale) = self.given_up_with(&letter).await;
+            // An accepted span must not hide a write that is dropped later.
+            let may_hide = |entry: Dropped<'_>| matches!(entry, Dropped::Until(last) if last.origin == letter.origin && last.hlc >= letter.hlc);
+            letters.accepted_drops().change(|list| list.retain(|entry| !may_hide(entry))).await?;
+            letters.dropped_stale().change(|list| list.join(&stale, |_| !is_compared)).await?;
             letters.dropped().change(|list| list.join(&given_up, |_| true)).await?;
             let note_deletes = |list: &mut DroppedWrites| {
                 let state = self.0.applied.read();
@@ -140,13 +156,13 @@ impl Tree {
         })
     }
 
-    /// Returns the writes that the state will lack once a dead letter is dropped. Stale writes are excluded: tombstones
+    /// Returns the writes that the state will lack once a dead letter is dropped. Stale writes come second: tombstones
     /// of their age have been removed, so their keys count as deleted.
-    async fn given_up_with(&self, letter: &Letter) -> DroppedWrites {
-        let mut given_up = DroppedWrites::default();
+    async fn given_up_with(&self, letter: &Letter) -> (DroppedWrites, DroppedWrites) {
+        let (mut given_up, mut stale_writes) = (DroppedWrites::default(), DroppedWrites::default());
         if check_letter(letter, usize::MAX, self.0.identity.partitions).is_err() {
             given_up.insert_span(letter.origin, letter.hlc, self.last_beside(letter).await);
-            return given_up;
+            return (given_up, stale_writes);
         }
         let state = self.0.applied.read();
         for record in letter.parsed() {
@@ -158,11 +174,54 @@ impl Tree {
             } else {
                 !state.has_since(record.key, version)
             };
-            if record.kind == Kind::Set && !stale && is_lacking {
-                given_up.insert(version, record.key);
+            if record.kind == Kind::Set && is_lacking {
+                let list = if stale { &mut stale_writes } else { &mut given_up };
+                list.insert(version, record.key);
             }
         }
-        given_up
+        (given_up, stale_writes)
+    }
+
+    /// Returns the dropped writes and deletes whose effect the state may still lack.
+    fn unrepaired_drops(&self, letters: &TreeLetters) -> DroppedWrites {
+        let (mut list, deletes) = (letters.dropped().get(), letters.dropped_deletes().get());
+        list.join(&letters.dropped_stale().get(), |_| true);
+        if list.is_empty() && deletes.is_empty() {
+            return list;
+        }
+        let interest = self.interest();
+        let state = self.0.applied.read();
+        list.retain(|entry| state.lacks(entry));
+        list.join(&deletes, |delete| still_survives(&state, delete));
+        list.retain(|entry| match entry {
+            Dropped::Write(_, key) => interest.contains(key),
+            // An open span comes from a widened interest, and not from a dead letter.
+            Dropped::Until(last) => last.hlc != Hlc::MAX,
+        });
+        list
+    }
+
+    /// Returns the dropped writes and deletes that were neither repaired, superseded nor accepted as lost.
+    #[doc(hidden)]
+    pub fn unaccepted_drops(&self) -> DroppedWrites {
+        let Some(letters) = &self.0.letters else { return DroppedWrites::default() };
+        let (mut list, accepted) = (self.unrepaired_drops(letters), letters.accepted_drops().get());
+        list.retain(|entry| !accepted.lists(entry));
+        list
+    }
+
+    /// Durably accepts the loss of the [`unaccepted_drops`](Self::unaccepted_drops), and returns them.
+    ///
+    /// # Errors
+    /// Fails if the decision cannot be stored.
+    #[doc(hidden)]
+    pub async fn accept_drops(&self) -> Result<DroppedWrites, Error> {
+        let Some(letters) = &self.0.letters else { return Ok(DroppedWrites::default()) };
+        let reported = self.unaccepted_drops();
+        if !reported.is_empty() {
+            letters.accepted_drops().change(|list| *list = self.unrepaired_drops(letters)).await?;
+        }
+        Ok(reported)
     }
 
     /// Returns the HLC of the last record in a dead letter's block. The log retains the block while the dead letter
@@ -217,7 +276,8 @@ impl Tree {
             let state = applied.read();
             list.retain(|dropped| state.lacks(dropped));
         });
-        let changed = changed.await;
+        let stale = letters.dropped_stale().change(|list| list.retain(|entry| applied.read().lacks(entry)));
+        let changed = changed.await.and(stale.await);
         if let Err(error) = &changed {
             tracing::warn!(
                 tree = %self.0.identity.tree,

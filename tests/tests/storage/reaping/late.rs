@@ -167,3 +167,20 @@ fn f17_f18_a_site_that_was_sealed_out_and_returns_loses_nothing_that_it_alone_ha
     }
     assert!(late > 20, "{late}");
 }
+
+#[test]
+fn a_dropped_stale_write_is_reported_unless_it_was_compared_or_its_key_is_written_again() {
+    virtual_time(async {
+        let world = meets("1MiB").await;
+        let tree = world.tree(0);
+        let letters = tree.dead_letters();
+        tree.drop_compared_letter(letters[0].dot()).await.expect("dropped");
+        assert!(tree.unaccepted_drops().is_empty());
+        tree.drop_letter(letters[1].dot()).await.expect("dropped");
+        assert_eq!(tree.unaccepted_drops().len(), 1);
+        for key in ["k", "of b alone"] {
+            write(&world, 0, key).await;
+        }
+        assert!(tree.unaccepted_drops().is_empty());
+    });
+}

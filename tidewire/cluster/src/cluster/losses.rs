@@ -1,6 +1,7 @@
 //! Reports the losses that trees have noted, and ends the reports of lost data once an operator has accepted them. No restart
 //! or handover does that.
 
+use tidewire_core::dead_letters::DroppedWrites;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{LossKind, Tree};
@@ -18,6 +19,30 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
     let (kind, description, remedy) = explain(name, loss, keys);
     HealthProblem::new(kind, ProblemSubject::of_tree(name), format!("tree {name}: {description}"))
         .with_advice(format!("{remedy}; then run `tidewire trees accept-loss {name}`"))
+}
+
+/// Returns a notice while a tree lacks the effect of dropped dead letters.
+pub(super) fn dropped_writes(tree: &Tree) -> Option<HealthProblem> {
+    describe_drops(tree, &tree.unaccepted_drops())
+}
+
+fn describe_drops(tree: &Tree, drops: &DroppedWrites) -> Option<HealthProblem> {
+    if drops.is_empty() {
+        return None;
+    }
+    let name = &tree.identity().tree;
+    let example =
+        drops.writes().next().map(|(_, key)| format!(", for example in \"{}\"", key.escape_ascii()));
+    let description = format!(
+        "tree {name}: this site counts as a replica of writes that were dropped, and may differ from its peers{}",
+        example.unwrap_or_default()
+    );
+    let advice = format!(
+        "fix the cause of the dead letters and run `tidewire verify {name} --peer PEER --repair`; if the notice \
+         remains although the sites agree, or you do not need the writes, run `tidewire trees accept-loss {name}`"
+    );
+    let subject = ProblemSubject::of_tree(name);
+    Some(HealthProblem::new(problem_kinds::WRITES_DROPPED, subject, description).with_advice(advice))
 }
 
 const EXPIRED_EARLY: &str = "while memory was full, this site or the sender of its seed freed values whose deadlines were extended \
@@ -104,7 +129,7 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
 impl Cluster {
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
-    /// These are `saga_ended_twice`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
+    /// These are `saga_ended_twice`, `writes_dropped`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
     /// `delete_skipped`, `deleted_key_returned`, `consumer_ran_twice` and `stream_key_overwritten` of one tree. They
     /// include its `keys_differ` about a peer that the run history cannot confirm, and its `sink_may_differ` about the
     /// sinks of other sites. Without a tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may
@@ -131,6 +156,8 @@ impl Cluster {
         for tree in &trees {
             self.0.log_ends.accept(tree, self.0.meta.store().as_ref()).await?.into_iter().for_each(&mut note);
             self.accept_split_batches(tree).await?.into_iter().for_each(&mut note);
+            let drops = tree.accept_drops().await?;
+            describe_drops(tree, &drops).into_iter().for_each(&mut note);
             let end = tree.size().log.next;
             for (kind, keys) in tree.loss_notes().accept(end).await? {
                 note(describe(tree, kind, &keys));

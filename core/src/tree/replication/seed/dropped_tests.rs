@@ -178,3 +178,16 @@ async fn a_sealed_site_keeps_the_writes_that_a_widened_site_went_without() {
     seed(&b, &a).await.expect("seeded");
     assert!(b.get("only-here").is_some() && !listed(Interest::all()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_spares_a_dropped_write_whose_loss_was_accepted() {
+    let [mut at_a, mut at_b] = [("a", 1), ("b", 2)].map(|(name, n)| Site::new(name, n));
+    let a = origin(&mut at_a).await;
+    let b = open(&mut at_b, &MemDisk::new(), &[&a]).await;
+    drop_big(&b, &a, |letter| letter).await;
+    assert_eq!(b.accept_drops().await.expect("accepted").len(), 1);
+    assert!(b.unaccepted_drops().is_empty());
+    a.enroll(&b.identity().cluster, b.identity().incarnation).await.expect("enrolls");
+    seed(&a, &b).await.expect("seeded");
+    assert!(a.get("big").is_some() && dropped(&b) == 1);
+}

@@ -19,7 +19,7 @@ use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
 
-use super::old_seals::OldSeals;
+use super::old_seals::{OldSeals, UncheckedSeals};
 use super::seed_retries::SeedRetries;
 use super::{RESTORE_END, RESTORED};
 use crate::cluster::handle::Cluster;
@@ -45,6 +45,7 @@ pub(in crate::cluster) struct RestoreState {
     dead_ends: Mutex<Vec<HealthProblem>>,
     /// The sites that an operator has sealed since the start.
     confirmed_seals: Mutex<BTreeSet<ClusterId>>,
+    unchecked_seals: UncheckedSeals,
     /// The value of [`RESTORE_END`], or zero if the site was never restored.
     end: Mutex<Hlc>,
 }
@@ -99,6 +100,7 @@ impl Cluster {
     /// Checks whether this site was restored and has not caught up. Must run before any tree opens, because a tree may
     /// write on its own.
     pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
+        self.unchecked_seals().load(self).await?;
         let meta = self.0.meta.store();
         if let Some(stored) = meta.get(RESTORE_END).await? {
             match <[u8; 8]>::try_from(&stored[..]) {
@@ -155,10 +157,15 @@ impl Cluster {
     }
 
     /// Notes that an operator has sealed a site, which settles any doubt about its seal in a restored backup.
-    pub(in crate::cluster) fn confirm_seal(&self, site: &ClusterId) {
+    pub(in crate::cluster) async fn confirm_seal(&self, site: &ClusterId) -> Result<(), Error> {
         if self.catching_up().is_some() {
             self.0.restored.confirmed_seals.lock().insert(site.clone());
         }
+        self.unchecked_seals().remove(self, site).await
+    }
+
+    pub(in crate::cluster) fn unchecked_seals(&self) -> &UncheckedSeals {
+        &self.0.restored.unchecked_seals
     }
 
     pub(super) fn confirmed_seals(&self) -> BTreeSet<ClusterId> {
@@ -273,10 +280,11 @@ impl Cluster {
             }
             return Ok(false);
         }
-        self.end_catching_up().await.map(|()| true)
+        self.end_catching_up(seals).await.map(|()| true)
     }
 
-    async fn end_catching_up(&self) -> Result<(), Error> {
+    async fn end_catching_up(&self, seals: &OldSeals) -> Result<(), Error> {
+        seals.store_unasked(self).await?;
         let trees = self.trees();
         for tree in &trees {
             tree.settle_own_parts(&trees).await?;

@@ -5,22 +5,29 @@
 //! of its writes that peer has. More than the backup contains means that the peer took part after the backup was taken.
 //!
 //! A sealed peer cannot readmit itself, so its answer only blocks writes until an operator resumes it or seals it again.
-//! A peer that cannot be reached only causes a warning, because that is the normal state of a sealed site.
+//! A peer that cannot be reached only causes a notice, because that is the normal state of a sealed site. The notice is
+//! stored, and the same two commands end it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
+use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::meta::MetaChange;
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
 
 use crate::cluster::handle::Cluster;
+use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The delay before the sealed sites are asked. In that time an embedding program adds its peers, and the reports of the
 /// other sites arrive, which may contain the readmission of a retired site.
 const CHECK_DELAY: Duration = Duration::from_secs(3);
+/// The prefix of the metadata keys of [`UncheckedSeals`].
+const UNCHECKED: &str = "unchecked_seals/";
 
 /// The sites that were sealed or retired when a restored site started.
 #[derive(Debug)]
@@ -30,6 +37,8 @@ pub(super) struct OldSeals {
     sites: BTreeSet<ClusterId>,
     /// Why the seal of a site may be outdated. This is kept if the site becomes unreachable again.
     doubts: BTreeMap<ClusterId, String>,
+    /// The sites that the last check could not ask.
+    unasked: BTreeSet<ClusterId>,
     /// Whether the sites have been asked since the last wait for anything else.
     is_checked: bool,
 }
@@ -42,6 +51,7 @@ impl OldSeals {
             records: cluster.trees().iter().map(records).collect(),
             sites: excluded_sites(cluster),
             doubts: BTreeMap::new(),
+            unasked: BTreeSet::new(),
             is_checked: false,
         }
     }
@@ -72,14 +82,18 @@ impl OldSeals {
         sleep(CHECK_DELAY).await;
         let calls: Vec<_> = self.sites.iter().map(|site| ask(cluster, site, &self.records)).collect();
         let answers = join_all(calls).await;
+        self.unasked.clear();
         for (site, answer) in self.sites.iter().zip(answers) {
             match answer {
                 SealAnswer::NoLaterWrites => {}
-                SealAnswer::Unknown => tracing::warn!(
-                    %site,
-                    "cannot ask a sealed or retired site for later writes; if it was readmitted after the backup, run \
-                     `tidewire peers resume {site}` before clients write here"
-                ),
+                SealAnswer::Unknown => {
+                    tracing::warn!(
+                        %site,
+                        "cannot ask a sealed or retired site for later writes; if it was readmitted after the backup, \
+                         run `tidewire peers resume {site}` before clients write here"
+                    );
+                    self.unasked.insert(site.clone());
+                }
                 SealAnswer::Doubt(doubt) => {
                     tracing::warn!(%site, reason = %doubt, "a seal in the restored backup may be outdated");
                     self.doubts.insert(site.clone(), doubt);
@@ -87,6 +101,78 @@ impl OldSeals {
             }
         }
         self.is_checked = true;
+    }
+
+    /// Stores the sites that could not be asked. Call this before the restore ends, so that a crash cannot lose them.
+    pub(super) async fn store_unasked(&self, cluster: &Cluster) -> Result<(), Error> {
+        let unchecked = cluster.unchecked_seals();
+        let _turn = unchecked.turn.lock().await;
+        let (excluded, confirmed) = (excluded_sites(cluster), cluster.confirmed_seals());
+        for site in &self.unasked {
+            if excluded.contains(site) && !confirmed.contains(site) {
+                cluster
+                    .0
+                    .meta
+                    .store()
+                    .commit(vec![MetaChange::put(format!("{UNCHECKED}{site}"), "1")])
+                    .await?;
+                unchecked.sites.lock().insert(site.clone());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The sealed or retired sites that a restore could not ask. Asking later would prove nothing, because this site's new
+/// writes count as if they were the lost ones.
+#[derive(Debug, Default)]
+pub(in crate::cluster) struct UncheckedSeals {
+    sites: Mutex<BTreeSet<ClusterId>>,
+    /// Held while a change is stored.
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl UncheckedSeals {
+    pub(super) async fn load(&self, cluster: &Cluster) -> Result<(), Error> {
+        let stored = cluster.0.meta.store().list(UNCHECKED).await?;
+        let sites =
+            stored.into_iter().filter_map(|(key, _)| ClusterId::new(key.strip_prefix(UNCHECKED)?).ok());
+        *self.sites.lock() = sites.collect();
+        Ok(())
+    }
+
+    /// Durably ends the notice about a site that was resumed or sealed again.
+    pub(in crate::cluster) async fn remove(&self, cluster: &Cluster, site: &ClusterId) -> Result<(), Error> {
+        let _turn = self.turn.lock().await;
+        let is_listed = self.sites.lock().contains(site);
+        if is_listed {
+            cluster.0.meta.store().commit(vec![MetaChange::delete(format!("{UNCHECKED}{site}"))]).await?;
+            self.sites.lock().remove(site);
+        }
+        Ok(())
+    }
+
+    pub(in crate::cluster) fn notices(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        let sites = self.sites.lock().clone();
+        if sites.is_empty() {
+            return Vec::new();
+        }
+        let describe = |site: &ClusterId| {
+            let description = format!(
+                "after a restore or a rejoin, this site could not ask the sealed or retired site {site} whether it has \
+                 later writes from this site"
+            );
+            let advice = format!(
+                "if {site} was readmitted after the backup, make sure that it is a peer and run `tidewire peers resume \
+                 {site}` here; otherwise run `tidewire peers seal {site}` here, which leaves a retirement in place"
+            );
+            let subject = ProblemSubject::site().peer(site);
+            HealthProblem::new(problem_kinds::LOSS_CHECK_UNAVAILABLE, subject, description)
+                .with_advice(advice)
+        };
+        // An older release resumes a site without removing its entry.
+        let excluded = excluded_sites(cluster);
+        sites.intersection(&excluded).map(describe).collect()
     }
 }
 

@@ -80,6 +80,7 @@ impl Cluster {
                 self.request_comparisons(&self.trees()).await?;
             }
             self.0.links.resume(&id).await?;
+            self.unchecked_seals().remove(self, &id).await?;
         }
         self.0.links.connect(&self.0.random).await
     }

@@ -424,6 +424,7 @@ impl Cluster {
         }
         if site != self.id() {
             self.0.links.resume(site).await.or_else(unless_missing)?;
+            self.unchecked_seals().remove(self, site).await?;
             self.0.links.connect(&self.0.random).await?;
         }
         // The sinks of a damaged tree could not be resumed, so the record has to keep them.

@@ -98,7 +98,7 @@ impl Cluster {
             }
             let behind_seeds = self.trees_behind_seeds(lost.tag());
             let freed_bytes = self.0.links.seal(&lost).await?;
-            self.confirm_seal(&lost);
+            self.confirm_seal(&lost).await?;
             let mut unfetched: Vec<String> =
                 sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
             unfetched.extend(behind_seeds.keys().map(|tree| {

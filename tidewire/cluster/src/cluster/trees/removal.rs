@@ -179,6 +179,8 @@ impl Cluster {
         gone.extend(
             [
                 "dropped_deletes",
+                "dropped_stale",
+                "accepted_drops",
                 "freed",
                 "losses",
                 "accepted_losses",

@@ -273,7 +273,7 @@ impl Planner<'_> {
                     return Ok(Outcome::Refused(format!("tree {name}: {error}")));
                 }
                 Err(error) if error.kind() == ErrorKind::Conflict => {
-                    self.tree.drop_letter(letter.dot()).await?;
+                    self.tree.drop_compared_letter(letter.dot()).await?;
                     dropped += 1;
                 }
                 Err(error) => return Err(error),
