@@ -7,6 +7,7 @@ use bytes::Bytes;
 use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{Append, Claimed, ConsumerOptions, ErrorKind, Source, StreamOptions, Tree};
+use tidewire_core::clock::WallClock;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, ProblemQueries, World, stream_items, virtual_time};
 
@@ -216,6 +217,65 @@ fn an_expiry_in_a_short_outage_is_reported_unless_the_reads_had_stopped() {
             assert!(!world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
         });
     }
+}
+
+#[test]
+fn an_early_expiry_that_arrives_in_a_seed_is_reported() {
+    virtual_time(async {
+        let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+        let (world, [_, b]) =
+            linked(StreamOptions { ttl_seconds: Some(600), ..StreamOptions::default() }).await;
+        world.cluster(0).pause_peer("b").await.expect("paused");
+        pass(400).await;
+        b.stream("s").visit().await.expect("visited");
+        pass(700).await;
+        world.cluster(1).reseed("a", None).await.expect("requested");
+        world.cluster(0).resume_peer("b").await.expect("resumed");
+        pass(180).await;
+        assert!(world.cluster(1).has_problem(problem_kinds::EXPIRED_EARLY));
+        assert!(!world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
+    });
+}
+
+#[test]
+fn a_renewal_by_a_slower_clock_is_no_early_expiry() {
+    virtual_time(async {
+        let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+        let (world, [a, b]) =
+            linked(StreamOptions { ttl_seconds: Some(10), ..StreamOptions::default() }).await;
+        pass(2).await;
+        world.sites[1].clock.set_offset(4_000);
+        b.stream("s").visit().await.expect("visited");
+        pass(1).await;
+        // The pause keeps the reader's clock out of the deletion's version.
+        world.cluster(0).pause_peer("b").await.expect("paused");
+        // The home keeps the stream for 11 s after the read. The reader's time suggests 14 s.
+        pass(11).await;
+        assert_eq!(a.stream("s").append("new").await.expect("recreated").number, 1);
+        world.cluster(0).resume_peer("b").await.expect("resumed");
+        pass(180).await;
+        assert!(!world.cluster(1).has_problem(problem_kinds::EXPIRED_EARLY));
+    });
+}
+
+#[test]
+fn a_read_after_the_fixed_expiry_is_not_reported() {
+    virtual_time(async {
+        let pass = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+        let (world, [a, b]) = linked(StreamOptions::default()).await;
+        let expires_at_ms = Some(world.sites[0].clock.now_millis() + 350_000);
+        let options = StreamOptions { ttl_seconds: Some(600), expires_at_ms, ..StreamOptions::default() };
+        a.stream("fixed").create(options, Append::default()).await.expect("created");
+        pass(5).await;
+        world.cluster(0).pause_peer("b").await.expect("paused");
+        pass(400).await;
+        b.stream("fixed").visit().await.expect("visited");
+        pass(60).await;
+        assert!(!world.cluster(1).has_problem(problem_kinds::STREAM_NOT_RENEWED));
+        world.cluster(0).resume_peer("b").await.expect("resumed");
+        pass(300).await;
+        assert!(!world.cluster(1).has_problem(problem_kinds::EXPIRED_EARLY));
+    });
 }
 
 /// Returns a world in which only the consumer `c` on site `home` has kept `s` alive. It has just acknowledged the first

@@ -16,7 +16,7 @@ use crate::tree::commit::rival_writes::find_rival_writes;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
 use crate::tree::sagas::find_second_outcomes;
-use crate::tree::store::{GroupOutcome, State};
+use crate::tree::store::{LossWatch, GroupOutcome, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
@@ -85,19 +85,22 @@ impl StateApplier {
     /// Applies a group to the locked state. Returns the outcome and the size of the streams.
     pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
         self.streams.find_overwrites(state, group, &self.losses);
-        self.streams.find_early_expiries(group, &self.losses);
+        self.streams.find_early_expiries(state, group, &self.losses);
         find_second_outcomes(state, group, &self.losses);
         find_rival_writes(state, group, &self.losses);
         let known = self.known.get();
         let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
-        self.examine_late_writes(state, group);
+        let mut watch = self.merging.loss_watch.lock();
+        if let Some(key) = watch.unmerged_deadline.take() {
+            self.losses.note_key(LossKind::UnmergedDeadline, &key);
+        }
+        self.examine_late_writes(state, group, &watch);
         (outcome, state.stream_bytes())
     }
 
     /// Notes a loss if an applied group has a put that a full site should have deleted, or extends a value that it has
     /// freed. By the next collection, either may have expired or been replaced.
-    fn examine_late_writes(&self, state: &State, group: &Group) {
-        let watch = self.merging.loss_watch.lock();
+    fn examine_late_writes(&self, state: &State, group: &Group, watch: &LossWatch) {
         if !watch.freed.is_watching() && !watch.skipped.is_watching() {
             return;
         }

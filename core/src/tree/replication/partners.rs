@@ -187,16 +187,16 @@ impl Tree {
     pub async fn load_partners(&self, meta: Arc<dyn MetaStore>) -> Result<(), Error> {
         let (name, end) = (&self.0.identity.tree, self.0.storage.bounds().next);
         // The store serves concurrent reads in one round, so they wait only once for its thread and for other commits.
-        Box::pin(try_join4(
+        Box::pin(try_join3(
             self.load_partner_record(meta.as_ref()),
             self.0.recovered_rows.load(meta.as_ref(), name),
             self.loss_notes().load(meta.clone(), name, end),
-            self.0.streams.missed_visits.load(meta.clone(), name),
         ))
         .await?;
         self.0.partners.meta.get_or_init(|| meta.clone());
         // Once these are loaded, they rely on the notes of losses being stored.
-        Box::pin(try_join3(
+        Box::pin(try_join4(
+            self.0.streams.missed_visits.load(meta.clone(), self),
             self.load_early_expiry(meta.clone()),
             self.load_skipped_deletes(meta),
             self.load_lone_parts(),

@@ -85,6 +85,8 @@ pub(super) struct Slot {
     pub(super) forwarded_visit_ms: AtomicU64,
     /// The last forwarded visit within the time to live. The stream's deletion can arrive before the answer does.
     pub(super) timely_visit: Mutex<Option<MissedVisit>>,
+    /// The epoch of the last deletion that was examined for an early expiry.
+    pub(super) deleted_epoch: Mutex<Option<StreamEpoch>>,
     /// Whether the slot is in [`Streams::kept`].
     is_kept: AtomicBool,
     /// The index that lists this slot.
@@ -218,6 +220,7 @@ impl Streams {
             gap: AtomicU64::new(0),
             forwarded_visit_ms: AtomicU64::new(0),
             timely_visit: Mutex::default(),
+            deleted_epoch: Mutex::default(),
             is_kept: AtomicBool::new(false),
             index: self.slots.clone(),
         });

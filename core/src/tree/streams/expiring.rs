@@ -7,7 +7,7 @@ use super::catalog::StreamCatalog;
 use super::handle::{Stream, StreamOptions};
 use super::key_streams::start_key_streams;
 use super::rules::start_rules;
-use super::visits::start_renewals;
+use super::visits::{start_renewals, start_storing_visits};
 use crate::error::Error;
 use crate::opaque::Opaque;
 use crate::tasks::BackgroundLoop;
@@ -27,6 +27,7 @@ pub(in crate::tree) fn resume_upkeep(tree: &Tree) {
 pub(super) fn start_upkeep(tree: &Tree) {
     start_rules(tree);
     start_renewals(tree);
+    start_storing_visits(tree);
     start_key_streams(tree);
     let expiry = watch(Arc::downgrade(&tree.0), tree.0.tasks.background_loop(PAUSE));
     tree.0.tasks.spawn_until_stopped(format!("expiry of streams of {}", tree.0.identity.tree), expiry);

@@ -125,7 +125,7 @@ impl Stream {
             return Ok(());
         }
         if !is_home {
-            self.forward_visit(&now.home, wall, state.touched_ms, ttl);
+            self.forward_visit(now, wall, state.touched_ms, ttl);
         } else if !self.has_expired(now, &state) {
             let note = move |state: &mut StreamState| {
                 state.touched_ms = state.touched_ms.max(wall);

@@ -49,10 +49,14 @@ const EXPIRED_EARLY: &str = "while memory was full, this site or the sender of i
     elsewhere, such as";
 const SKIPPED_DELETE: &str = "while memory was full, this site could not store the deletes of keys that it did not have; older \
     values have arrived since and may have survived them, such as";
-const EXPIRED_STREAM: &str = "streams have expired with all their items, because their home did not learn in time that this site \
+const EXPIRED_STREAM: &str = "streams may have expired with all their items, because their home did not learn in time that this site \
     was reading or consuming them, such as";
 const APPEND_AGAIN: &str =
     "append the unprocessed items again, to a stream with a longer time to live or none";
+const UNMERGED: &str = "deadlines were set by the rules of release 0.3, so a concurrent write on another site may have been \
+    undone or may have lost its deadline, in keys such as";
+const MERGE_DEADLINES: &str = "connect or upgrade the sites that `tidewire status` names and keep keys under 4,080 bytes, or \
+    write each expiring key on one site";
 const REUSED_OFFSETS: &str = "this site was restored and wrote before it had recovered, so these sinks of other sites may have \
     skipped or repeated stream items:";
 
@@ -118,6 +122,7 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
             "read it again with XRANGE, as well as other streams that both homes wrote".to_owned(),
         ),
         LossKind::ExpiredStream => (problem_kinds::EXPIRED_EARLY, format!("{EXPIRED_STREAM} {keys}"), APPEND_AGAIN.to_owned()),
+        LossKind::UnmergedDeadline => (problem_kinds::DEADLINE_NOT_MERGED, format!("{UNMERGED} {keys}"), MERGE_DEADLINES.to_owned()),
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("{keys} was written again, and readers that had passed it do not get the new value"),
