@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::join_all;
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -61,11 +61,13 @@ pub async fn mailbox_conformance<M: Mailbox>(mut open: impl FnMut() -> M) {
     let rule = "messages that were not removed are still there after reopening";
     assert!(ends.is_listed_soon(&channel, &kept).await, "{rule}");
     assert_eq!(ends.get(&channel, kept[1]).await, Some("never read".into()), "{rule}");
-    let channels = succeed("channels succeeds", reopened.channels()).await;
-    assert!(
-        channels.is_empty() || channels.contains(&channel),
-        "channels lists all channels, or none at all"
-    );
+    let is_listed = async {
+        match reopened.channels().await {
+            Err(error) if error.kind() == ErrorKind::Refused => Ok(true),
+            listed => listed.map(|channels| channels.contains(&channel)),
+        }
+    };
+    assert!(succeed("channels succeeds", is_listed).await, "channels lists all channels");
 }
 
 fn tree(name: &str) -> TreeName {

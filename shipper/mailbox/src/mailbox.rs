@@ -145,13 +145,13 @@ pub trait Mailbox: Send + Sync + 'static {
 
     /// Returns the channels that have messages, in any order. It may include empty ones.
     ///
-    /// With this, a site reports the bundles of a tree that it does not have. By default it returns none, and such
-    /// bundles go unnoticed.
+    /// With this, a site reports the bundles of a tree that it does not have. The default fails with `Refused`, and
+    /// health then gives notice that such bundles go unreported.
     ///
     /// # Errors
     /// Fails if the mailbox cannot be read.
     async fn channels(&self) -> Result<Vec<Channel>, Error> {
-        Ok(Vec::new())
+        Err(Error::new(ErrorKind::Refused, "its plugin does not implement `channels`"))
     }
 
     /// Returns the size of the largest message that can be stored, which must be at least 64 KiB. Larger writes are split

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidewire_core::causal::Watermarks;
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tasks::Tasks;
 
@@ -34,11 +34,17 @@ pub enum TreeReading {
 #[derive(Debug, Default)]
 pub struct UnreadMail {
     resume_at: BTreeMap<TreeName, MessageId>,
+    unlisted: Option<String>,
 }
 
 impl UnreadMail {
+    /// Returns why the inbox refused to name its channels in the last search.
+    pub fn unlisted(&self) -> Option<&str> {
+        self.unlisted.as_deref()
+    }
+
     /// Returns the trees that no receiver reads, but that have an authentic bundle with writes that the site `me` lacks.
-    /// If the inbox names no channels, only `own_trees` are searched.
+    /// If the inbox refuses to name its channels, only `own_trees` are searched.
     ///
     /// # Errors
     /// Fails if the inbox or the metadata store cannot be read.
@@ -51,10 +57,15 @@ impl UnreadMail {
         reading: &(dyn Fn(&TreeName) -> TreeReading + Sync),
     ) -> Result<Vec<TreeName>, Error> {
         let Some(inbox) = &peer.inbox else { return Ok(Vec::new()) };
-        let (mut channels, mut unread) = (inbox.channels().await?, Vec::new());
-        if channels.is_empty() {
-            channels.extend(own_trees.iter().map(Channel::bundles));
-        }
+        self.unlisted = None;
+        let channels = match inbox.channels().await {
+            Err(error) if error.kind() == ErrorKind::Refused => {
+                self.unlisted = Some(error.to_string());
+                own_trees.iter().map(Channel::bundles).collect()
+            }
+            listed => listed?,
+        };
+        let mut unread = Vec::new();
         for channel in channels {
             let Some(tree) = channel.tree_of_bundles() else { continue };
             let held = match reading(&tree) {

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use tidewire_cluster::Tree;
 use tidewire_cluster::config::TreeConfig;
-use tidewire_cluster::status::problem_kinds::{BUNDLES_KEPT, BUNDLES_UNREAD, LOG_RECREATED};
+use tidewire_cluster::status::problem_kinds::{
+    BUNDLES_KEPT, BUNDLES_UNREAD, LOG_RECREATED, LOSS_CHECK_UNAVAILABLE,
+};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::health::ProblemKind;
 use tidewire_core::meta::MemMeta;
@@ -182,5 +184,17 @@ fn a_wiped_site_learns_from_a_receipt_that_it_must_refuse_writes() {
         world.cluster(1).restart_peer("a").await.expect("restarted");
         sleep(5 * SECOND).await;
         demand_no_alarm(&world);
+    });
+}
+
+#[test]
+fn a_mailbox_that_cannot_be_searched_has_a_notice() {
+    virtual_time(async {
+        let (world, mailboxes) = pair(true).await;
+        for is_unavailable in [false, true, false] {
+            mailboxes[0].set_unavailable(is_unavailable);
+            sleep(40 * SECOND).await;
+            assert_eq!(reports(&world, 1, LOSS_CHECK_UNAVAILABLE), is_unavailable);
+        }
     });
 }

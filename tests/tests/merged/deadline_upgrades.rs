@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use tidewire_cluster::status::problem_kinds::{DEADLINE_NOT_MERGED, LOSS_CHECK_UNAVAILABLE};
 use tidewire_cluster::{Cluster, Tree};
+use tidewire_core::health::ProblemKind;
 use tidewire_site::store::Store;
 use tidewire_tests::nodes::{DiskFate, NODE_SITE, NodePlan, NodeWorld, Opened};
 use tidewire_tests::{World, virtual_time};
@@ -17,6 +19,10 @@ async fn merges_deadlines(tree: &Tree) -> bool {
     let has_feature = tree.features().contains(&"deadlines");
     assert_eq!(tree.get("k").expect("it exists").version == version, has_feature);
     has_feature
+}
+
+fn reports(cluster: &Cluster, kind: ProblemKind) -> bool {
+    cluster.problems().iter().any(|problem| problem.is(kind))
 }
 
 fn awaited(cluster: &Cluster) -> Vec<String> {
@@ -40,6 +46,7 @@ fn the_feature_waits_for_a_site_that_only_the_peer_of_a_peer_knows() {
             assert_eq!(awaited(&world.cluster(at)), ["d"]);
         }
         assert!(!merges_deadlines(&world.tree(0)).await);
+        assert!(reports(&world.cluster(0), DEADLINE_NOT_MERGED));
         world.start(3).await;
         sleep(40 * SECOND).await;
         assert!(awaited(&world.cluster(0)).is_empty() && world.tree(0).features().is_empty());
@@ -65,6 +72,7 @@ fn a_lone_site_needs_neither_the_feature_nor_tombstones_for_absent_keys() {
     virtual_time(async {
         let world = started(World::new(0, 1)).await;
         assert!(!merges_deadlines(&world.tree(0)).await);
+        assert_eq!(world.cluster(0).problems(), []);
         let deleted = world.tree(0).transact(|transaction| Ok(transaction.invalidate(b"absent")?)).await;
         assert_eq!(deleted.expect("decided").version, None);
     });
@@ -102,9 +110,28 @@ fn the_feature_waits_for_an_older_standby_also_after_a_takeover() {
         }
         let successor = world.owner().expect("a standby has taken over").1.cluster;
         assert_eq!([awaited(&peer), awaited(&successor)], [[NODE_SITE]; 2]);
+        assert!(reports(&peer, LOSS_CHECK_UNAVAILABLE));
 
         world.nodes[older].start(Arc::new(|_: Opened| {}));
         sleep(60 * SECOND).await;
         assert!(merges_deadlines(&tree).await);
+        assert!(!reports(&peer, LOSS_CHECK_UNAVAILABLE));
+    });
+}
+
+#[test]
+fn a_deadline_that_rewrites_a_long_key_has_a_notice_until_it_is_accepted() {
+    virtual_time(async {
+        let mut world = three_sites(0).await;
+        assert!(merges_deadlines(&world.tree(0)).await);
+        let key = "k".repeat(4_090);
+        world.tree(0).put(key.clone(), "v").await.expect("written");
+        assert_eq!(world.cluster(0).problems(), []);
+        world.tree(0).expire(key, 600 * SECOND).await.expect("written");
+        sleep(SECOND).await;
+        world.kill_and_start(0).await;
+        assert!(reports(&world.cluster(0), DEADLINE_NOT_MERGED));
+        world.cluster(0).accept_loss(Some("t")).await.expect("accepted");
+        assert!(!reports(&world.cluster(0), DEADLINE_NOT_MERGED));
     });
 }

@@ -194,3 +194,19 @@ fn a_sink_that_cannot_be_announced_to_an_evicting_site_is_reported_until_it_is()
         assert_eq!(world.tree(1).evicted_keys(), 0);
     });
 }
+
+#[test]
+fn eviction_next_to_a_peer_that_cannot_report_has_a_notice() {
+    for budget in [None, Some(ByteSize::new(BUDGET))] {
+        virtual_time(async {
+            let mut world = World::new(0, 2);
+            world.follow_by_mailbox(0, 1, 3_600 * SECOND);
+            world.sites[0].configure(|tree| tree.evict_above = budget);
+            world.start_all().await;
+            sleep(10 * SECOND).await;
+            let problems = world.cluster(0).problems();
+            let has_notice = problems.iter().any(|problem| problem.is(problem_kinds::LOSS_CHECK_UNAVAILABLE));
+            assert_eq!(has_notice, budget.is_some(), "{problems:?}");
+        });
+    }
+}

@@ -16,7 +16,7 @@ use crate::tree::commit::rival_writes::find_rival_writes;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
 use crate::tree::sagas::find_second_outcomes;
-use crate::tree::store::{LossWatch, GroupOutcome, State};
+use crate::tree::store::{GroupOutcome, LossWatch, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;

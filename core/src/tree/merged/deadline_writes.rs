@@ -35,6 +35,13 @@ impl Transaction<'_> {
         self.decision.as_ref().is_some_and(|decision| decision.merges_deadlines)
     }
 
+    /// Lets health report that a concurrent write of another site may be undone, or may remove the deadline.
+    fn note_unmerged_deadline(&self, key: &[u8]) {
+        if !self.is_single_writer() {
+            self.context.loss_watch.lock().unmerged_deadline.get_or_insert_with(|| key.to_vec());
+        }
+    }
+
     /// Like [`prepare`](Self::prepare), before an increment or a new element. Also records the deadline that it sees.
     pub(super) fn prepare_addition(
         &mut self,
@@ -45,8 +52,9 @@ impl Transaction<'_> {
         let Some(before) = self.prepare(key, open, wanted)? else {
             return self.write_implied(open, ContributionKind::CREATION, &[]);
         };
-        let has_start =
-            wanted == ValueType::Counter && self.overlay.has_plain_entry(open) && self.adopt_start(open)?;
+        let has_start = wanted == ValueType::Counter
+            && self.overlay.has_plain_entry(open)
+            && self.adopt_start(key, open)?;
         // A concurrent put may replace a permanent start value with one that expires.
         match before.deadline_ms.or(has_start.then_some(NEVER)) {
             Some(at_ms) => self.write_implied(open, ContributionKind::FALLBACK, &at_ms.to_le_bytes()),
@@ -55,7 +63,7 @@ impl Transaction<'_> {
     }
 
     /// Makes the plain value of a key the start of its counter. Returns whether there is such a value, expired or not.
-    fn adopt_start(&mut self, open: OpenKey) -> Result<bool, OperationError> {
+    fn adopt_start(&mut self, key: &[u8], open: OpenKey) -> Result<bool, OperationError> {
         let parts = self.parts(open.place);
         let Some(plain) = parts.plain_at(self.now_ms) else { return Ok(parts.plain.is_some()) };
         // These deadlines belong to a value that no longer exists.
@@ -65,6 +73,7 @@ impl Transaction<'_> {
             self.merges_deadlines() || parts.is_extended || (parts.has_unnamed_deadline && !has_stale);
         if let Some(at_ms) = plain.deadline_ms.filter(|_| !is_shared) {
             let copy = Deadline { at_ms, extends: Some(plain.version) };
+            self.note_unmerged_deadline(key);
             self.write_deadline(open, copy, Removes::UnnamedDeadlines)?;
         } else if has_stale {
             self.remove_own(open, Removes::UnnamedDeadlines)?;
@@ -84,6 +93,8 @@ impl Transaction<'_> {
             if self.merges_deadlines() {
                 // A counter may have outlived its start value.
                 self.discard_plain(open)?;
+            } else {
+                self.note_unmerged_deadline(key);
             }
             return self.write_deadline(open, Deadline { at_ms, extends: None }, Removes::Deadlines);
         };
@@ -91,6 +102,9 @@ impl Transaction<'_> {
         let is_extension = at_ms >= parts.plain_until && named != self.version;
         let can_name = is_extension || self.merges_deadlines() && can_have_own_entry(key);
         if !can_name {
+            if named != self.version {
+                self.note_unmerged_deadline(key);
+            }
             let value = self.read_plain(plain.value)?.into_owned();
             self.write_plain(open, Some(&value), (at_ms != NEVER).then_some(at_ms))?;
             if !has_totals {

@@ -74,6 +74,16 @@ impl Tree {
         Some(report.attachment::<SupportReport>(ATTACHMENT).is_some_and(|support| support.is_supported))
     }
 
+    /// Returns the other sites that are known to have a node of release 0.3 or earlier.
+    #[doc(hidden)]
+    pub fn sites_of_older_releases(&self) -> Vec<ClusterId> {
+        let board = &self.0.reports;
+        let is_older = |site: &ClusterId| {
+            board.exchanges_reports(site) == Some(false) || self.is_site_upgraded(site) == Some(false)
+        };
+        board.sites().into_iter().map(|view| view.site).filter(is_older).collect()
+    }
+
     /// Returns whether the reports show that every site supports a feature.
     pub(super) fn is_agreed(&self, feature: Feature) -> bool {
         match feature {

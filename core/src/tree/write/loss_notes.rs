@@ -39,10 +39,12 @@ pub enum LossKind {
     RivalEntries,
     /// A stream has expired, because its home did not learn that this site was using it.
     ExpiredStream,
+    /// A deadline was written in a form that does not merge with the concurrent writes of other sites.
+    UnmergedDeadline,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 13] = [
+const NAMES: [(LossKind, &str); 14] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
@@ -56,6 +58,7 @@ const NAMES: [(LossKind, &str); 13] = [
     (LossKind::RivalConsumer, "consumer"),
     (LossKind::RivalEntries, "entries"),
     (LossKind::ExpiredStream, "stream"),
+    (LossKind::UnmergedDeadline, "deadline"),
 ];
 
 /// One line of text for the first loss of each kind.

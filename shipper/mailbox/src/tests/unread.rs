@@ -46,6 +46,8 @@ async fn an_inbox_that_names_no_channels_is_searched_for_the_trees_of_the_site()
     let (tasks, me) = (Tasks::new(Threads::Inline), name("b"));
     let trees = ["orders", "stock"].map(|tree| TreeName::new(tree).unwrap());
     let reading = |_: &TreeName| TreeReading::NotReceived(Watermarks::default());
-    let unread = UnreadMail::default().search(&tasks, &peer, &me, &trees, &reading).await.unwrap();
+    let mut mail = UnreadMail::default();
+    let unread = mail.search(&tasks, &peer, &me, &trees, &reading).await.unwrap();
+    assert!(mail.unlisted().is_some_and(|reason| reason.contains("`channels`")));
     assert_eq!(unread, trees[..1]);
 }

@@ -167,6 +167,7 @@ impl Cluster {
             problems.extend(self.trees().iter().flat_map(super::losses::noted_losses));
             problems.extend(self.trees().iter().filter_map(super::losses::dropped_writes));
             problems.extend(self.unchecked_seals().notices(self));
+            problems.extend(super::unchecked_sites::unchecked_sites(&self.trees()));
             problems.extend(self.unapplied_interests());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());

@@ -37,6 +37,7 @@ mod sources;
 mod stall_timers;
 mod stalls;
 pub(crate) mod trees;
+mod unchecked_sites;
 mod value_files;
 
 pub use builder::ClusterBuilder;

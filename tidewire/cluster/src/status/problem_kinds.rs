@@ -205,6 +205,14 @@ problem_kinds! {
     SINK_INCOMPLETE = "sink_incomplete", Degraded;
     /// A sink may not read its destination, so it can miss losses there.
     SINK_CANNOT_READ = "sink_cannot_read", Notice;
+    /// A check for lost data cannot run, because a plugin, a permission or an older release withholds what it needs.
+    LOSS_CHECK_UNAVAILABLE = "loss_check_unavailable", Notice;
+    /// A deadline was set in a way that does not merge with concurrent writes on other sites.
+    DEADLINE_NOT_MERGED = "deadline_not_merged", Notice;
+    /// This site has dropped dead letters, so it may differ from its peers.
+    WRITES_DROPPED = "writes_dropped", Notice;
+    /// The store has standbys, but does not wait for them, so a failover can lose acknowledged writes.
+    STORE_NOT_SYNCHRONOUS = "store_not_synchronous", Notice;
     /// A sink has lately delivered a write that is older than one of its resolved marks.
     SINK_LATE_WRITES = "sink_late_writes", Degraded;
     /// A source is failing, paused or waiting.

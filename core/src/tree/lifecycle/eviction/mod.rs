@@ -61,6 +61,15 @@ impl Tree {
             .collect()
     }
 
+    /// If this site has a budget, returns the peers that have no way to report their sources and sinks.
+    #[doc(hidden)]
+    pub fn peers_unchecked_by_eviction(&self) -> Vec<String> {
+        if self.0.evictor.terms.get().budget == 0 {
+            return Vec::new();
+        }
+        self.0.reports.unheard_peers().iter().map(ToString::to_string).collect()
+    }
+
     /// Returns the number of keys that this site has evicted since it started.
     #[doc(hidden)]
     pub fn evicted_keys(&self) -> u64 {

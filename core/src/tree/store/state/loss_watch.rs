@@ -23,6 +23,8 @@ const KEY_OVERHEAD: usize = 64;
 pub(in crate::tree) struct LossWatch {
     pub(in crate::tree) freed: FreedValues,
     pub(in crate::tree) skipped: SkippedDeletes,
+    /// A key whose deadline was written in a form that does not merge. The next applied group turns it into a note.
+    pub(in crate::tree) unmerged_deadline: Option<Vec<u8>>,
 }
 
 /// A filter of the versions that were freed early. It tells them from values that were deleted.

@@ -56,6 +56,8 @@ struct MailboxesState {
     drained: Vec<LinkKey>,
     /// The trees of each peer whose bundles nothing reads, as of the last search.
     unread: BTreeMap<ClusterId, Vec<TreeName>>,
+    /// Why the last search of a peer's inbox was incomplete.
+    unsearched: BTreeMap<ClusterId, String>,
     held_logs: held_logs::HeldLogs,
     shown: metrics::ShownSeries,
     shown_peers: metrics::ShownSeries,

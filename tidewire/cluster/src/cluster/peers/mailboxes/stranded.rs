@@ -49,6 +49,7 @@ impl Cluster {
         let links = &self.0.links;
         let peers = links.peers_with_inbox();
         searches.retain(|id, _| peers.contains_key(id));
+        links.mailboxes.state.lock().unsearched.retain(|id, _| peers.contains_key(id));
         for (id, peer) in peers {
             let (mail, due) =
                 searches.entry(id.clone()).or_insert_with(|| (UnreadMail::default(), Instant::now()));
@@ -60,9 +61,17 @@ impl Cluster {
             *due = Instant::now() + mailboxes.settings.poll_every * POLLS_PER_SEARCH;
             let reading = |tree: &TreeName| links.reading(&id, tree);
             let own_trees: Vec<TreeName> = links.state.lock().trees.keys().cloned().collect();
-            if let Ok(trees) = mail.search(&self.0.tasks, &mailboxes, self.id(), &own_trees, &reading).await {
-                links.mailboxes.state.lock().unread.insert(id.clone(), trees);
-            }
+            let found = mail.search(&self.0.tasks, &mailboxes, self.id(), &own_trees, &reading).await;
+            let mut state = links.mailboxes.state.lock();
+            let obstacle = match found {
+                Ok(trees) => {
+                    state.unread.insert(id.clone(), trees);
+                    mail.unlisted().map(str::to_owned)
+                }
+                Err(error) => Some(error.to_string()),
+            };
+            state.unsearched.remove(&id);
+            state.unsearched.extend(obstacle.map(|reason| (id.clone(), reason)));
         }
     }
 }
@@ -100,6 +109,16 @@ impl Links {
                 HealthProblem::new(problem_kinds::BUNDLES_KEPT, subject, description).with_advice(advice),
             );
         }
+        problems.extend(state.unsearched.iter().map(|(peer, reason)| {
+            let description = format!(
+                "peer {peer}: the mailbox cannot be searched for bundles that nothing reads: {reason}"
+            );
+            HealthProblem::new(
+                problem_kinds::LOSS_CHECK_UNAVAILABLE,
+                ProblemSubject::site().peer(peer),
+                description,
+            )
+        }));
         let unread = state.unread.clone();
         drop(state);
         for (peer, trees) in &unread {
