@@ -258,6 +258,12 @@ impl Tree {
         self.0.applied.observers.add(observer)
     }
 
+    /// Returns whether an observer has panicked whose guard still exists.
+    #[doc(hidden)]
+    pub fn has_panicked_observer(&self) -> bool {
+        self.0.applied.observers.any_panicked()
+    }
+
     /// Stops accepting writes and makes the pending writes durable. Abandons any that remain after `budget`.
     #[doc(hidden)]
     pub async fn drain(&self, budget: Duration) {

@@ -66,5 +66,5 @@ pub use pipe::{LinkInlet, listener, no_transport};
 pub use problem::{Problem, ProblemKind};
 pub use receiver::{MailboxReceiver, ReceiverStatus};
 pub use sender::{MailboxSender, SenderStatus};
-pub use stored::{begin_restore, dismiss_kept_bundles, forget, was_used};
+pub use stored::{begin_restore, damaged_keys, dismiss_kept_bundles, forget, was_used};
 pub use unread::{TreeReading, UnreadMail};

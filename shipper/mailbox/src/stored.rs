@@ -20,14 +20,33 @@ pub(crate) fn prefix(tree: &TreeName, peer: &ClusterId) -> String {
     format!("mailbox/{tree}/{peer}/")
 }
 
-/// Reads a stored value. A missing or unreadable one counts as the default, which is safe: it can only cause bundles to
-/// be sent or read again.
+/// Reads a stored value. A missing or unreadable one counts as the default. That forgets kept bundles, forks and
+/// deleted trees, so a site first reports the [`damaged_keys`].
 pub(crate) async fn load<M: Message + Default>(meta: &dyn MetaStore, key: &str) -> Result<M, Error> {
     let value = meta.get(key).await?.unwrap_or_default();
     Ok(M::decode(value).unwrap_or_else(|error| {
         tracing::warn!(key, %error, "cannot read the stored state of a mailbox; starting over");
         M::default()
     }))
+}
+
+/// Returns the keys of a tree's senders and receivers whose stored state cannot be decoded.
+///
+/// # Errors
+/// Fails if the metadata store cannot be read.
+#[doc(hidden)]
+pub async fn damaged_keys(meta: &dyn MetaStore, tree: &TreeName) -> Result<Vec<String>, Error> {
+    let mut entries = meta.list(&format!("mailbox/{tree}/")).await?;
+    entries.retain(|(key, value)| is_damaged(key, value));
+    Ok(entries.into_iter().map(|(key, _)| key).collect())
+}
+
+fn is_damaged(key: &str, value: &[u8]) -> bool {
+    match key.rsplit('/').next() {
+        Some(SENDER_KEY) => StoredSender::decode(value).is_err(),
+        Some(RECEIVER_KEY) => StoredReceiver::decode(value).is_err(),
+        _ => false,
+    }
 }
 
 /// Returns a series above `last`.
@@ -50,6 +69,10 @@ pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&Cluster
     let prefix = peer.map_or_else(|| format!("mailbox/{tree}/"), |peer| prefix(tree, peer));
     let mut changes = Vec::new();
     for (key, value) in meta.list(&prefix).await? {
+        // A new tree of this name could not recognize the old messages, so it has to find and report the damage.
+        if peer.is_none() && is_damaged(&key, &value) {
+            continue;
+        }
         let remains = match key.rsplit('/').next().filter(|_| peer.is_none()) {
             Some(SENDER_KEY) => StoredSender::decode(value).ok().map(|old| old.deleted().encode_to_vec()),
             Some(RECEIVER_KEY) => StoredReceiver::decode(value).ok().map(|old| old.deleted().encode_to_vec()),

@@ -154,10 +154,16 @@ impl Tree {
     pub(super) async fn load_lone_parts(&self) -> Result<(), Error> {
         let partners = &self.0.partners;
         let Some(meta) = partners.meta.get() else { return Ok(()) };
-        let bytes = meta.get(&lone_parts_key(self.0.identity.tree.as_str())).await?.unwrap_or_default();
-        let stored: Needs = String::from_utf8_lossy(&bytes).lines().filter_map(decode_line).collect();
+        let key = lone_parts_key(self.0.identity.tree.as_str());
+        let bytes = meta.get(&key).await?.unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let mut stored: Needs = text.lines().filter_map(decode_line).collect();
         for ((origin, tree), hlc) in &stored {
             self.note_lone_part(*origin, *tree, *hlc);
+        }
+        if text.lines().any(|line| decode_line(line).is_none()) {
+            self.loss_notes().discard_damaged(&key).await;
+            stored.clear();
         }
         *partners.lone_parts.stored.lock().await = stored;
         // A full disk must not prevent the start. The notes are reported in any case.

@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use futures::future::{try_join3, try_join4};
+use futures::future::{try_join, try_join5};
 use parking_lot::Mutex;
 
 use super::lone_parts::LoneParts;
@@ -21,6 +21,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, TreeTag};
 use crate::meta::{MetaChange, MetaStore};
 use crate::tree::handle::Tree;
+use crate::tree::write::loss_notes::LossKind;
 
 /// Returns the metadata key under which a tree's partners are stored.
 pub fn partners_key(tree: &str) -> String {
@@ -187,18 +188,18 @@ impl Tree {
     pub async fn load_partners(&self, meta: Arc<dyn MetaStore>) -> Result<(), Error> {
         let (name, end) = (&self.0.identity.tree, self.0.storage.bounds().next);
         // The store serves concurrent reads in one round, so they wait only once for its thread and for other commits.
-        Box::pin(try_join3(
+        Box::pin(try_join(
             self.load_partner_record(meta.as_ref()),
-            self.0.recovered_rows.load(meta.as_ref(), name),
             self.loss_notes().load(meta.clone(), name, end),
         ))
         .await?;
         self.0.partners.meta.get_or_init(|| meta.clone());
         // Once these are loaded, they rely on the notes of losses being stored.
-        Box::pin(try_join4(
+        Box::pin(try_join5(
+            self.0.recovered_rows.load(meta.as_ref(), name, self.loss_notes()),
             self.0.streams.missed_visits.load(meta.clone(), self),
             self.load_early_expiry(meta.clone()),
-            self.load_skipped_deletes(meta),
+            self.load_skipped_deletes(meta.clone()),
             self.load_lone_parts(),
         ))
         .await?;
@@ -223,14 +224,22 @@ impl Tree {
     #[doc(hidden)]
     pub async fn note_partners(&self, trees: &BTreeSet<TreeTag>) -> Result<(), Error> {
         let own = self.0.identity.tree.tag();
+        let has_room = || self.0.partners.record.lock().has_room();
         let is_known = {
             let record = self.0.partners.record.lock();
-            trees.iter().all(|tree| *tree == own || record.trees.contains(tree)) || !record.has_room()
+            trees.iter().all(|tree| *tree == own || record.trees.contains(tree))
         };
         if is_known {
             return Ok(());
         }
-        Box::pin(self.change_partners(&|record| record.add(trees, own))).await.map(drop)
+        if has_room() {
+            Box::pin(self.change_partners(&|record| record.add(trees, own))).await?;
+        }
+        // A list that just fits is reported too, because the sender of a seed may have cut it.
+        if !has_room() {
+            self.loss_notes().note(LossKind::TooManyPartners, || SeedPartners::MAX_TREES.to_string());
+        }
+        Ok(())
     }
 
     /// Remembers that parts are applied without these partners, because this site does not serve them.

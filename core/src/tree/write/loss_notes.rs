@@ -41,10 +41,16 @@ pub enum LossKind {
     ExpiredStream,
     /// A deadline was written in a form that does not merge with the concurrent writes of other sites.
     UnmergedDeadline,
+    /// A metadata entry that guards against a loss could not be decoded.
+    DamagedRecord,
+    /// A seed had more incomplete batches than it can list.
+    UnlistedBatches,
+    /// The tree shares batches with as many trees as it can remember.
+    TooManyPartners,
 }
 
 /// The stored name of each kind.
-const NAMES: [(LossKind, &str); 14] = [
+const NAMES: [(LossKind, &str); 17] = [
     (LossKind::KeptDespiteSeed, "kept"),
     (LossKind::DeletedBySeed, "deleted"),
     (LossKind::OverwrittenItem, "overwritten"),
@@ -59,6 +65,9 @@ const NAMES: [(LossKind, &str); 14] = [
     (LossKind::RivalEntries, "entries"),
     (LossKind::ExpiredStream, "stream"),
     (LossKind::UnmergedDeadline, "deadline"),
+    (LossKind::DamagedRecord, "damaged"),
+    (LossKind::UnlistedBatches, "unlisted"),
+    (LossKind::TooManyPartners, "partners"),
 ];
 
 /// One line of text for the first loss of each kind.
@@ -67,6 +76,8 @@ type Notes = BTreeMap<LossKind, String>;
 /// The last loss of each kind that a replay has found, with its position in the log.
 pub(in crate::tree) type ReplayedLosses = BTreeMap<LossKind, (Lsn, String)>;
 
+/// How much of an unreadable line is shown.
+const SHOWN_CHARS: usize = 200;
 /// The pause after the notes could not be stored.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -137,6 +148,19 @@ impl LossNotes {
         self.note(kind, || format!("\"{}\"", key.escape_ascii()));
     }
 
+    /// Replaces a metadata entry that cannot be decoded with a note, so that no later start reports it again. Call it
+    /// while the tree opens, after the notes are loaded and before anything else can write `key`.
+    pub async fn discard_damaged(&self, key: &str) {
+        tracing::error!(key, "cannot decode a metadata entry; continuing without it");
+        self.note(LossKind::DamagedRecord, || key.to_owned());
+        // A full disk must not prevent the start. The entry then stays, and the note is stored later.
+        if let Some((meta, _)) = self.place.get()
+            && self.store().await.is_ok()
+        {
+            let _deleted = meta.commit(vec![MetaChange::delete(key.to_owned())]).await;
+        }
+    }
+
     pub(in crate::tree) fn set_replayed(&self, found: ReplayedLosses) {
         *self.replayed.lock() = found;
     }
@@ -180,8 +204,14 @@ impl LossNotes {
             let (name, text) = line.split_once(' ')?;
             Some((NAMES.iter().find(|(_, known)| *known == name)?.0, text.to_owned()))
         };
-        let stored: Notes = String::from_utf8_lossy(&bytes).lines().filter_map(parse).collect();
+        let content = String::from_utf8_lossy(&bytes);
+        let stored: Notes = content.lines().filter_map(parse).collect();
         self.current.lock().extend(stored.clone());
+        if let Some(line) = content.lines().find(|line| parse(line).is_none()) {
+            // The line may describe a loss that only a newer release knows.
+            let start: String = line.chars().take(SHOWN_CHARS).collect();
+            self.note(LossKind::DamagedRecord, || format!("{key}, with the line {start:?}"));
+        }
         *self.stored.lock().await = stored;
         let accepted = meta.get(&accepted_key(&key)).await?.unwrap_or_default();
         let accepted = Lsn::new(String::from_utf8_lossy(&accepted).parse().unwrap_or(0));

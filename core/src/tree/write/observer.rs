@@ -28,7 +28,8 @@ use crate::tree::store::Superseded;
 /// whole group is visible, and before the writers and readers that wait for the group are woken.
 ///
 /// The call runs on the thread that commits the log, so it must not block or wait for a write to the same tree. It may
-/// read the tree. If it panics, the panic is logged and only this observer is removed.
+/// read the tree. If it panics, only this observer is removed, and health reports `observer_panicked` until its guard is
+/// dropped.
 ///
 /// A change to a deadline comes with the value of its key. If that is on disk and cannot be read, the observer misses the
 /// change, and an error is logged.
@@ -69,7 +70,7 @@ impl std::fmt::Debug for Observing {
 impl Drop for Observing {
     fn drop(&mut self) {
         if let Some(observers) = self.observers.upgrade() {
-            observers.remove(self.number);
+            observers.remove(self.number, false);
         }
     }
 }
@@ -86,6 +87,8 @@ pub(crate) struct Observers {
 struct List {
     next: u64,
     observers: Vec<(u64, Arc<dyn Observer>)>,
+    /// The observers that have panicked, and whose guards still exist.
+    panicked: Vec<u64>,
 }
 
 impl Observers {
@@ -98,10 +101,19 @@ impl Observers {
         Observing { number, observers: Arc::downgrade(self) }
     }
 
-    fn remove(&self, number: u64) {
+    pub(in crate::tree) fn any_panicked(&self) -> bool {
+        !self.list.lock().panicked.is_empty()
+    }
+
+    fn remove(&self, number: u64, has_panicked: bool) {
         let mut list = self.list.lock();
         let at = list.observers.iter().position(|(known, _)| *known == number);
         let removed = at.map(|at| list.observers.remove(at));
+        if !has_panicked {
+            list.panicked.retain(|known| *known != number);
+        } else if removed.is_some() {
+            list.panicked.push(number);
+        }
         self.count.store(list.observers.len(), Ordering::Release);
         // Drop the observer outside the lock, because it may own the guard of another observer.
         drop(list);
@@ -129,7 +141,7 @@ impl Observers {
             if let Err(panic) = shown {
                 let said = message(panic.as_ref());
                 tracing::error!(%tree, observer = number, panic = said, "an observer panicked and was removed");
-                self.remove(number);
+                self.remove(number, true);
             }
         }
     }

@@ -93,7 +93,9 @@ async fn an_observer_that_panics_is_called_no_more_and_harms_nobody() {
     }
     assert_eq!(weak.keys(), ["one"]);
     assert_eq!(strong.keys(), ["one", "bad", "two"]);
+    assert!(tree.has_panicked_observer());
     drop(both);
+    assert!(!tree.has_panicked_observer());
     weak.tree.lock().take();
     strong.tree.lock().take();
 }

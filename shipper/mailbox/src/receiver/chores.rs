@@ -40,7 +40,7 @@ fn outlives_replacement(number: u64, newest: u64) -> bool {
     newest.checked_sub(number).is_some_and(|age| age < 2 << number.trailing_zeros().min(OLDEST_RECEIPT_BITS))
 }
 
-/// The durable state of a receiver. Losing it costs only a resend, because the tree's watermarks decide what is applied.
+/// The durable state of a receiver. The tree's watermarks decide what is applied, but only this records kept bundles and forks.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(crate) struct StoredReceiver {
     /// The incarnation of the local log, into which the bundles were applied.

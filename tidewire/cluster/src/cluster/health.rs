@@ -161,6 +161,8 @@ impl Cluster {
             problems.extend(self.certificate_troubles());
             problems.extend(self.0.directory.lost_metadata());
             problems.extend(self.damage_problems());
+            problems.extend(self.unreadable_trees());
+            problems.extend(self.trees().iter().filter_map(super::losses::panicked_observer));
             problems.extend(self.value_problems());
             problems.extend(self.shortened_logs());
             problems.extend(self.split_batches());

@@ -36,6 +36,13 @@ fn log_end_key(tree: &str) -> String {
     format!("{LOG_END_PREFIX}{tree}")
 }
 
+/// Returns the key of a tree's stored end, if that cannot be decoded.
+pub(super) async fn damaged_log_end(meta: &dyn MetaStore, tree: &TreeName) -> Result<Option<String>, Error> {
+    let key = log_end_key(tree.as_str());
+    let stored = meta.get(&key).await?;
+    Ok(stored.is_some_and(|bytes| LogEnd::decode(&bytes).is_none()).then_some(key))
+}
+
 pub(super) fn parse_pair(word: &str) -> Option<(u64, u64)> {
     let (first, second) = word.split_once(':')?;
     first.parse().ok().zip(second.parse().ok())
@@ -82,7 +89,8 @@ impl LogEnd {
         let mut lines = std::str::from_utf8(bytes).ok()?.lines();
         let (cursor, lost) = (lines.next()?.parse().ok()?, lines.next()?.parse().ok()?);
         let (own, others) = (pairs(lines.next()?)?.into_iter(), pairs(lines.next()?)?.into_iter());
-        Some(Self {
+        // The remaining lines belong to `LastBatches`.
+        lines.all(|line| parse_pair(line).is_some()).then(|| Self {
             cursor,
             lost,
             own: own.map(|(next, hlc)| Watermark { next: Offset::new(next), hlc: Hlc::new(hlc) }).collect(),
@@ -219,8 +227,9 @@ impl Cluster {
         };
         let Some(manifest) = self.0.tasks.blocking(lone_manifest).await? else { return Ok(()) };
         let stored = self.0.meta.store().get(&log_end_key(tree.as_str())).await?;
-        let end = stored.as_deref().and_then(LogEnd::decode);
-        let has_end = end.is_some_and(|end| end.cursor.incarnation == manifest.incarnation);
+        // An end that cannot be decoded also shows that a log has been open.
+        let is_own = |end: LogEnd| end.cursor.incarnation == manifest.incarnation;
+        let has_end = stored.is_some_and(|bytes| LogEnd::decode(&bytes).is_none_or(is_own));
         if !has_end && manifest.origins.is_empty() {
             return Ok(());
         }
@@ -244,6 +253,7 @@ impl Cluster {
         let (meta, key) = (self.0.meta.store(), log_end_key(name.as_str()));
         let bytes = meta.get(&key).await?.unwrap_or_default();
         ends.last_batches.lock().load(name.tag(), &bytes);
+        // `discard_damaged_records` reports an end that cannot be decoded.
         let Some(stored) = LogEnd::decode(&bytes) else { return Ok(()) };
         tree.set_recorded_end(stored.newest_own());
         let cursor = stored.cursor;

@@ -1,12 +1,14 @@
 //! Reports the losses that trees have noted, and ends the reports of lost data once an operator has accepted them. No restart
 //! or handover does that.
 
+use futures::future::try_join3;
 use tidewire_core::dead_letters::DroppedWrites;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{LossKind, Tree};
 
 use super::handle::Cluster;
+use super::log_ends::damaged_log_end;
 use crate::status::{HealthProblem, ProblemKind, ProblemSubject, problem_kinds};
 
 /// Returns a problem for each kind of loss that a tree has noted.
@@ -19,6 +21,16 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
     let (kind, description, remedy) = explain(name, loss, keys);
     HealthProblem::new(kind, ProblemSubject::of_tree(name), format!("tree {name}: {description}"))
         .with_advice(format!("{remedy}; then run `tidewire trees accept-loss {name}`"))
+}
+
+/// Returns a problem while the program relies on an observer that is no longer called.
+pub(super) fn panicked_observer(tree: &Tree) -> Option<HealthProblem> {
+    let name = &tree.identity().tree;
+    tree.has_panicked_observer().then(|| {
+        let description = format!("tree {name}: an observer has panicked, and has missed all writes since");
+        HealthProblem::new(problem_kinds::OBSERVER_PANICKED, ProblemSubject::of_tree(name), description)
+            .with_advice("find the panic in the log; then drop the observer's guard, and rebuild its data")
+    })
 }
 
 /// Returns a notice while a tree lacks the effect of dropped dead letters.
@@ -59,6 +71,19 @@ const MERGE_DEADLINES: &str = "connect or upgrade the sites that `tidewire statu
     write each expiring key on one site";
 const REUSED_OFFSETS: &str = "this site was restored and wrote before it had recovered, so these sinks of other sites may have \
     skipped or repeated stream items:";
+const DELETE_AGAIN: &str =
+    "once this site has caught up, repeat the deletes of that time, or clear the tree if it is a cache";
+const CHECK_SINKS: &str = "if one of them delivers streams, check its destination or reset it";
+const DAMAGED: &str = "a loss may go unreported, because this site has discarded metadata that was damaged or written by a \
+    newer release, such as";
+const CHECK_COPIES: &str =
+    "compare the tree with its peers using `tidewire verify`, and check its sinks and last batches";
+const UNLISTED: &str =
+    "batches may be incomplete, because the sender of a seed had more gaps than it can list, which is";
+const CHECK_BATCHES: &str = "check the batches that the sender reports, and the last ones of lost sites";
+const PARTNERS: &str = "a seed may bring half of a batch unnoticed, because the number of trees that share batches with this \
+    one has reached the limit of";
+const FEWER_PARTNERS: &str = "stop writing batches that combine it with further trees";
 
 /// Returns the kind of problem, its description and its remedy.
 fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String, String) {
@@ -91,16 +116,8 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
             format!("a saga was ended twice independently, and every commit has taken effect: {keys}"),
             "check the keys that it wrote, and those of other sagas that were open at the time".to_owned(),
         ),
-        LossKind::SkippedDelete => (
-            problem_kinds::DELETE_SKIPPED,
-            format!("{SKIPPED_DELETE} {keys}"),
-            "once this site has caught up, repeat the deletes of that time, or clear the tree if it is a cache".to_owned(),
-        ),
-        LossKind::ReusedOffsets => (
-            problem_kinds::SINK_MAY_DIFFER,
-            format!("{REUSED_OFFSETS} {keys}"),
-            "if one of them delivers streams, check its destination or reset it".to_owned(),
-        ),
+        LossKind::SkippedDelete => (problem_kinds::DELETE_SKIPPED, format!("{SKIPPED_DELETE} {keys}"), DELETE_AGAIN.to_owned()),
+        LossKind::ReusedOffsets => (problem_kinds::SINK_MAY_DIFFER, format!("{REUSED_OFFSETS} {keys}"), CHECK_SINKS.to_owned()),
         LossKind::UncheckedPeer => (
             problem_kinds::KEYS_DIFFER,
             format!("a peer may differ, because the run history is too short or was damaged, and cannot confirm its version {keys}"),
@@ -123,6 +140,9 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
         ),
         LossKind::ExpiredStream => (problem_kinds::EXPIRED_EARLY, format!("{EXPIRED_STREAM} {keys}"), APPEND_AGAIN.to_owned()),
         LossKind::UnmergedDeadline => (problem_kinds::DEADLINE_NOT_MERGED, format!("{UNMERGED} {keys}"), MERGE_DEADLINES.to_owned()),
+        LossKind::DamagedRecord => (problem_kinds::METADATA_LOST, format!("{DAMAGED} {keys}"), CHECK_COPIES.to_owned()),
+        LossKind::UnlistedBatches => (problem_kinds::BATCH_INCOMPLETE, format!("{UNLISTED} {keys}"), CHECK_BATCHES.to_owned()),
+        LossKind::TooManyPartners => (problem_kinds::LOSS_CHECK_UNAVAILABLE, format!("{PARTNERS} {keys}"), FEWER_PARTNERS.to_owned()),
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("{keys} was written again, and readers that had passed it do not get the new value"),
@@ -132,12 +152,27 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
 }
 
 impl Cluster {
+    /// Reports and removes the site's unreadable entries about a tree that is being opened. The tree checks its own.
+    pub(super) async fn discard_damaged_records(&self, tree: &Tree) -> Result<(), Error> {
+        let (meta, name) = (self.0.meta.store(), &tree.identity().tree);
+        let (mailboxes, end, refusal) = try_join3(
+            tidewire_mailbox::damaged_keys(meta.as_ref(), name),
+            damaged_log_end(meta.as_ref(), name),
+            self.0.links.damaged_refusal(name),
+        )
+        .await?;
+        for key in mailboxes.into_iter().chain(end).chain(refusal) {
+            tree.loss_notes().discard_damaged(&key).await;
+        }
+        Ok(())
+    }
+
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
     /// These are `saga_ended_twice`, `writes_dropped`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
-    /// `delete_skipped`, `deleted_key_returned`, `consumer_ran_twice` and `stream_key_overwritten` of one tree. They
+    /// `delete_skipped`, `deleted_key_returned`, `consumer_ran_twice`, `metadata_lost` and `stream_key_overwritten` of one tree. They
     /// include its `keys_differ` about a peer that the run history cannot confirm, and its `sink_may_differ` about the
-    /// sinks of other sites. Without a tree, they are those of all trees, and `metadata_lost`. Afterwards a backup may
+    /// sinks of other sites. Without a tree, they are those of all trees, and the site's `metadata_lost`. Afterwards a backup may
     /// replace an earlier one that still has the data.
     ///
     /// # Errors
@@ -169,5 +204,97 @@ impl Cluster {
             }
         }
         Ok(accepted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use tidewire_core::disk::{Disk, MemDisk};
+    use tidewire_core::id::ClusterId;
+    use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
+    use tidewire_core::random::Random;
+    use tidewire_core::transport::MemNetwork;
+
+    use super::*;
+    use crate::config::ClusterConfig;
+
+    struct StoredSite(MemDisk, MemMeta);
+
+    impl StoredSite {
+        /// Returns a stopped site with the tree `t`, and an unreadable entry under `key`.
+        async fn with_damaged(key: &str) -> Self {
+            let site = Self(MemDisk::new(), MemMeta::new());
+            let cluster = site.open().await;
+            cluster.tree("t").await.expect("created").put("k", "v").await.expect("written");
+            cluster.shutdown().await.expect("a clean stop");
+            site.1.commit(vec![MetaChange::put(key.to_owned(), b"? ?".to_vec())]).await.expect("stored");
+            site
+        }
+
+        async fn open(&self) -> Cluster {
+            let transport =
+                MemNetwork::new(&Random::from_seed(1)).endpoint(&ClusterId::new("a").expect("a name"));
+            let builder = Cluster::builder(ClusterConfig::new("a", "/data")).disk(Arc::new(self.0.clone()));
+            let builder = builder.meta(Arc::new(self.1.clone())).transport(Arc::new(transport));
+            builder.simulated(Duration::from_millis(3)).open().await.expect("opens")
+        }
+    }
+
+    fn reports(cluster: &Cluster, kind: ProblemKind) -> bool {
+        cluster.problems().iter().any(|problem| problem.is(kind))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_damaged_record_is_reported_until_it_is_accepted() {
+        for key in [
+            "losses/t",
+            "log_end/t",
+            "lone_parts/t",
+            "recovered/t",
+            "refused/t",
+            "mailbox/t/b/receiver",
+            "mailbox/t/b/sender",
+        ] {
+            let site = StoredSite::with_damaged(key).await;
+            for start in 0..3 {
+                let cluster = site.open().await;
+                assert!(cluster.tree("t").await.expect("opens").get("k").is_some());
+                assert_eq!(reports(&cluster, problem_kinds::METADATA_LOST), start < 2, "{key} at {start}");
+                if start == 1 {
+                    cluster.accept_loss(Some("t")).await.expect("accepted");
+                }
+                cluster.shutdown().await.expect("a clean stop");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_damaged_mailbox_record_is_reported_by_the_next_tree_of_its_name() {
+        let cluster = StoredSite::with_damaged("mailbox/t/b/receiver").await.open().await;
+        cluster.delete_tree("t", true).await.expect("deleted");
+        cluster.tree("t").await.expect("created");
+        assert!(reports(&cluster, problem_kinds::METADATA_LOST));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_damaged_end_does_not_hide_the_loss_of_all_segments() {
+        let site = StoredSite::with_damaged("log_end/t").await;
+        let cluster = site.open().await;
+        let wal = cluster.0.directory.tree("t").join("wal");
+        for name in site.0.list(&wal).expect("listed").iter().filter(|name| name.contains(".seg")) {
+            site.0.remove(&wal.join(name)).expect("removed");
+        }
+        assert!(cluster.tree("t").await.is_err_and(|error| error.to_string().contains("all its segments")));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_tree_with_unreadable_settings_is_reported_until_it_is_deleted() {
+        let cluster = StoredSite::with_damaged("tree/t").await.open().await;
+        assert!(reports(&cluster, problem_kinds::TREE_DAMAGED));
+        cluster.delete_tree("t", true).await.expect("deleted");
+        assert!(!reports(&cluster, problem_kinds::TREE_DAMAGED));
     }
 }

@@ -119,6 +119,9 @@ impl Tree {
                 %cluster,
                 "this site may lack writes of the returning site that it will not send again; reseed from it"
             );
+            let describe = || format!("those of {cluster}, which has returned and will not send them again");
+            self.loss_notes().note(LossKind::InheritedDrop, describe);
+            self.loss_notes().store().await?;
         }
         Ok(())
     }

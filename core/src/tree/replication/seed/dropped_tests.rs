@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::tests::seed;
 use crate::dead_letters::Letter;
 use crate::disk::MemDisk;
-use crate::id::Hlc;
+use crate::id::{Hlc, TreeTag};
 use crate::record::{Coverage, Interest};
 use crate::tree::tests::{Site, letter_of, ready_groups};
 use crate::tree::{ApplyTarget, LossKind, Members, Operation, ReapTerms, SeedReader, Tree};
@@ -175,6 +175,7 @@ async fn a_sealed_site_keeps_the_writes_that_a_widened_site_went_without() {
 
     assert!(b.let_return(&a.identity().cluster).await.expect("stored"));
     assert_eq!(dropped(&b), 0, "the keys count as incomplete instead");
+    assert!(!has_note(&b, LossKind::InheritedDrop));
     seed(&b, &a).await.expect("seeded");
     assert!(b.get("only-here").is_some() && !listed(Interest::all()));
 }
@@ -190,4 +191,47 @@ async fn a_seed_spares_a_dropped_write_whose_loss_was_accepted() {
     a.enroll(&b.identity().cluster, b.identity().incarnation).await.expect("enrolls");
     seed(&a, &b).await.expect("seeded");
     assert!(a.get("big").is_some() && dropped(&b) == 1);
+}
+
+fn has_note(tree: &Tree, kind: LossKind) -> bool {
+    tree.loss_notes().all().contains_key(&kind)
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_that_a_returning_site_will_not_send_again_are_reported() {
+    let [mut at_a, mut at_b] = [("a", 1), ("b", 2)].map(|(name, n)| Site::new(name, n));
+    let a = origin(&mut at_a).await;
+    let b = open(&mut at_b, &MemDisk::new(), &[&a]).await;
+    let (letters, sealed) = (b.0.letters.as_ref().expect("it keeps them"), a.identity().origin());
+    letters
+        .dropped()
+        .change(|list| list.insert_span(sealed, Hlc::new(1), Hlc::new(2)))
+        .await
+        .expect("stored");
+    b.let_return(&a.identity().cluster).await.expect("stored");
+    assert!(has_note(&b, LossKind::InheritedDrop));
+}
+
+#[tokio::test(start_paused = true)]
+async fn incomplete_batches_that_do_not_fit_in_a_seed_are_reported() {
+    for count in [256, 257] {
+        let [mut at_a, mut at_b] = [("a", 1), ("b", 2)].map(|(name, n)| Site::new(name, n));
+        let a = origin(&mut at_a).await;
+        let b = open(&mut at_b, &MemDisk::new(), &[&a]).await;
+        for tag in 1..=count {
+            a.note_lone_part(a.identity().origin(), TreeTag::new(tag), Hlc::MAX);
+        }
+        seed(&b, &a).await.expect("seeded");
+        assert_eq!((has_note(&b, LossKind::UnlistedBatches), dropped(&b)), (count > 256, 0));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn partners_that_do_not_fit_in_a_seed_are_reported() {
+    let mut site = Site::new("a", 1);
+    let tree = origin(&mut site).await;
+    for count in [4_095, 4_097] {
+        tree.note_partners(&(1..=count).map(TreeTag::new).collect()).await.expect("noted");
+        assert_eq!(has_note(&tree, LossKind::TooManyPartners), count > 4_096);
+    }
 }

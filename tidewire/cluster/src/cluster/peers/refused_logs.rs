@@ -191,6 +191,13 @@ impl Links {
         Ok(())
     }
 
+    /// Returns the key of a tree's stored refusal, if that cannot be decoded.
+    pub(in crate::cluster) async fn damaged_refusal(&self, tree: &TreeName) -> Result<Option<String>, Error> {
+        let key = format!("{KEY_PREFIX}{tree}");
+        let stored = self.meta.get(&key).await?;
+        Ok(stored.is_some_and(|bytes| RefusedLog::decode(&bytes).is_none()).then_some(key))
+    }
+
     /// Returns the incarnation of a tree's log if the peers refuse it because they know an earlier one.
     pub(in crate::cluster) fn recreated_log(&self, tree: &TreeName) -> Option<Incarnation> {
         let refused = self.refused_logs.0.lock();

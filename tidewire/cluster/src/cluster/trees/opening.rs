@@ -119,6 +119,7 @@ impl Cluster {
             self.0.record_log_created(&settings.name).await?;
             tree.record_start().await?;
             self.load_features(&tree).await?;
+            self.discard_damaged_records(&tree).await?;
             self.read_last_batches(&tree).await?;
             self.0.homes.load(self, &tree).await?;
             if let Some(wanted) = narrowing {

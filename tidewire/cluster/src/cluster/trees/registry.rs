@@ -16,7 +16,7 @@ use tidewire_core::tree::{SnapshotTriggers, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
 use crate::config::TreeConfig;
-use crate::status::TreeSource;
+use crate::status::{HealthProblem, ProblemSubject, TreeSource, problem_kinds};
 
 const PREFIX: &str = "tree/";
 
@@ -38,6 +38,8 @@ pub(in crate::cluster) struct TreeRegistry {
     pub(in crate::cluster) kept: BTreeSet<String>,
     /// Trees that were removed from the configuration since the start.
     pub(in crate::cluster) unlisted: BTreeSet<String>,
+    /// The trees whose stored settings could not be decoded at the start.
+    unreadable: BTreeSet<String>,
     /// The trees whose files are damaged, each with the error for its requests.
     pub(super) damaged: BTreeMap<String, Error>,
     /// Those of them that may contain sagas.
@@ -51,6 +53,7 @@ impl TreeRegistry {
     pub(in crate::cluster) fn forget(&mut self, tree: &str) {
         self.kept.remove(tree);
         self.unlisted.remove(tree);
+        self.unreadable.remove(tree);
         self.damaged.remove(tree);
         self.damaged_with_sagas.remove(tree);
     }
@@ -110,6 +113,7 @@ impl Cluster {
             let name = &key[PREFIX.len()..];
             match decode(&value) {
                 None => {
+                    self.0.tree_roll.lock().unreadable.insert(name.to_owned());
                     tracing::error!(
                         tree = name,
                         "cannot read the stored settings of a tree, which a newer version may have written; \
@@ -139,6 +143,22 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Returns a health problem for each tree whose stored settings are unreadable, and have not been replaced.
+    pub(in crate::cluster) fn unreadable_trees(&self) -> Vec<HealthProblem> {
+        let describe = |tree: &String| {
+            let description =
+                format!("tree {tree} was not opened, because its stored settings cannot be read");
+            let advice = format!(
+                "if a newer release wrote them, run that release; otherwise run `tidewire trees create {tree}` with its \
+                 earlier settings, which keeps its data, or give it up with `tidewire trees delete {tree} --force`"
+            );
+            HealthProblem::new(problem_kinds::TREE_DAMAGED, ProblemSubject::of_tree(tree), description)
+                .with_advice(advice)
+        };
+        let trees = self.0.tree_roll.lock().unreadable.clone();
+        trees.iter().filter(|tree| self.0.source_of(tree) == TreeSource::None).map(describe).collect()
     }
 
     /// Deletes a tree's stored settings, because the configuration lists it.

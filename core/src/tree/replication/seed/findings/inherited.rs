@@ -2,7 +2,8 @@
 //!
 //! Both travel in the seed's list of dropped writes. An incomplete batch is an entry with a reserved key and the HLC zero.
 //! No write has that HLC, so the entry has no effect on the data of an older release.
-//! Another such entry says that the sender has freed expired values without waiting for their extensions.
+//! Another such entry says that the sender has freed expired values without waiting for their extensions, and a third
+//! that it has more incomplete batches than it lists.
 
 use std::cell::{Cell, RefCell};
 
@@ -15,6 +16,7 @@ use crate::record::Interest;
 use crate::tree::Tree;
 use crate::tree::replication::dropped_letters::still_survives;
 use crate::tree::store::State;
+use crate::tree::write::loss_notes::LossKind;
 
 /// The most incomplete batches that a seed lists, so that the list still fits in one message.
 const MAX_LONE_PARTS: usize = 256;
@@ -24,6 +26,8 @@ const MAX_LIST_BYTES: usize = 128 * 1024;
 const ENTRY_BYTES: usize = 18;
 /// The key, after the reserved prefix, of the entry for values that were freed early.
 const FREED_EARLY: &[u8] = b"freed";
+/// The same for incomplete batches that are not listed.
+const UNLISTED: &[u8] = b"unlisted";
 
 /// Adds the deletes that fit. For the others, a span of one HLC tells sinks that keys are missing. A longer span would also
 /// cover the puts of that time, which no seed could delete any more.
@@ -52,8 +56,11 @@ fn parse_lone_part(version: Version, key: &[u8]) -> Option<(OriginTag, TreeTag, 
 
 /// Returns whether a seed's list says that its sender has freed values early.
 pub(in crate::tree::replication::seed) fn lists_early_expiry(list: &DroppedWrites) -> bool {
-    list.writes()
-        .any(|(version, key)| version.hlc == Hlc::ZERO && key.strip_prefix(&STREAMS) == Some(FREED_EARLY))
+    has_flag(list, FREED_EARLY)
+}
+
+fn has_flag(list: &DroppedWrites, flag: &[u8]) -> bool {
+    list.writes().any(|(version, key)| version.hlc == Hlc::ZERO && key.strip_prefix(&STREAMS) == Some(flag))
 }
 
 impl Tree {
@@ -74,12 +81,15 @@ impl Tree {
         }
         let mut parts = self.lone_parts();
         parts.retain(|(origin, _, up_to)| *origin != self.0.identity.origin() || *up_to == Hlc::MAX);
+        let version = Version { hlc: Hlc::ZERO, origin: self.0.identity.origin() };
+        if parts.len() > MAX_LONE_PARTS || self.loss_notes().all().contains_key(&LossKind::UnlistedBatches) {
+            list.insert(version, &[&STREAMS[..], UNLISTED].concat());
+        }
         for (origin, tree, up_to) in parts.into_iter().take(MAX_LONE_PARTS) {
             let key = [STREAMS, tree.get().to_le_bytes(), up_to.get().to_le_bytes()].concat();
             list.insert(Version { hlc: Hlc::ZERO, origin }, &key);
         }
         if self.has_freed_early() {
-            let version = Version { hlc: Hlc::ZERO, origin: self.0.identity.origin() };
             list.insert(version, &[&STREAMS[..], FREED_EARLY].concat());
         }
         list
@@ -124,8 +134,12 @@ impl Tree {
             let is_behind = self.applied_up_to(origin) < up_to.min(theirs.frontier.get(origin));
             origin != self.0.identity.origin() && (is_behind || self.0.seeds.widening().is_some())
         };
-        let parts = list.writes().filter_map(|(version, key)| parse_lone_part(*version, key));
-        let parts = parts.filter(is_new).take(MAX_LONE_PARTS).collect();
+        let parts: Vec<_> =
+            list.writes().filter_map(|(version, key)| parse_lone_part(*version, key)).collect();
+        if parts.len() > MAX_LONE_PARTS || has_flag(list, UNLISTED) {
+            self.loss_notes().note(LossKind::UnlistedBatches, || MAX_LONE_PARTS.to_string());
+        }
+        let parts = parts.into_iter().filter(is_new).take(MAX_LONE_PARTS).collect();
         list.retain(|entry| !matches!(entry, Dropped::Write(version, _) if version.hlc == Hlc::ZERO));
         parts
     }

@@ -9,6 +9,7 @@ use crate::dead_letters::DroppedWrites;
 use crate::error::Error;
 use crate::id::{SeedNumber, TreeName};
 use crate::meta::{MetaChange, MetaStore};
+use crate::tree::write::loss_notes::LossNotes;
 
 /// The rows of all seeds, and the tree's seed number before the last one that had any.
 #[derive(Default)]
@@ -25,11 +26,20 @@ impl RecoveredRows {
         if known <= *before { rows.clone() } else { DroppedWrites::default() }
     }
 
-    pub(in crate::tree) async fn load(&self, meta: &dyn MetaStore, tree: &TreeName) -> Result<(), Error> {
-        let stored = meta.get(&key_of(tree)).await?.unwrap_or_default();
-        if let Some((before, rows)) = stored.split_first_chunk() {
-            let rows = DroppedWrites::decode(rows).unwrap_or_default();
+    pub(in crate::tree) async fn load(
+        &self,
+        meta: &dyn MetaStore,
+        tree: &TreeName,
+        losses: &LossNotes,
+    ) -> Result<(), Error> {
+        let key = key_of(tree);
+        let Some(stored) = meta.get(&key).await? else { return Ok(()) };
+        if let Some((before, rows)) = stored.split_first_chunk()
+            && let Some(rows) = DroppedWrites::decode(rows)
+        {
             *self.0.lock() = (SeedNumber::new(u64::from_le_bytes(*before)), rows);
+        } else {
+            losses.discard_damaged(&key).await;
         }
         Ok(())
     }
