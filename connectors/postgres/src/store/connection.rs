@@ -18,6 +18,20 @@ const SERVER_STATE: &str = "
     SELECT current_setting('transaction_read_only') = 'on', current_setting('fsync') = 'on', to_regclass($1) IS NOT NULL,
            coalesce(has_table_privilege(to_regclass($1), 'INSERT'), true)";
 
+/// Returns a row if a physical standby is connected, or if a physical slot is waiting for one.
+///
+/// It uses only columns that every role can see, which `state` and `backend_type` are not. A logical sender has a
+/// database. A base backup streams the log through a second sender with the same name.
+const FIND_PHYSICAL_STANDBY: &str = "
+    SELECT 1 WHERE (
+        EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active)
+        OR EXISTS (
+            SELECT FROM pg_stat_replication AS sender JOIN pg_stat_activity AS process USING (pid)
+            WHERE process.datid IS NULL
+              AND sender.application_name NOT IN ('pg_basebackup', 'pg_receivewal', 'barman_receive_wal')
+              AND sender.application_name NOT IN (
+                  SELECT application_name FROM pg_stat_replication JOIN pg_stat_progress_basebackup USING (pid))))";
+
 const FIND_LZ4: &str =
     "SELECT 1 FROM pg_settings WHERE name = 'default_toast_compression' AND 'lz4' = ANY(enumvals)";
 
@@ -140,6 +154,15 @@ impl Connection {
             }
         }
         Ok(rows)
+    }
+
+    pub(super) async fn replicates_asynchronously(&self) -> Result<bool, PostgresError> {
+        // This is a separate statement, so that a synchronous server needs no access to the views.
+        let (client, find_setting) = (&self.client, format!("SELECT 1 WHERE {HAS_STANDBYS}"));
+        if client.run(client.query_typed_opt(&find_setting, &[])).await?.is_some() {
+            return Ok(false);
+        }
+        Ok(client.run(client.query_typed_opt(FIND_PHYSICAL_STANDBY, &[])).await?.is_some())
     }
 
     async fn query(

@@ -132,6 +132,10 @@ impl Store for PostgresStore {
         Ok(rows.iter().map(|row| row.get(0)).collect())
     }
 
+    async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
+        self.pool.replicates_asynchronously().await
+    }
+
     fn location(&self) -> String {
         self.location.clone()
     }

@@ -73,6 +73,22 @@ impl Pool {
         result.inspect_err(|_| self.idle.connections.lock().clear())
     }
 
+    /// Checks the server's standbys. Unlike in [`run`](Self::run), an error from the server closes no connection.
+    pub(super) async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
+        let attempt = async {
+            let _permit = self.permits.acquire().await;
+            // The other requests report a failed login, which says nothing about the standbys.
+            let connection = self
+                .take_or_connect()
+                .await
+                .map_err(|error| StoreError::new(StoreErrorKind::Unavailable, error.to_string()))?;
+            let result = connection.replicates_asynchronously().await;
+            self.idle.add(connection);
+            result.map_err(StoreError::from)
+        };
+        tokio::time::timeout(self.timeout, attempt).await.unwrap_or_else(|_| Err(timed_out(self.timeout)))
+    }
+
     /// A login costs as much as hundreds of statements. So only one runs at a time, and each request takes the first
     /// connection that becomes free. Otherwise the burst of reads in a takeover would delay the lease's renewal.
     async fn take_or_connect(&self) -> Result<Connection, StoreError> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_connectors_base::text_file;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
-use tidewire_site::store::{Store as _, Swapped};
+use tidewire_site::store::{Store as _, StoreErrorKind, Swapped};
 use tokio_postgres::{Client, NoTls};
 
 use super::PostgresStore;
@@ -135,6 +135,21 @@ async fn needs_stores_postgres_needs_no_advisory_lock_once_the_table_exists() {
     assert_eq!(config.open().get("a").await.unwrap().unwrap().0, "x");
 }
 
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_finds_a_physical_slot_with_few_rights_or_says_that_it_cannot() {
+    let server = TestServer::start();
+    server.run("CREATE ROLE plain; GRANT CREATE ON SCHEMA public TO plain").await;
+    let url = format!("{}?options=-crole%3Dplain", server.url);
+    let store = PostgresStore::new(ConnectionSettings { url: &url, ..server.settings() }, None).unwrap();
+    assert!(!store.replicates_asynchronously().await.unwrap());
+    server.run("SELECT pg_create_physical_replication_slot('standby')").await;
+    assert!(store.replicates_asynchronously().await.unwrap());
+    server.run("REVOKE SELECT ON pg_stat_activity FROM PUBLIC").await;
+    assert_eq!(store.replicates_asynchronously().await.unwrap_err().kind(), StoreErrorKind::Denied);
+    store.put("a", "x".into()).await.unwrap();
+}
+
 #[test]
 fn transaction_ids_are_compared_across_a_wraparound() {
     assert!(precedes(5, 6) && !precedes(6, 6) && !precedes(7, 6));
@@ -185,6 +200,7 @@ async fn needs_stores_postgres_leaves_nothing_behind_in_a_pooler() {
         store.delete("a").await.unwrap();
         assert_eq!(store.list("", "").await.unwrap(), ["b"]);
         assert_eq!(store.get("b").await.unwrap().unwrap().0, "3");
+        store.replicates_asynchronously().await.unwrap();
         drop(store);
         assert_eq!(pooler.session_state().await, before, "{mode}");
     }

@@ -4,17 +4,19 @@
 //! remove those later without undoing the swap, which the owner notices too. The owner has everything on its own disk, so
 //! its next checkpoint repairs any loss.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use tidewire_core::error::Error;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::checkpointer::Checkpointer;
 use super::rebuild::Checkpoint;
 use crate::checkpoint::retry;
 use crate::protocol::{CheckpointRef, Descriptor, Folder, Mark, Place};
+use crate::store::{StoreError, StoreErrorKind};
 
 /// The number of objects that are read at once because a listing lacks them.
 const PARALLEL_READS: usize = 4;
@@ -22,6 +24,8 @@ const PARALLEL_READS: usize = 4;
 const FEW_SLOTS: usize = 8;
 /// The average size up to which slots count as small.
 const SMALL_SLOT_BYTES: u64 = 64 << 10;
+/// How often the owner asks its stores how they replicate. It renews its lease about 50 times as often.
+const REPLICATION_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 /// What the owner has found in the store.
 #[derive(Clone, Debug, Default)]
@@ -33,6 +37,8 @@ pub struct AuditStatus {
     pub failing: Option<(Instant, String)>,
     /// The same for deletes of unused objects.
     pub deletes_failing: Option<(Instant, String)>,
+    /// Whether each store of the site replicates asynchronously, or why it cannot tell, by name.
+    pub asynchronous: BTreeMap<String, Result<bool, StoreError>>,
 }
 
 /// The objects that earlier audits have checked.
@@ -66,6 +72,28 @@ pub(super) async fn audit_regularly(checkpointer: &Checkpointer) {
             () = owner.swapped_after(revision) => {}
             () = named.changed() => {}
         }
+    }
+}
+
+/// Keeps asking the stores of the journal and the checkpoint whether a failover can lose writes. Never returns.
+pub(super) async fn check_replication_regularly(checkpointer: &Checkpointer) {
+    loop {
+        let mut places =
+            vec![checkpointer.owner.place(), checkpointer.named.get().checkpoint.store.place.clone()];
+        places.dedup_by(|first, second| first.name() == second.name());
+        // The site may have moved.
+        checkpointer
+            .audit
+            .lock()
+            .asynchronous
+            .retain(|name, _| places.iter().any(|place| place.name() == name));
+        for place in places {
+            let result = place.store().replicates_asynchronously().await;
+            if result.as_ref().err().map(StoreError::kind) != Some(StoreErrorKind::Unavailable) {
+                checkpointer.audit.lock().asynchronous.insert(place.name().to_owned(), result);
+            }
+        }
+        sleep(REPLICATION_CHECK_INTERVAL).await;
     }
 }
 

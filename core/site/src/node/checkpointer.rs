@@ -11,7 +11,7 @@ use tidewire_core::latest::Latest;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-use super::audit::{AuditStatus, audit_regularly, objects_of, slots_between};
+use super::audit::{AuditStatus, audit_regularly, check_replication_regularly, objects_of, slots_between};
 use super::context::NodeContext;
 use super::rebuild::Checkpoint;
 use super::scrub::scrub_regularly;
@@ -121,6 +121,7 @@ impl Checkpointer {
             () = self.collect_regularly() => {}
             () = audit_regularly(self) => {}
             () = scrub_regularly(self) => {}
+            () = check_replication_regularly(self) => {}
         }
     }
 

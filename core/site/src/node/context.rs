@@ -26,6 +26,8 @@ pub(super) struct NodeContext {
     pub(super) lost_objects: AtomicU64,
     /// Whether the node's note explains why it has stopped, and must outlast it.
     pub(super) keeps_note: AtomicBool,
+    /// Whether this process has accepted the store without being able to check it against the node's mark.
+    pub(super) skipped_check: AtomicBool,
     pub(super) fitness: Mutex<Fitness>,
     /// On the owner, the features of trees that all known nodes support. Empty until the standbys could report.
     pub(super) common_features: Latest<Vec<Feature>>,
@@ -59,6 +61,7 @@ impl NodeContext {
             lost_objects: AtomicU64::new(0),
             common_features: Latest::new(Vec::new()),
             keeps_note: AtomicBool::new(false),
+            skipped_check: AtomicBool::new(false),
             fitness: Mutex::new(Fitness {
                 trees: config.configured_trees.iter().cloned().collect(),
                 ..Fitness::default()

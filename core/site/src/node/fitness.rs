@@ -37,6 +37,9 @@ pub(super) struct Standing {
     pub(super) downloaded: bool,
     /// Whether its clock agrees with the site's time, as far as it knows.
     pub(super) clock_agrees: bool,
+    /// Whether the node could not check the store against its mark. That does not make it unfit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) skipped_check: bool,
 }
 
 /// What a node knows about its own fitness and that of its standbys.

@@ -1,6 +1,6 @@
 //! [`Node`], the handle that outlives each ownership.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -204,6 +204,17 @@ impl Node {
         let nodes =
             fitness.standbys.iter().filter(|_| is_owner).chain([(&context.config.name, &fitness.own)]);
         nodes.filter_map(|(name, standing)| Some((name.clone(), standing.unfit.clone()?))).collect()
+    }
+
+    /// Returns the nodes that could not check that the store has kept what they saw earlier, until they restart. Only
+    /// the owner knows about the others.
+    #[doc(hidden)]
+    pub fn nodes_with_skipped_check(&self) -> BTreeSet<String> {
+        let (context, is_owner) = (&self.0.context, self.view().role == Role::Owner);
+        let own = context.skipped_check.load(Ordering::Relaxed).then_some(&context.config.name);
+        let fitness = context.fitness.lock();
+        let others = fitness.standbys.iter().filter(|(_, standing)| is_owner && standing.skipped_check);
+        others.map(|(name, _)| name).chain(own).cloned().collect()
     }
 
     /// Returns the standbys that were unfit when [`standbys`](Self::standbys) last read their notes, with their reasons.

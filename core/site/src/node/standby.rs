@@ -3,6 +3,7 @@
 //! A standby claims the cluster only once it has the current checkpoint. A node that has the files therefore wins against
 //! one that does not, and a node that cannot get them never blocks the others.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -146,6 +147,9 @@ impl<'a> Watch<'a> {
     async fn judge(&mut self, standby: &Standby) {
         let Some(descriptor) = self.latest.as_ref().map(|latest| latest.descriptor.clone()) else { return };
         let (context, memory, fields) = (self.context, standby.memory(), standby.fitness());
+        if standby.has_skipped_check() && !context.skipped_check.swap(true, Ordering::Relaxed) {
+            tracing::warn!("cannot check that the store has kept the writes that this node saw earlier");
+        }
         let is_asked = std::mem::replace(&mut self.question, fields.unfit) < fields.unfit;
         // An idle owner only raises the revision, which is not worth a write each time.
         let is_due = |(saved, at): (Memory, Instant)| {
@@ -165,7 +169,9 @@ impl<'a> Watch<'a> {
         }
         self.has_downloaded |= self.ready.is_some();
         let (downloaded, clock_agrees) = (self.has_downloaded, memory.clock_lead == 0);
-        let standing = Standing { revision: descriptor.revision, unfit, downloaded, clock_agrees };
+        let skipped_check = context.skipped_check.load(Ordering::Relaxed);
+        let standing =
+            Standing { revision: descriptor.revision, unfit, downloaded, clock_agrees, skipped_check };
         let mut fitness = context.fitness.lock();
         let has_changed = (fitness.own.unfit.is_some(), fitness.own.downloaded, fitness.own.clock_agrees)
             != (standing.unfit.is_some(), downloaded, clock_agrees);

@@ -35,6 +35,11 @@ impl From<Mark> for (u64, u64) {
 }
 
 impl Mark {
+    /// Returns whether this mark is older than all of `history` and than the open journal, which reaches to `seen`.
+    fn predates(self, seen: Self, history: &[Self]) -> bool {
+        self.epoch < history.first().unwrap_or(&seen).epoch
+    }
+
     /// Returns the number of slots of `epoch` that this mark proves to have been confirmed.
     pub(crate) fn end_in(self, epoch: u64) -> u64 {
         if self.epoch == epoch { self.end } else { 0 }
@@ -137,6 +142,11 @@ impl Memory {
         Ok(())
     }
 
+    /// Returns whether the node remembers a journal whose end the descriptor no longer records.
+    pub(super) fn is_too_old_to_check(&self, descriptor: &Descriptor, evidence: &Evidence) -> bool {
+        self.mark != Mark::default() && self.mark.predates(evidence.mark(descriptor), &evidence.history)
+    }
+
     fn find_loss(&self, revision: u64, seen: Mark, history: &[Mark]) -> Option<String> {
         let Mark { epoch, end } = self.mark;
         if revision < self.revision {
@@ -147,7 +157,7 @@ impl Memory {
         }
         // A node that was away for long, or during a takeover by version 0.3, finds no entry for its mark. That proves
         // nothing, but it must not lift a refusal either.
-        if epoch < history.first().map_or(seen.epoch, |oldest| oldest.epoch) {
+        if self.mark.predates(seen, history) {
             return self.refused.then(|| "this node has found it in an earlier state before".to_owned());
         }
         match history.iter().find(|ended| ended.epoch == epoch) {

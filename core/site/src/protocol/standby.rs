@@ -46,6 +46,7 @@ pub struct Standby {
     knows_site: bool,
     /// Whether a read has ever succeeded, which shows that the store's settings are right.
     has_connected: bool,
+    has_skipped_check: bool,
     next_poll: Instant,
     clocks: ClockComparison,
 }
@@ -61,6 +62,7 @@ impl Standby {
             memory,
             knows_site: false,
             has_connected: false,
+            has_skipped_check: false,
             next_poll,
             clocks: ClockComparison::default(),
         }
@@ -79,6 +81,11 @@ impl Standby {
     /// Returns what the node has to save, also after a poll has failed.
     pub(crate) fn memory(&self) -> Memory {
         self.memory
+    }
+
+    /// Returns whether a poll was unable to check that the store has everything that the node remembers.
+    pub(crate) fn has_skipped_check(&self) -> bool {
+        self.has_skipped_check
     }
 
     /// Returns the fields about fitness in the descriptor that the last successful poll returned.
@@ -190,6 +197,7 @@ impl Standby {
             self.memory = Memory::default();
         }
         (self.memory.boot, self.knows_site) = (stored.descriptor.boot, true);
+        self.has_skipped_check |= self.memory.is_too_old_to_check(&stored.descriptor, &stored.evidence);
         self.memory.observe(&stored.descriptor, &stored.evidence).map_err(|loss| {
             let message = format!(
                 "{} was restored from an older copy or has lost objects, and may lack acknowledged writes: {loss}. \

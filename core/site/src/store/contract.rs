@@ -102,6 +102,16 @@ pub trait Store: Send + Sync + 'static {
     /// Fails if the store cannot be reached.
     async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError>;
 
+    /// Returns whether the store has replicas but waits for none of them, so that a failover can lose writes.
+    ///
+    /// The owner of a site asks once a minute, and only uses the result for a notice.
+    ///
+    /// # Errors
+    /// After `Unavailable`, the previous result still applies. Any other error means that the store cannot tell.
+    async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
+        Ok(false)
+    }
+
     /// Returns the place where the objects are kept, such as `s3://bucket/prefix`.
     ///
     /// It contains no secrets, and does not depend on the address through which a machine reaches the store.

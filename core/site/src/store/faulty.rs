@@ -136,6 +136,10 @@ impl Store for FaultyStore {
         Ok(self.faults.distort(actual.await?, prefix, after))
     }
 
+    async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
+        self.inner.replicates_asynchronously().await
+    }
+
     fn location(&self) -> String {
         self.inner.location()
     }

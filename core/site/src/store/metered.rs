@@ -144,6 +144,10 @@ impl Store for MeteredStore {
         self.record(RequestKind::List, self.inner.list(prefix, after)).await
     }
 
+    async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
+        self.inner.replicates_asynchronously().await
+    }
+
     fn location(&self) -> String {
         self.inner.location()
     }

@@ -78,6 +78,11 @@ impl Store for PatientStore {
         self.patience.soften(self.inner.list(prefix, after).await)
     }
 
+    async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
+        // This error never ends a node, and the caller needs its kind.
+        self.inner.replicates_asynchronously().await
+    }
+
     fn location(&self) -> String {
         self.inner.location()
     }

@@ -71,6 +71,10 @@ impl Store for PrefixedStore {
         Ok(names.iter().filter_map(|name| name.strip_prefix(&self.prefix)).map(str::to_owned).collect())
     }
 
+    async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
+        self.inner.replicates_asynchronously().await
+    }
+
     fn location(&self) -> String {
         match self.prefix.strip_suffix('/') {
             Some(folder) => format!("{}/{folder}", self.inner.location()),

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use tidewire_site::store::Store as _;
 use tidewire_source::testing::SourceRig;
 
 use super::changes::{ITEMS, PUBLISH_ALL};
 use super::database::{Database, wait_for_contents};
 use super::recovery::{assert_halts, stored_position};
+use crate::PostgresStore;
 use crate::source::position::{CopiedTable, Lsn, PartialTransaction, Position};
 use crate::source::standbys::StandbyMode;
 use crate::source::timeline::{Timeline, parse_history};
@@ -133,9 +135,19 @@ async fn needs_stores_the_source_stays_behind_the_synchronous_standby_and_contin
     let primary = TestServer::start();
     let old = Database::on(&primary, &format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
     let mut rig = old.start().await;
+    let is_asynchronous = async || {
+        let store = PostgresStore::new(primary.settings(), None).unwrap();
+        store.replicates_asynchronously().await.unwrap()
+    };
+    assert!(!is_asynchronous().await, "a source is not a standby");
     let standby = primary.start_standby();
     rig.stop().await;
+    primary
+        .wait_for("SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = 'walreceiver'")
+        .await;
+    assert!(is_asynchronous().await);
     primary.set("synchronous_standby_names", "*").await;
+    assert!(!is_asynchronous().await);
     rig.start(old.source()).await;
     old.run("INSERT INTO items VALUES (2, 0)").await;
     old.wait_until_equal(&rig, &["items"]).await;

@@ -293,6 +293,13 @@ async fn an_intact_store_is_accepted_after_a_long_absence_and_after_takeovers_by
             site.take_over_times(1).await;
         }
         machine.serve().await.assert_has(0..20).await;
+        assert_eq!(machine.node.nodes_with_skipped_check().contains("a"), takeovers > 32 || is_mixed);
+        machine.node.close().await;
+        // A restart ends the notice, and a new node has nothing to check.
+        for machine in [site.restart(machine), site.machine("new")] {
+            let _ownership = machine.acquire().await.unwrap();
+            assert!(machine.node.nodes_with_skipped_check().is_empty());
+        }
     }
 }
 

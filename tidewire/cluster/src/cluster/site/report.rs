@@ -117,7 +117,22 @@ impl SiteNode {
         ];
         let warnings =
             warnings.into_iter().flatten().chain(self.unfit_nodes()).chain(self.missing_clusters());
-        failures.chain(self.panics()).chain(warnings).collect()
+        failures.chain(self.panics()).chain(warnings).chain(self.skipped_checks()).collect()
+    }
+
+    /// Describes the nodes whose marks were older than the descriptor's history.
+    fn skipped_checks(&self) -> Vec<HealthProblem> {
+        let describe = |name: String| {
+            let description = format!(
+                "node {name} could not check that the store has kept the writes that it saw earlier, because it \
+                 missed more than 32 takeovers and moves, or a node of release 0.3 has claimed the site"
+            );
+            problem_of(&name, problem_kinds::LOSS_CHECK_UNAVAILABLE, description).with_advice(
+                "if the store was restored or has failed over in that time, compare the data with a peer or a \
+                 backup; restart the node to end this notice",
+            )
+        };
+        self.0.node.nodes_with_skipped_check().into_iter().map(describe).collect()
     }
 
     /// Describes the unfit nodes, except for those that are already reported because they cannot take over.
@@ -244,7 +259,34 @@ impl Tenure {
             problem_of(name, problem_kinds::CHANGE_POSTPONED, description)
                 .with_advice("check its configuration file, and send SIGHUP to confirm it")
         }));
+        warnings.extend(self.replication_notices());
+        warnings.extend(self.node.skipped_checks());
         warnings
+    }
+
+    /// Describes the stores that can go back in time at a failover, and those that cannot tell.
+    fn replication_notices(&self) -> Vec<HealthProblem> {
+        let mut notices = Vec::new();
+        for (store, is_asynchronous) in self.ownership.audit_status().asynchronous {
+            let (kind, description, advice) = match is_asynchronous {
+                Ok(false) => continue,
+                Ok(true) => (
+                    problem_kinds::STORE_NOT_SYNCHRONOUS,
+                    format!(
+                        "store {store} has only asynchronous standbys, so its failover can lose acknowledged writes"
+                    ),
+                    "in PostgreSQL, set synchronous_standby_names, or remove unused standbys and their slots",
+                ),
+                Err(error) => (
+                    problem_kinds::LOSS_CHECK_UNAVAILABLE,
+                    format!("cannot check whether store {store} has asynchronous standbys: {error}"),
+                    "in PostgreSQL, grant the user access to what the error names, or set synchronous_standby_names",
+                ),
+            };
+            let subject = self.node.problem_subject().component(&store);
+            notices.push(HealthProblem::new(kind, subject, description).with_advice(advice));
+        }
+        notices
     }
 
     /// Describes the objects that the store has lost, and a lasting failure to look for such objects or to delete unused ones.

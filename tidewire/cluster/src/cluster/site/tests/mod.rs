@@ -3,6 +3,7 @@
 mod features;
 mod lifecycle;
 mod limits;
+mod notices;
 mod operations;
 mod rig;
 #[cfg(feature = "server")]
