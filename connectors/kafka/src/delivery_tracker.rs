@@ -163,6 +163,12 @@ impl DeliveryTracker {
         self.wake.notified().await;
     }
 
+    /// Ends the run with `error`, unless it has failed already.
+    pub(super) fn fail_run(&self, error: SinkError) {
+        self.state.lock().fault.get_or_insert(error);
+        self.wake.notify_one();
+    }
+
     /// Describes what the client has reported about its connections.
     pub(super) fn connections(&self) -> String {
         self.state.lock().connections.describe()

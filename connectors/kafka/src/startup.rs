@@ -47,6 +47,7 @@ impl KafkaRun {
         let mut checks = Vec::new();
         for (at, topic) in self.topics.iter_mut().enumerate() {
             let Some((known, _)) = &topic.stored else { continue };
+            Mark::check_stored(known.marks.as_deref(), &known.topic)?;
             topic.placement = known.placement;
             if let Some(risk) = known.risk {
                 topic.tracker.note_risk(risk);

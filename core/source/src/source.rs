@@ -82,9 +82,9 @@ pub trait Source: Send + Sync + 'static {
         None
     }
 
-    /// Returns a notice about rows that were discarded without making the tree differ, if a stored timeline notes any.
+    /// Returns a notice about rows that were discarded as configured, if a stored position or timeline notes any.
     #[doc(hidden)]
-    fn discarded_rows(&self, _timeline: &[u8]) -> Option<String> {
+    fn discarded_rows(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
         None
     }
 
@@ -149,8 +149,8 @@ macro_rules! forward_source {
                 (**self).divergence(position, timeline)
             }
 
-            fn discarded_rows(&self, timeline: &[u8]) -> Option<String> {
-                (**self).discarded_rows(timeline)
+            fn discarded_rows(&self, position: &[u8], timeline: &[u8]) -> Option<String> {
+                (**self).discarded_rows(position, timeline)
             }
 
             fn unavailable_check(&self, position: &[u8], timeline: &[u8]) -> Option<String> {

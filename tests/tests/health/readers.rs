@@ -7,7 +7,9 @@ use tidewire_cluster::{Claimed, ConsumerOptions, Outcome, Source};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, KeyRange};
 use tidewire_core::id::SinkInstance;
-use tidewire_core::sink::{MemDestination, MemSink, Sink, SinkCall, SinkContext, SinkFault, SinkFaults};
+use tidewire_core::sink::{
+    Findings, MemDestination, MemSink, Sink, SinkCall, SinkContext, SinkFault, SinkFaults,
+};
 use tidewire_core::tree::PutOptions;
 use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, virtual_time};
 use tokio::time::sleep;
@@ -148,7 +150,7 @@ struct Flawed(MemSink, Option<SinkInstance>);
 #[async_trait::async_trait]
 impl Sink for Flawed {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        ctx.findings.set_unreadable(true);
+        ctx.findings.set_notice(Findings::CANNOT_READ, true, "may not read", "grant Read");
         if *self.1.get_or_insert(ctx.instance) == ctx.instance {
             ctx.findings
                 .note_risk("moved_keys", || ("has left old values".to_owned(), "use a new topic".to_owned()));
@@ -191,6 +193,7 @@ fn a_gap_that_a_sink_finds_in_its_destination_is_reported_until_it_is_accepted()
         sleep(10 * SECOND).await;
         assert!(!cluster.has_problem(problem_kinds::SINK_INCOMPLETE), "{:?}", cluster.problems());
         cluster.demand_problem(problem_kinds::SINK_CANNOT_READ, &["sink out", "grant Read"]);
+        cluster.demand_problem(problem_kinds::LOSS_CHECK_UNAVAILABLE, &["sink out", "StatefulSink"]);
     });
 }
 

@@ -43,7 +43,7 @@ fn parse_position(position: &[u8]) -> (u64, u64) {
 
 #[async_trait]
 impl Source for Upstream {
-    fn discarded_rows(&self, _timeline: &[u8]) -> Option<String> {
+    fn discarded_rows(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
         self.slot().has_discarded_rows.then(|| "rows of table items".to_owned())
     }
 

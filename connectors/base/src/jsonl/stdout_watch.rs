@@ -90,9 +90,19 @@ impl StdoutWatch {
             .map(|last| LastWrite { is_earlier: last.is_earlier || last.until <= Instant::now(), ..last });
         self.last_write = known.or_else(|| LastWrite::load(&findings)).filter(|_| !starts_over);
         self.findings = findings;
-        self.reader =
-            stdout::file_metadata()?.and_then(|_| RealDisk.open(Path::new(LINK), OpenMode::Read).ok());
+        self.open_reader(stdout::file_metadata()?.map(|_| Path::new(LINK)));
         self.check(0)
+    }
+
+    /// Opens the file behind standard output, if there is one, and gives a notice if that fails.
+    fn open_reader(&mut self, file: Option<&Path>) {
+        self.reader = file.and_then(|path| RealDisk.open(path, OpenMode::Read).ok());
+        self.findings.set_notice(
+            "unreadable_output",
+            file.is_some() && self.reader.is_none(),
+            "cannot read the file behind standard output, so it may not notice that a rotation has lost lines",
+            "set `path` to a file, or let the node read that file and restart the sink",
+        );
     }
 
     /// Returns when to check the file of an idle sink, or `None` if no write is recent.
@@ -138,5 +148,20 @@ impl StdoutWatch {
         let cause = "had just written to standard output when its file was truncated, so a rotated copy may lack some lines";
         let remedy = "set `path` to a file, and reset the sink to the beginning if lines are missing";
         self.findings.note_risk("rotated_lines", || (cause.to_owned(), remedy.to_owned()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_output_file_that_cannot_be_opened_gives_a_notice() {
+        let readable = std::env::current_exe().unwrap();
+        let (unreadable, mut watch) = (readable.join("missing"), StdoutWatch::default());
+        for (file, notices) in [(Some(unreadable), 1), (Some(readable), 0), (None, 0)] {
+            watch.open_reader(file.as_deref());
+            assert_eq!(watch.findings.notices().len(), notices, "{file:?}");
+        }
     }
 }

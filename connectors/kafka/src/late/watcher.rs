@@ -11,7 +11,7 @@ use bytes::Bytes;
 use rdkafka::message::{BorrowedMessage, Message, Timestamp};
 use tidewire_connectors_base::format::{DOT, TREE};
 use tidewire_core::clock::{SystemClock, WallClock};
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Lsn, OriginTag};
 use tidewire_core::sink::SinkContext;
@@ -75,6 +75,19 @@ impl WatcherHandle {
     }
 }
 
+/// Runs the watcher's thread. If that dies, the run ends, so that the next one starts another.
+async fn supervise(
+    progress: Arc<DeliveryTracker>,
+    work: impl FnOnce(&CallerHandle) -> Result<(), SinkError> + Send + 'static,
+) {
+    // This work lasts too long to run inline.
+    let threads = Tasks::new(Threads::Spawn);
+    if let Err(error) = CallerHandle::run(&threads, work).await {
+        let message = "the search for late messages has stopped; retrying";
+        progress.fail_run(SinkError::new(SinkErrorKind::Transient, message).with_source(error));
+    }
+}
+
 /// The work of the thread.
 pub(super) struct Watcher<'a> {
     config: KafkaConfig,
@@ -105,12 +118,9 @@ impl Watcher<'_> {
         };
         let token = run.ctx.tasks.stop_token().child_token();
         let handle = WatcherHandle { _running: token.clone().drop_guard(), ended };
+        let supervised = supervise(run.progress.clone(), work);
         run.ctx.tasks.spawn("kafka watch", async move {
-            // This work lasts too long to run inline.
-            let threads = Tasks::new(Threads::Spawn);
-            if let Some(Err(error)) = token.run_until_cancelled(CallerHandle::run(&threads, work)).await {
-                tracing::error!(%error, "a kafka sink has stopped looking for late messages");
-            }
+            token.run_until_cancelled(supervised).await;
             drop(running);
         });
         handle
@@ -416,5 +426,19 @@ impl Watcher<'_> {
         }
         self.late.overdue.notify_one();
         is_running
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_watcher_that_dies_ends_the_run() {
+        let progress = Arc::new(DeliveryTracker::new());
+        supervise(progress.clone(), |_| Ok(())).await;
+        assert!(progress.look().is_ok());
+        supervise(progress.clone(), |_| panic!("an injected fault")).await;
+        assert!(progress.look().is_err_and(|error| error.kind() == SinkErrorKind::Transient));
     }
 }

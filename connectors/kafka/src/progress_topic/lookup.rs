@@ -8,6 +8,7 @@ use super::ProgressTopic;
 use super::record::{ProgressRecord, TopicProgress};
 use crate::run::KafkaRun;
 use crate::topic::audit::{AuditFailure, TopicAudit};
+use crate::topic::marks::Mark;
 use crate::topic::reader::CallerHandle;
 
 impl KafkaRun {
@@ -63,6 +64,7 @@ impl KafkaRun {
         let mut checks = Vec::new();
         for (at, recorded) in self.topics_in(record) {
             let topic = &mut self.topics[at];
+            Mark::check_stored(recorded.marks.as_deref(), &topic.name())?;
             if !topic.has_moved_keys() {
                 topic.placement = recorded.placement.or(topic.placement);
             }

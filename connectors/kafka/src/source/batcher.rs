@@ -82,18 +82,20 @@ pub(super) struct Batcher {
 impl Batcher {
     /// Creates a batcher. Unless `is_stored`, the first chunk stores the position even if no message arrives.
     pub(super) fn new(
-        position: TopicPosition,
+        mut position: TopicPosition,
         is_stored: bool,
         limits: BatchLimits,
         on_invalid: OnInvalidMessage,
     ) -> Self {
+        let ends_notice =
+            on_invalid == OnInvalidMessage::Halt && std::mem::take(&mut position.invalid_messages) > 0;
         Self {
             position,
             limits,
             on_invalid,
             batch: SourceBatch::new(),
             key_hashes: HashSet::default(),
-            has_moved: !is_stored,
+            has_moved: !is_stored || ends_notice,
             keys: SharedBuffer::default(),
             values: SharedBuffer::default(),
             chunk: Chunk::default(),
@@ -151,6 +153,7 @@ impl Batcher {
             return Err(SourceError::halt(format!("{}. {advice}", describe())));
         }
         self.chunk.invalid.get_or_insert_with(|| (0, describe())).0 += 1;
+        self.position.invalid_messages += 1;
         self.chunk.skipped += 1;
         Ok(())
     }

@@ -36,6 +36,7 @@ mod tests;
 mod tombstones;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
 
@@ -63,11 +64,14 @@ use self::recent_keys::{OrderRisk, RecentKeys};
 use self::tombstones::RetentionLookup;
 use super::topic;
 use super::topic::awaited_ends::AwaitedEnds;
+use super::topic::reader::CallerHandle;
 
 /// The number of chunks that may wait for the tree. Each has about 1 MiB, or one larger message.
 const QUEUED_CHUNKS: usize = 2;
 /// Invalid or outdated messages that are skipped cause at most one warning in this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a run waits before it first looks up whether its topic allows unclean leader elections.
+const ELECTION_LOOKUP_DELAY: Duration = Duration::from_secs(10);
 
 /// A source that stores each committed message of a Kafka topic in a tree, exactly once.
 ///
@@ -90,6 +94,7 @@ pub struct KafkaSource {
     reset_ends: AwaitedEnds,
     recent_keys: Arc<Mutex<RecentKeys>>,
     next_comparison: Arc<Mutex<Option<Instant>>>,
+    allows_unclean_elections: AtomicBool,
 }
 
 impl KafkaSource {
@@ -103,7 +108,29 @@ impl KafkaSource {
             reset_ends: AwaitedEnds::default(),
             recent_keys: Arc::default(),
             next_comparison: Arc::default(),
+            allows_unclean_elections: AtomicBool::new(false),
         })
+    }
+
+    /// Looks up whether a topic allows unclean leader elections. After a failure, the last result stays.
+    pub(crate) async fn check_election_setting(&self, name: &str, tasks: &Tasks) {
+        let (config, name) = (self.config.shared(), name.to_owned());
+        let look = move |caller: &CallerHandle| {
+            Ok(topic::admin::settings_of(&config, &[name.as_str()], || caller.is_gone()))
+        };
+        if let Ok(Some(settings)) = CallerHandle::run(tasks, look).await {
+            let is_allowed = settings.iter().any(topic::admin::allows_unclean_elections);
+            self.allows_unclean_elections.store(is_allowed, Ordering::Relaxed);
+        }
+    }
+
+    /// Repeats that lookup, and never completes.
+    async fn follow_election_setting(&self, name: &str, tasks: &Tasks) -> Result<(), SourceError> {
+        tokio::time::sleep(ELECTION_LOOKUP_DELAY).await;
+        loop {
+            self.check_election_setting(name, tasks).await;
+            tokio::time::sleep(topic::settings::CHECK_INTERVAL).await;
+        }
     }
 }
 
@@ -124,6 +151,9 @@ struct RunState {
     next_comparison: Arc<Mutex<Option<Instant>>>,
     /// The timeline when the run started.
     remembered: RememberedRange,
+    /// Whether that timeline is damaged. This matters only after a reset, because a source with a position then recalls
+    /// its keys from the start of the topic.
+    is_timeline_damaged: bool,
     circles: CircleWatch,
     ended: CancellationToken,
 }
@@ -143,6 +173,7 @@ impl RunState {
             recent_keys: Arc::default(),
             next_comparison: Arc::default(),
             remembered: RememberedRange::decode(ctx.timeline().unwrap_or_default()).unwrap_or_default(),
+            is_timeline_damaged: TopicPosition::decode(ctx.timeline().unwrap_or_default()).is_err(),
             circles: CircleWatch::new(ctx, &config.brokers, &config.topic),
             ended: CancellationToken::new(),
         }
@@ -181,12 +212,32 @@ impl Source for KafkaSource {
 
     fn divergence(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
         let position = TopicPosition::decode(position).ok()?;
-        let causes = [position.tombstones.divergence(), position.order_risk.and_then(OrderRisk::divergence)];
+        let damage = position.has_lost_history.then(|| {
+            "The record from before the last reset was damaged, so the tree may have old values or deleted keys. \
+             Check the tree, and reset the source again to end this report"
+                .to_owned()
+        });
+        let causes =
+            [position.tombstones.divergence(), position.order_risk.and_then(OrderRisk::divergence), damage];
         causes.into_iter().flatten().reduce(|first, second| format!("{first}. {second}"))
     }
 
     fn unavailable_check(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
-        TopicPosition::decode(position).ok()?.tombstones.unavailable_check(self.config.on_missing_key)
+        let hidden =
+            TopicPosition::decode(position).ok()?.tombstones.unavailable_check(self.config.on_missing_key);
+        let unclean = "the topic allows unclean leader elections, and the source may not notice every message that \
+                       they replace; set unclean.leader.election.enable=false on the topic";
+        hidden.or_else(|| self.allows_unclean_elections.load(Ordering::Relaxed).then(|| unclean.to_owned()))
+    }
+
+    fn discarded_rows(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
+        let count = TopicPosition::decode(position).ok()?.invalid_messages;
+        (count > 0).then(|| {
+            format!(
+                "{count} of the topic's messages could not be stored and were skipped; the log has examples; to end \
+                 this notice, set on_invalid = \"halt\" and reload the configuration"
+            )
+        })
     }
 
     fn response_timeout(&self) -> Option<Duration> {
@@ -225,6 +276,7 @@ impl Source for KafkaSource {
             copied = copying => copied?.0,
             monitored = tasks.blocking(move || lag::monitor(&for_monitor)) => monitored?,
             followed = tombstones::follow_retention(&run, &tasks), if needs_retention => followed,
+            followed = self.follow_election_setting(&run.topic, &tasks) => followed,
         }
     }
 }

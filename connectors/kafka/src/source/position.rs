@@ -82,6 +82,12 @@ pub(super) struct TopicPosition {
     leader_epochs: Vec<i32>,
     #[prost(message, optional, tag = "12")]
     pub(super) order_risk: Option<OrderRisk>,
+    /// How many messages `on_invalid = "skip"` has left out since it was set.
+    #[prost(uint64, tag = "13")]
+    pub(super) invalid_messages: u64,
+    /// Whether the position before the last reset was damaged.
+    #[prost(bool, tag = "14")]
+    pub(super) has_lost_history: bool,
 }
 
 impl TopicPosition {

@@ -359,6 +359,7 @@ impl PartitionReader {
 /// Returns the position of a run that has none. `former` is the position before a reset.
 fn start_over(run: &RunState, former: Option<TopicPosition>, offsets: &[Range<i64>]) -> TopicPosition {
     let mut position = TopicPosition::first(&run.topic, run.config.start, offsets);
+    position.has_lost_history = run.is_timeline_damaged;
     if let Some(former) = former {
         position.inherit_tombstones(former, offsets);
         // This also repairs what was missed under another setting or an earlier release.

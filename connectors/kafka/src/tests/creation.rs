@@ -1,11 +1,15 @@
-//! Tests the creation of topics, and the check of a progress topic that already exists.
+//! Tests the creation of topics, and the checks of their settings.
 
 use rdkafka::types::RDKafkaApiKey as Api;
 use rdkafka::types::RDKafkaRespErr::*;
 use tidewire_core::error::SinkErrorKind::{Config, Destination, Transient};
+use tidewire_core::sink::Findings;
+use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_source::Source as _;
 
-use super::super::{KafkaConfig, KafkaDelivery};
+use super::super::{KafkaConfig, KafkaDelivery, KafkaSource, KafkaSourceConfig};
 use super::scripted_broker::{Mishap, Script, ScriptedBroker, TopicSettings, connect, impatient};
+use crate::topic::reader::CallerHandle;
 
 fn with_progress(broker: &ScriptedBroker, delivery: KafkaDelivery) -> KafkaConfig {
     KafkaConfig { progress_topic: Some("progress".into()), delivery, ..broker.config() }
@@ -102,4 +106,38 @@ async fn an_existing_progress_topic_must_keep_the_position_for_exactly_once() {
         );
     });
     futures::future::join_all(checks).await;
+}
+
+#[test]
+fn unsafe_or_hidden_settings_give_a_sink_notices_until_they_are_corrected() {
+    let (broker, findings) = (ScriptedBroker::start(Script::default()), Findings::default());
+    let (_token, caller) = CallerHandle::new();
+    let (delete, compact) = (("cleanup.policy", "delete"), ("cleanup.policy", "compact"));
+    for (topic, pairs, expected) in [
+        // The progress topic does not exist yet.
+        ("orders", &[delete][..], ""),
+        ("progress", &[], "hidden_settings"),
+        ("progress", &[delete], "expiring_position"),
+        ("progress", &[compact], ""),
+        ("orders", &[], "hidden_settings"),
+        ("orders", &[("unclean.leader.election.enable", "true")], "unclean_elections"),
+        ("orders", &[("unclean.leader.election.enable", "false")], ""),
+    ] {
+        broker.script.lock().topics.insert(topic.to_owned(), settings(pairs));
+        crate::topic::settings::check(&broker.config(), &["orders"], Some("progress"), &findings, &caller);
+        assert_eq!(findings.notices().into_keys().collect::<String>(), expected, "{topic}: {pairs:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_source_gives_a_notice_while_its_topic_allows_unclean_elections() {
+    let broker = ScriptedBroker::start(Script::default());
+    let source =
+        KafkaSource::new(KafkaSourceConfig::new(format!("127.0.0.1:{}", broker.port), "orders")).unwrap();
+    for value in ["true", "false"] {
+        let topic = settings(&[("unclean.leader.election.enable", value)]);
+        broker.script.lock().topics.insert("orders".to_owned(), topic);
+        source.check_election_setting("orders", &Tasks::new(Threads::Spawn)).await;
+        assert_eq!(source.unavailable_check(&[], &[]).is_some(), value == "true");
+    }
 }

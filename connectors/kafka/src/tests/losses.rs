@@ -1,5 +1,6 @@
 //! Tests that a sink notices lost messages in any partition, and takes nothing else for a loss.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::FeedSource;
 use tidewire_core::record::Mutation;
-use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
+use tidewire_core::sink::{Findings, Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::LogView;
 use tidewire_core::units::HumanDuration;
 
@@ -19,6 +20,7 @@ use super::reader::Read;
 use super::real_brokers::{Brokers, Right};
 use super::recognising::deliver;
 use super::world::{TOPIC, World};
+use crate::progress_topic::record::ProgressRecord;
 use crate::run::KafkaRun;
 use crate::topic::audit::TopicAudits;
 use crate::topic::compaction::check_keeps_items;
@@ -505,7 +507,7 @@ async fn a_sink_says_whether_it_may_read_its_topic() {
         let mut sink = KafkaSink::new(config.clone()).unwrap();
         sink.resume(&context).await.unwrap();
         let deadline = tokio::time::Instant::now() + PATIENCE * 2;
-        while context.findings.is_unreadable() != is_unreadable {
+        while context.findings.notices().contains_key(Findings::CANNOT_READ) != is_unreadable {
             assert!(tokio::time::Instant::now() < deadline, "expected {is_unreadable}");
             if let Ok(durable) = tokio::time::timeout(Duration::from_millis(100), sink.durable()).await {
                 durable.unwrap();
@@ -515,4 +517,41 @@ async fn a_sink_says_whether_it_may_read_its_topic() {
         world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
     }
     assert_eq!(context.findings.gap(), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_marks_in_the_state_or_the_progress_record_halt_the_sink() {
+    let world = World::new();
+    let mut context = context_after(&world, "a").await;
+    let state = TopicState { marks: Some("!".to_owned()), ..parsed(context.state.as_ref().unwrap()) };
+    context.state = Some(state.encode().into());
+    let record = ProgressRecord::new(&context, world.log.end(), BTreeMap::new(), BTreeMap::new(), None);
+    let mut record = serde_json::to_value(record).unwrap();
+    record["marks"] = "!".into();
+    let record = ProgressRecord::decode(record.to_string().as_bytes());
+    let mut run = KafkaRun::new(world.config(), context);
+    for result in [run.recognise(Arc::default()).await, run.audit_record(record.as_ref()).await] {
+        let error = result.unwrap_err();
+        assert!(error.is_destination_changed() && error.to_string().contains("damaged"), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_running_sink_gives_a_notice_of_unclean_elections() {
+    let (world, brokers) = (World::new(), Brokers::given("unclean-notice"));
+    brokers.create_topic(1, &[("unclean.leader.election.enable", "true")]).await;
+    let state = deliver(&world, &brokers.config(), "a", Bytes::new()).await.unwrap();
+    let context = SinkContext { state: Some(state), ..world.context(world.log.end()) };
+    let config = KafkaConfig { partition_check: Duration::from_millis(100).into(), ..brokers.config() };
+    let mut sink = KafkaSink::new(config).unwrap();
+    sink.resume(&context).await.unwrap();
+    let deadline = tokio::time::Instant::now() + PATIENCE;
+    while !context.findings.notices().contains_key("unclean_elections") {
+        assert!(tokio::time::Instant::now() < deadline);
+        if let Ok(durable) = tokio::time::timeout(Duration::from_millis(100), sink.durable()).await {
+            durable.unwrap();
+        }
+    }
+    sink.close().await.unwrap();
 }

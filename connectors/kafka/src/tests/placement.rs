@@ -143,7 +143,7 @@ async fn needs_kafka_moved_keys_are_reported_only_if_the_topic_keeps_their_old_v
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn added_partitions_are_not_reported_for_stream_items() {
+async fn added_partitions_are_only_a_notice_for_stream_items() {
     let world = World::new();
     let mut run = KafkaRun::new(world.config(), world.item_context());
     run.topics[0].delivered_before = true;
@@ -153,6 +153,7 @@ async fn added_partitions_are_not_reported_for_stream_items() {
     run.topics[0].place_keys(&run.config, &run.ctx, None, 4).await.unwrap();
     assert_eq!(run.topics[0].placement, Some(KeyPlacement { partitions: 4, moved: false }));
     assert_eq!(run.ctx.findings.gap(), None);
+    assert!(run.ctx.findings.notices().contains_key("added_partitions"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -217,10 +218,17 @@ async fn a_sample_that_fails_is_repeated() {
     other.topics[0].place_keys(&other.config, &other.ctx, None, 8).await.unwrap();
     other.topics[0].place_keys(&other.config, &other.ctx, None, 4).await.unwrap_err();
     assert!(run.topics[0].sample.is_pending());
+    let has_notice = || run.ctx.findings.notices().contains_key("failed_sample");
+    let noticed = async {
+        while !has_notice() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), noticed).await.unwrap();
 
     world.cluster.clear_request_errors(RDKafkaApiKey::Fetch);
     let reported = async {
-        while run.ctx.findings.gap().is_none() {
+        while run.ctx.findings.gap().is_none() || has_notice() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };

@@ -23,6 +23,8 @@ const SMALL_SEGMENTS: (&str, &str) = ("segment.bytes", "16777216");
 const SETTINGS_TIME: Duration = Duration::from_secs(5);
 /// How often the settings are requested. The client reports a refusal and a temporary error in the same way.
 const LOOKUPS: usize = 3;
+/// How many short requests for settings may stay unanswered in a row.
+const SHORT_REQUESTS: usize = 5;
 /// How long to wait for a topic to be created.
 const CREATION_TIME: Duration = Duration::from_secs(10);
 
@@ -101,7 +103,37 @@ pub(crate) enum Retention {
 
 /// Returns the retention of a topic, or `None` if the brokers do not reveal it.
 pub(crate) fn retention(config: &KafkaConfig, topic: &str) -> Option<Retention> {
-    let settings = connect(config).ok()?.topic_settings(topic).ok()?;
+    retention_in(&connect(config).ok()?.topic_settings(topic).ok()?)
+}
+
+/// Returns the settings of each topic, which are empty if the brokers do not reveal them. Returns `None` if the brokers
+/// do not respond, and soon after `has_ended` becomes true.
+pub(crate) fn settings_of(
+    config: &KafkaConfig,
+    topics: &[&str],
+    has_ended: impl Fn() -> bool,
+) -> Option<Vec<BTreeMap<String, String>>> {
+    let admin = connect(config).ok()?;
+    let look_up = |topic: &&str| {
+        for _ in 0..LOOKUPS {
+            let settings = (0..SHORT_REQUESTS)
+                .take_while(|_| !has_ended())
+                .find_map(|_| admin.topic_settings_within(topic, super::SLICE).ok())?;
+            if !settings.is_empty() {
+                return Some(settings);
+            }
+        }
+        Some(BTreeMap::new())
+    };
+    topics.iter().map(look_up).collect()
+}
+
+/// Returns whether a replica that lacks acknowledged messages may become the leader.
+pub(crate) fn allows_unclean_elections(settings: &BTreeMap<String, String>) -> bool {
+    settings.get("unclean.leader.election.enable").is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+pub(super) fn retention_in(settings: &BTreeMap<String, String>) -> Option<Retention> {
     let value = |name: &str| settings.get(name).filter(|value| !value.is_empty());
     if !value("cleanup.policy")?.contains("delete") {
         return Some(Retention::Forever);

@@ -11,6 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::{Buf, BufMut};
 use prost::encoding::{decode_varint, encode_varint};
+use tidewire_core::error::SinkError;
 use tidewire_core::id::Version;
 
 /// Stored marks of higher partitions are ignored, because no topic has so many.
@@ -35,6 +36,16 @@ impl Mark {
         valid
             .map(|(partition, end)| Self { partition, offset: end - 1, checksum: None, number: None })
             .collect()
+    }
+
+    /// Fails if stored marks are damaged. Earlier releases have stored none.
+    pub(crate) fn check_stored(text: Option<&str>, topic: &str) -> Result<(), SinkError> {
+        if text.is_some_and(|text| Self::decode_all(text).is_none()) {
+            return Err(SinkError::destination_changed(format!(
+                "the record of the last messages in topic {topic} is damaged, so a loss cannot be ruled out"
+            )));
+        }
+        Ok(())
     }
 
     /// Parses the result of [`Marks::encode`]. Returns `None` if it is damaged.

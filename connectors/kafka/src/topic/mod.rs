@@ -17,6 +17,7 @@ pub(super) mod name;
 pub(super) mod placement;
 pub(super) mod reader;
 pub(super) mod risks;
+pub(super) mod settings;
 pub(super) mod sink_topic;
 pub(super) mod state;
 pub(super) mod tracker;

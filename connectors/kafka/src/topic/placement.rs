@@ -13,7 +13,7 @@ use tidewire_connectors_base::format::TREE;
 use tidewire_core::error::SinkError;
 use tidewire_core::id::SinkInstance;
 use tidewire_core::ownership::FIRST_EPOCH;
-use tidewire_core::sink::SinkContext;
+use tidewire_core::sink::{Findings, SinkContext};
 use tidewire_core::tasks::{Tasks, Threads};
 use tokio::time::Instant;
 
@@ -119,6 +119,7 @@ impl KafkaRun {
             topic.sample = PlacementSample { result: Some(result), _token: Some(token.clone()) };
         }
         if pending.is_empty() {
+            set_sample_failed(&self.ctx.findings, false);
             return;
         }
         let (config, tree, findings) =
@@ -130,6 +131,9 @@ impl KafkaRun {
                     .and_then(|reader| Ok((sample(&reader, tree.as_str())?, reader.brokers_id())))
                     .inspect_err(|error| tracing::debug!(%error, "the topic was not checked"));
                 let Ok((found, cluster)) = found else {
+                    if !caller.is_gone() {
+                        set_sample_failed(&findings, true);
+                    }
                     pending.push_back((topic, result, report));
                     let failed = Instant::now();
                     while failed.elapsed() < pause && !caller.is_gone() {
@@ -148,16 +152,22 @@ impl KafkaRun {
                 }
                 if moved {
                     report();
+                } else if found.is_some_and(|found| found.moved) {
+                    note_lost_order(&findings, &topic);
+                }
+                if pending.is_empty() {
+                    set_sample_failed(&findings, false);
                 }
                 result.get_or_init(|| found.map(|found| KeyPlacement { moved, ..found }));
             }
         };
-        let stop = self.ctx.tasks.stop_token().child_token();
+        let (stop, findings) = (self.ctx.tasks.stop_token().child_token(), self.ctx.findings.clone());
         self.ctx.tasks.spawn("kafka sample", async move {
             // This work can last too long to run inline.
             let threads = Tasks::new(Threads::Spawn);
             if let Some(Err(error)) = stop.run_until_cancelled(threads.blocking(work)).await {
                 tracing::error!(%error, "a kafka sink has stopped looking for moved keys");
+                set_sample_failed(&findings, true);
             }
         });
     }
@@ -220,8 +230,8 @@ impl SinkTopic {
         Ok(())
     }
 
-    /// Notes that keys have messages outside their partition. That is harmless if the topic is a plain log, whose old
-    /// messages expire, or if it has stream items, which never replace each other.
+    /// Notes that keys have messages outside their partition. Only their order suffers if the topic is a plain log, whose
+    /// old messages expire, or if it has stream items, which never replace each other.
     pub(crate) async fn note_moved_keys(
         &mut self,
         config: &KafkaConfig,
@@ -235,6 +245,8 @@ impl SinkTopic {
         self.placement = Some(KeyPlacement { partitions, moved });
         if moved {
             moved_keys_report(ctx, &self.name())();
+        } else {
+            note_lost_order(&ctx.findings, &self.name());
         }
         Ok(())
     }
@@ -255,6 +267,23 @@ fn count_note(cluster: Option<&str>, topic: &str) -> String {
 fn keeps_values(config: &KafkaConfig, topic: &str) -> bool {
     admin::is_compacted(config, topic) != Some(false)
         || admin::retention(config, topic) == Some(Retention::Forever)
+}
+
+fn set_sample_failed(findings: &Findings, has_failed: bool) {
+    let cause = "could not read the oldest messages of its topic, so it may not notice keys that added partitions have moved";
+    let advice = "check that all partitions are readable, and restart the sink if this lasts";
+    findings.set_notice("failed_sample", has_failed, cause, advice);
+}
+
+/// Gives a notice of added partitions that leave no old values behind permanently.
+fn note_lost_order(findings: &Findings, topic: &str) {
+    let cause = format!(
+        "uses other partitions since topic {topic} got more of them, and cannot tell whether consumers read the \
+         messages of a key or stream out of order"
+    );
+    let advice =
+        "run `tidewire sinks accept` for this sink once all consumers have passed the earlier messages";
+    findings.keep_notice("added_partitions", &cause, advice);
 }
 
 /// Returns a function that reports moved keys to health. It can outlast the run, so it does not hold the log.

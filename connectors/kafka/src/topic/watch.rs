@@ -10,10 +10,11 @@ use tidewire_core::tasks::{Begun, Tasks};
 use tokio::time::{Instant, sleep_until};
 
 use super::audit::{AuditFailure, TopicAudits};
-use super::compaction;
 use super::mark_epochs::MarkEpochs;
 use super::reader::{CallerHandle, TopicReader};
+use super::tracker::TopicTracker;
 use super::unended::BlockedMarks;
+use super::{compaction, settings};
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::faults;
@@ -29,6 +30,7 @@ type RunningAudit = (Begun<Result<(), AuditFailure>>, Arc<()>);
 pub(crate) struct TopicWatch {
     config: KafkaConfig,
     topic: Arc<str>,
+    progress_topic: Option<Arc<str>>,
     /// Whether the sink delivers stream items, which compaction would remove.
     has_items: bool,
     tasks: Tasks,
@@ -40,6 +42,8 @@ pub(crate) struct TopicWatch {
     next_tick: Instant,
     next_audit: Instant,
     running: Option<RunningAudit>,
+    /// When the last check of the topics' settings began, and the token that keeps it going.
+    settings_check: Option<(Instant, Arc<()>)>,
 }
 
 impl TopicWatch {
@@ -48,6 +52,7 @@ impl TopicWatch {
         Self {
             config: run.config.clone(),
             topic: run.topic.clone(),
+            progress_topic: run.writer.as_ref().map(|writer| writer.topic.clone()),
             has_items: run.ctx.changes.has_stream_items(),
             tasks: run.ctx.tasks.clone(),
             tracker: run.progress.clone(),
@@ -58,6 +63,7 @@ impl TopicWatch {
             next_tick: now + TICK,
             next_audit: now + run.config.partition_check.get(),
             running: None,
+            settings_check: None,
         }
     }
 
@@ -104,12 +110,33 @@ impl TopicWatch {
         }
     }
 
+    /// Checks the settings if that is due. It has its own thread, so that it never delays an audit.
+    fn begin_settings_check(&mut self, topics: &[Arc<TopicTracker>]) {
+        if self.settings_check.as_ref().is_some_and(|(began, _)| began.elapsed() < settings::CHECK_INTERVAL) {
+            return;
+        }
+        let (token, caller) = CallerHandle::new();
+        self.settings_check = Some((Instant::now(), token));
+        let (config, findings) = (self.config.clone(), self.findings.clone());
+        let (topics, progress_topic) = (topics.to_vec(), self.progress_topic.clone());
+        let check = self.tasks.begin_blocking(move || {
+            let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
+            settings::check(&config, &names, progress_topic.as_deref(), &findings, &caller);
+        });
+        self.tasks.spawn_until_stopped("kafka settings", async move {
+            if let Err(error) = check.await {
+                tracing::warn!(%error, "the settings of the topic were not checked");
+            }
+        });
+    }
+
     fn begin_audit(&mut self) {
         let mut topics = self.tracker.topics();
         topics.retain(|topic| topic.with_marks(|marks| !marks.all().is_empty()));
         if topics.is_empty() {
             return;
         }
+        self.begin_settings_check(&topics);
         let (config, name, audits) = (self.config.clone(), self.topic.clone(), self.audit.clone());
         let (token, caller) = CallerHandle::new();
         let (has_items, epochs) = (self.has_items, self.epochs.clone());
@@ -136,7 +163,12 @@ impl TopicWatch {
                 }
             }
             if result.is_ok() && !caller.is_gone() {
-                findings.set_unreadable(audits.has_forbidden_topic());
+                findings.set_notice(
+                    Findings::CANNOT_READ,
+                    audits.has_forbidden_topic(),
+                    "is not allowed to read its topic, so it may not notice lost messages or old values",
+                    "grant Read on the topic",
+                );
                 if config.is_exactly_once() {
                     blocked.lock().check(&last_marks, Instant::now(), &findings, |topic, partition| {
                         let reader = client.of_topic(topic);

@@ -2,6 +2,7 @@
 
 use bytes::{BufMut as _, Bytes};
 use tidewire_connectors_base::internal::{TableDescription, is_consistent};
+use tidewire_core::error::Error;
 use tidewire_source::{SourceContext, SourceError};
 
 use super::catalog::Catalog;
@@ -17,6 +18,9 @@ use super::timeline::{TIMELINE_BYTES, Timeline};
 use super::wire::Cursor;
 use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
 
+/// Precedes the fingerprints if earlier ones were lost. No table has this OID.
+const DAMAGE_MARK: [u8; 4] = [0; 4];
+
 /// The contents of the timeline's key. They change rarely, and always in one write with the position.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct StoredTables {
@@ -27,6 +31,8 @@ pub(super) struct StoredTables {
     /// The tables of a position in format 2.
     pub(super) copied: Vec<CopiedTable>,
     pub(super) fingerprints: Fingerprints,
+    /// Whether these contents could not be decoded at some time since the last resync of all tables.
+    was_damaged: bool,
 }
 
 impl StoredTables {
@@ -39,17 +45,37 @@ impl StoredTables {
             bytes.put_u64(table.copied_at.0);
         }
         bytes.put_u32(0);
+        if self.was_damaged {
+            bytes.put_slice(&DAMAGE_MARK);
+        }
         self.fingerprints.encode(&mut bytes);
         bytes.into()
     }
 
-    /// Fails only if a newer version has written the bytes. Tables that cannot be decoded are compared again.
+    /// Fails only if a newer version has written the bytes. Tables that cannot be decoded count as [damage](Self::damage).
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, SourceError> {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
         let timeline = Timeline::decode(bytes)?;
-        Ok(Self { timeline, ..Self::read_tables(&mut Cursor(&bytes[TIMELINE_BYTES..])).unwrap_or_default() })
+        let rest = &bytes[TIMELINE_BYTES..];
+        let tables = Self::read_tables(&mut Cursor(rest))
+            .unwrap_or_else(|_| Self { was_damaged: !rest.is_empty(), ..Self::default() });
+        Ok(Self { timeline, ..tables })
+    }
+
+    /// Describes the loss of earlier findings for health.
+    pub(super) fn damage(&self) -> Option<String> {
+        let text = "the stored record of the tables was damaged, so earlier migrations and missed rows are no longer \
+                    reported; run `tidewire sources resync {source}`";
+        self.was_damaged.then(|| text.to_owned())
+    }
+
+    /// Requests a comparison of one table or all. Only the latter ends the report of damage.
+    pub(super) fn request_resync(&mut self, table: Option<&str>) -> Result<(), Error> {
+        self.fingerprints.request_resync(table)?;
+        self.was_damaged &= table.is_some();
+        Ok(())
     }
 
     fn read_tables(cursor: &mut Cursor<'_>) -> Result<Self, SourceError> {
@@ -62,7 +88,12 @@ impl StoredTables {
                 copied_at: Lsn(cursor.u64()?),
             });
         }
+        let was_damaged = cursor.0.starts_with(&DAMAGE_MARK);
+        if was_damaged {
+            cursor.u32()?;
+        }
         Ok(Self {
+            was_damaged,
             publication,
             revisions,
             copied,
@@ -308,5 +339,26 @@ impl Ledger {
             let position = self.position.encode(self.is_format_2.then_some(false));
             ctx.write_tables((position, is_partial), &timeline, part).await?;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damaged_tables_are_reported_until_all_are_resynced() {
+        let mut intact = StoredTables::default();
+        intact.fingerprints.0.insert(7, Fingerprint::default());
+        let bytes = intact.encode();
+        for length in [0, TIMELINE_BYTES, bytes.len()] {
+            assert_eq!(StoredTables::decode(&bytes[..length]).unwrap().damage(), None);
+        }
+        let mut damaged = StoredTables::decode(&bytes[..bytes.len() - 1]).unwrap();
+        assert!(damaged.damage().is_some());
+        damaged.fingerprints = intact.fingerprints;
+        assert_eq!(StoredTables::decode(&damaged.encode()).unwrap(), damaged);
+        damaged.request_resync(None).unwrap();
+        assert_eq!(StoredTables::decode(&damaged.encode()).unwrap().damage(), None);
     }
 }

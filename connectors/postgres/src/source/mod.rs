@@ -101,12 +101,14 @@ impl Source for PostgresSource {
         Position::decode(position).ok().map(|position| position.lsn.to_string())
     }
 
-    fn discarded_rows(&self, timeline: &[u8]) -> Option<String> {
+    fn discarded_rows(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
         StoredTables::decode(timeline).ok()?.fingerprints.notice(&self.config)
     }
 
     fn divergence(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
-        StoredTables::decode(timeline).ok()?.fingerprints.divergence(&self.config)
+        let stored = StoredTables::decode(timeline).ok()?;
+        let causes = [stored.damage(), stored.fingerprints.divergence(&self.config)];
+        causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
     }
 
     fn unavailable_check(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
@@ -122,7 +124,7 @@ impl Source for PostgresSource {
 
     fn timeline_for_resync(&self, timeline: &[u8], table: Option<&str>) -> Result<Bytes, Error> {
         let mut stored = StoredTables::decode(timeline)?;
-        stored.fingerprints.request_resync(table)?;
+        stored.request_resync(table)?;
         Ok(stored.encode())
     }
 

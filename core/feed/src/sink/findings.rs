@@ -2,8 +2,10 @@
 //!
 //! A *late write* is older than a resolved mark that the sink has already delivered. A *shared key* is the joined key of
 //! an element that is also the key of another value, so that both get the same row. These two are noticed as batches
-//! pass to the sink. A *risk* is a lasting defect that the sink has found itself, or cannot rule out.
+//! pass to the sink. A *risk* is a lasting defect that the sink has found itself, or cannot rule out. A *notice* says
+//! that a loss could go unnoticed, and leaves health `ok`.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -15,7 +17,7 @@ use super::closed_times::{ClosedTimes, join_numbers, split_numbers};
 use super::contract::Sink;
 use super::notes::{Shared, SinkNotes};
 use super::pump::PumpLog;
-use super::risk::SinkRisks;
+use super::risk::{NOTICE, SinkRisks};
 use crate::causal::VersionVector;
 use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{ChangeView, ResolvedMark};
@@ -85,6 +87,16 @@ fn times_of(mark: &ResolvedMark) -> (VersionVector, Hlc) {
     (by_origin, mark.resolved.values().copied().min().unwrap_or(Hlc::ZERO))
 }
 
+/// Returns whether the value of [`stored_promise_key`] can be parsed. Any line may be empty or missing.
+fn is_intact(stored: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(stored) else { return false };
+    let line = |number: usize| text.lines().nth(number).filter(|line| !line.is_empty());
+    line(0).is_none_or(|line| Promise::decode(line).is_some())
+        && line(1).is_none_or(|line| ClosedTimes::decode(line).is_some())
+        && line(3).is_none_or(SinkRisks::is_intact)
+        && line(4).is_none_or(SinkNotes::is_intact)
+}
+
 #[derive(Debug, Default)]
 struct Found {
     /// The instance of the sink that `promise` belongs to.
@@ -100,7 +112,8 @@ struct Found {
     /// The origin of the last late write, and when it was delivered.
     late: Option<(String, Instant)>,
     separates_elements: bool,
-    is_unreadable: bool,
+    /// The cause and the advice of each notice that is not stored.
+    notices: BTreeMap<String, (String, String)>,
     shared_key: Option<Bytes>,
     risks: SinkRisks,
     notes: SinkNotes,
@@ -115,6 +128,9 @@ struct Found {
 pub struct Findings(Arc<Mutex<Found>>);
 
 impl Findings {
+    /// The kind of notice for a sink that may not read its destination.
+    pub const CANNOT_READ: &str = "cannot_read";
+
     /// Continues with the value of [`stored_promise_key`]. Only the first call has an effect.
     pub fn load(&self, stored: &[u8]) {
         let mut found = self.0.lock();
@@ -131,6 +147,11 @@ impl Findings {
             lines.next().filter(|line| !line.is_empty()).map(|origin| (origin.to_owned(), Instant::now()));
         found.risks.merge(lines.next().unwrap_or_default());
         found.notes.adopt(lines.next().unwrap_or_default());
+        if !is_intact(stored) {
+            let cause = "has a damaged record of its checks, so earlier losses may no longer be reported";
+            let remedy = "reset the sink to the beginning";
+            found.risks.note("damaged_findings", || (cause.to_owned(), remedy.to_owned()));
+        }
         found.stored_changes = found.notes.changes;
         found.stored = Some(text);
     }
@@ -295,14 +316,28 @@ impl Findings {
         self.0.lock().separates_elements = separates;
     }
 
-    /// Says whether the sink lacks the permission to read its destination, which weakens its checks.
-    pub fn set_unreadable(&self, is_unreadable: bool) {
-        self.0.lock().is_unreadable = is_unreadable;
+    /// Begins or ends the notice of a condition that the sink checks again after a restart. The cause continues a
+    /// sentence whose subject is the sink.
+    pub fn set_notice(&self, kind: &str, applies: bool, cause: &str, advice: &str) {
+        let mut found = self.0.lock();
+        if applies {
+            found.notices.insert(kind.to_owned(), (cause.to_owned(), advice.to_owned()));
+        } else {
+            found.notices.remove(kind);
+        }
     }
 
-    /// Returns the last value of [`set_unreadable`](Self::set_unreadable).
-    pub fn is_unreadable(&self) -> bool {
-        self.0.lock().is_unreadable
+    /// Begins the notice of a past event. It is stored, shared and ended like a [risk](Self::note_risk).
+    pub fn keep_notice(&self, kind: &str, cause: &str, advice: &str) {
+        self.note_risk(&format!("{NOTICE}{kind}"), || (cause.to_owned(), advice.to_owned()));
+    }
+
+    /// Returns the cause and the advice of each notice, by its kind.
+    pub fn notices(&self) -> BTreeMap<String, (String, String)> {
+        let found = self.0.lock();
+        let mut notices = found.notices.clone();
+        notices.extend(found.risks.notices());
+        notices
     }
 
     /// Returns the origin of the last late write, if that was recent.
@@ -446,5 +481,25 @@ impl Findings {
         let mut found = self.0.lock();
         found.closed.note_delivered(version);
         found.late = Some((origin, Instant::now()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damaged_findings_are_a_risk_until_they_are_dismissed() {
+        let intact = ["", "1 2 3", "1 2 3\n4\nus\nkind\t\t\t2\na=b c=\tstate", "\n\n\n\n\tstate"];
+        let damaged = ["1 x 3", "\nx", "\n\n\nkind\tcause", "\n\n\nkind\tcause\tremedy\tx", "\n\n\n\na=b c"];
+        for stored in intact.into_iter().chain(damaged) {
+            let findings = Findings::default();
+            findings.load(stored.as_bytes());
+            assert_eq!(findings.gap().is_some(), damaged.contains(&stored), "{stored:?}");
+            findings.dismiss();
+            let restarted = Findings::default();
+            restarted.load(findings.unstored().as_deref().unwrap_or(stored).as_bytes());
+            assert_eq!(restarted.gap(), None, "{stored:?}");
+        }
     }
 }

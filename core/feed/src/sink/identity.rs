@@ -97,9 +97,11 @@ impl PumpWorker {
         SinkContext { instance, state, is_new, owes_rows: self.owes_rows(), dead_letters, ..context }
     }
 
-    /// Whether to start a run with nothing to deliver, in order to check that the destination was not replaced.
+    /// Whether to start a run with nothing to deliver, in order to check that the destination was not replaced, and
+    /// is not ahead of a restored log.
     pub(super) fn must_look(&self, sink: &mut dyn Sink) -> bool {
-        sink.stateful().is_some() && (self.known.unseen || !self.known.state.is_empty())
+        let is_restored = self.identity.as_ref().is_some_and(|identity| identity.restored.is_some());
+        is_restored || sink.stateful().is_some() && (self.known.unseen || !self.known.state.is_empty())
     }
 
     /// Reads the sink's destination state. Call it each time the sink returns a position, before using that position.
@@ -136,11 +138,12 @@ impl PumpWorker {
     }
 
     /// Checks the first run after a restore. A destination position past the restored end of the log belongs to lost
-    /// history, even if the log has since grown past it.
+    /// history, even if the log has since grown past it. A destination without a position gets a notice.
     pub(super) async fn join_history(
         &mut self,
         checkpoint: Cursor,
         answered: Option<Cursor>,
+        stores_position: bool,
     ) -> Result<(), RunFault> {
         let Some(identity) = &mut self.identity else { return Ok(()) };
         let Some(restored) = &identity.restored else { return Ok(()) };
@@ -149,6 +152,17 @@ impl PumpWorker {
             .is_some_and(|answered| answered.incarnation == checkpoint.incarnation && answered.lsn > known)
         {
             return Err(SinkError::log_went_back().into());
+        }
+        let is_reset_or_accepted = self.known.resnapshot || self.known.unseen;
+        if answered.is_none() && !stores_position && !is_reset_or_accepted {
+            let cause = "was restored from a backup, and cannot tell whether its destination has writes that the tree lost";
+            let sink = format!("{} --tree {}", identity.name, self.pump.log.identity().tree);
+            let advice = format!(
+                "run `tidewire sinks reset {sink} --to beginning`, and clear the destination first if it cannot list \
+                 its keys; or keep it as it is with `tidewire sinks accept {sink}`"
+            );
+            identity.board.findings.keep_notice("restored", cause, &advice);
+            identity.board.findings.store_now().await.map_err(FeedError::Failed)?;
         }
         // Clear the marker before writing, because later positions past that end are legitimate.
         let forgotten = restored.forget(identity.fence.clone()).await;

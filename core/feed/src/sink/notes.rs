@@ -53,6 +53,11 @@ impl SinkNotes {
         format!("{}\t{handover}", values.join(" "))
     }
 
+    /// Returns whether [`adopt`](Self::adopt) understands all of a line.
+    pub(super) fn is_intact(line: &str) -> bool {
+        line.split('\t').take(1).flat_map(str::split_whitespace).all(|pair| pair.contains('='))
+    }
+
     /// Adopts the values and the handover of such a line.
     pub(super) fn adopt(&mut self, line: &str) {
         let (values, handover) = line.split_once('\t').unwrap_or((line, ""));

@@ -3,6 +3,9 @@
 
 use std::collections::BTreeMap;
 
+/// Starts the kind of a record that is only a notice.
+pub(super) const NOTICE: &str = "notice:";
+
 /// Of two records the greater one applies, so a site that missed `sinks accept` cannot bring the report back.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct RiskRecord {
@@ -25,7 +28,23 @@ pub(super) struct SinkRisks(BTreeMap<String, RiskRecord>);
 impl SinkRisks {
     /// Returns the cause and the remedy of each current risk.
     pub(super) fn reports(&self) -> impl Iterator<Item = &(String, String)> {
-        self.0.values().filter_map(|record| record.report.as_ref())
+        self.0
+            .iter()
+            .filter(|(kind, _)| !kind.starts_with(NOTICE))
+            .filter_map(|(_, record)| record.report.as_ref())
+    }
+
+    /// Returns the kind, the cause and the advice of each current notice.
+    pub(super) fn notices(&self) -> impl Iterator<Item = (String, (String, String))> {
+        self.0.iter().filter_map(|(kind, record)| {
+            Some((kind.strip_prefix(NOTICE)?.to_owned(), record.report.clone()?))
+        })
+    }
+
+    /// Returns whether [`merge`](Self::merge) understands all of a line.
+    pub(super) fn is_intact(line: &str) -> bool {
+        let fields: Vec<&str> = line.split_terminator('\t').collect();
+        fields.chunks(4).all(|record| record.get(3).is_some_and(|revision| revision.parse::<u64>().is_ok()))
     }
 
     /// Begins a report. One that has already begun keeps its text.

@@ -77,7 +77,7 @@ pub struct SourceReport {
     pub problem: Option<String>,
     /// Set if the source has found that the tree differs from the other system. It keeps running.
     pub divergence: Option<String>,
-    /// A notice about rows that were discarded without making the tree differ.
+    /// A notice about rows that were discarded as configured.
     #[doc(hidden)]
     pub discarded_rows: Option<String>,
     /// A notice that a check for lost changes cannot run.
@@ -250,7 +250,7 @@ impl SourceShared {
             if let Some(position) = &current.position {
                 report.divergence =
                     self.source.divergence(position, &timeline).map(|text| self.complete_advice(&text));
-                report.discarded_rows = self.source.discarded_rows(&timeline);
+                report.discarded_rows = self.source.discarded_rows(position, &timeline);
                 report.unavailable_check = self
                     .source
                     .unavailable_check(position, &timeline)

@@ -16,8 +16,8 @@ use tidewire_connectors_base::internal::Lineage;
 use tidewire_core::limits::{Limits, MAX_ATTACHMENTS};
 use tidewire_core::record::Mutation;
 use tidewire_core::tree::SourceKeys;
-use tidewire_source::SourceState;
 use tidewire_source::testing::SourceRig;
+use tidewire_source::{Source, SourceContext, SourceError, SourceState};
 
 use super::super::{KafkaSource, KafkaSourceConfig, KafkaStart, OnInvalidMessage};
 use super::world::World;
@@ -156,6 +156,9 @@ async fn a_message_that_cannot_be_stored_halts_the_source_or_is_counted() {
         wait_for(&rig, "after").await;
         rig.wait_until("the message is counted", |rig| rig.report().skipped == 1).await;
         assert_eq!(changed_keys(&rig).await, ["before", "after"]);
+        rig.wait_until("there is a notice", |rig| rig.report().discarded_rows.is_some()).await;
+        rig.start(writer.source()).await;
+        rig.wait_until("the notice ends", |rig| rig.report().discarded_rows.is_none()).await;
     }
 }
 
@@ -315,4 +318,27 @@ async fn a_topic_that_may_not_be_read_halts_the_source() {
         .unwrap();
     let reason = start(writer.config()).await.wait_halted().await;
     assert!(reason.contains("resume the source") && !reason.contains("sink"), "{reason}");
+}
+
+struct DamagedTimeline(KafkaSource);
+
+#[async_trait::async_trait]
+impl Source for DamagedTimeline {
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        ctx.set_timeline(Bytes::from_static(b"\xff"));
+        self.0.run(ctx).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_record_from_before_a_reset_is_reported() {
+    let (_cluster, writer) = mock();
+    writer.put(0, "first");
+    let mut rig = SourceRig::new().await;
+    rig.start(DamagedTimeline(writer.source())).await;
+    wait_for(&rig, "first").await;
+    rig.start(writer.source()).await;
+    writer.put(0, "second");
+    wait_for(&rig, "second").await;
+    assert!(rig.report().divergence.unwrap().contains("damaged"));
 }

@@ -33,6 +33,8 @@ pub(super) enum Doubt {
     ReusedOffsets,
     /// This site has dropped writes that may include stream items which the sink had not passed.
     DroppedItems,
+    /// A stored doubt is damaged, or of a kind that this version does not know.
+    Unreadable,
 }
 
 impl Doubt {
@@ -57,6 +59,7 @@ impl Doubt {
                 "dead letters with undelivered items were dropped, so the destination may or may not get those items"
                     .to_owned()
             }
+            Self::Unreadable => "this site has stored a reason that it cannot read".to_owned(),
             Self::DroppedWrites => {
                 "this site has dropped writes that another site may have delivered, and cannot resend all of their keys"
                     .to_owned()
@@ -70,7 +73,7 @@ impl Doubt {
 pub(super) struct Doubts(Vec<(u64, Doubt)>);
 
 impl Doubts {
-    /// Loads the stored doubts. Lines that this version does not understand are skipped.
+    /// Loads the stored doubts. A line that this version does not understand is a doubt too.
     pub(super) async fn load(meta: &dyn MetaStore, tree: &TreeName, sink: &SinkName) -> Result<Self, Error> {
         let stored = meta.get(&stored_doubts_key(tree, sink)).await?.unwrap_or_default();
         Ok(Self::decode(&String::from_utf8_lossy(&stored)))
@@ -85,13 +88,18 @@ impl Doubts {
                     Doubt::Unreported(ClusterId::new(site).ok()?, at_ms.parse().ok()?)
                 }
                 Some(("overlap", site)) => Doubt::Overlap(ClusterId::new(site).ok()?),
+                None if doubt == "unreadable" => Doubt::Unreadable,
                 None if doubt == "items" => Doubt::DroppedItems,
                 None if doubt == "restored" => Doubt::ReusedOffsets,
                 _ => (doubt == "dropped").then_some(Doubt::DroppedWrites)?,
             };
             Some((u64::from_str_radix(series, 16).ok()?, doubt))
         };
-        Self(text.lines().filter_map(parse).collect())
+        let mut doubts: Vec<_> = text.lines().filter_map(parse).collect();
+        if doubts.len() < text.lines().count() {
+            doubts.push((UNKNOWN_SERIES, Doubt::Unreadable));
+        }
+        Self(doubts)
     }
 
     fn encode(&self) -> String {
@@ -101,6 +109,7 @@ impl Doubts {
             Doubt::DroppedWrites => format!("{series:x} dropped"),
             Doubt::DroppedItems => format!("{series:x} items"),
             Doubt::ReusedOffsets => format!("{series:x} restored"),
+            Doubt::Unreadable => format!("{series:x} unreadable"),
         };
         self.0.iter().map(line).collect::<Vec<_>>().join("\n")
     }
@@ -171,7 +180,7 @@ impl OwnedSink {
         let frontier = self.log.standing().progress.frontier;
         let reported = self.series_of_owner();
         doubts.0.retain_mut(|(series, doubt)| match doubt {
-            Doubt::ReusedOffsets | Doubt::DroppedItems => {
+            Doubt::ReusedOffsets | Doubt::DroppedItems | Doubt::Unreadable => {
                 if *series == UNKNOWN_SERIES {
                     *series = reported.unwrap_or(UNKNOWN_SERIES);
                 }
@@ -210,8 +219,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_stored_form_is_stable_and_unknown_lines_are_skipped() {
+    fn the_stored_form_is_stable_and_an_unknown_line_is_a_doubt() {
         let text = "1f unreported a 7\n1f overlap b\n0 dropped\n1f restored\n1f items";
-        assert_eq!(Doubts::decode(&format!("1f newer kind\n{text}")).encode(), text);
+        let with_unknown = format!("{text}\nffffffffffffffff unreadable");
+        assert_eq!(Doubts::decode(&format!("1f newer kind\n{text}")).encode(), with_unknown);
+        for intact in ["", text, "1f unreadable"] {
+            assert_eq!(Doubts::decode(intact).encode(), intact);
+        }
     }
 }

@@ -202,7 +202,8 @@ impl PumpWorker {
         let context = self.context(checkpoint);
         let Some(answered) = self.unless_stopped(sink.resume(&context)).await else { return Ok(()) };
         let answered = answered?;
-        self.join_history(checkpoint, answered).await?;
+        let stores_position = sink.stateful().is_some_and(|sink| sink.stores_owner());
+        self.join_history(checkpoint, answered, stores_position).await?;
         self.check_acknowledged_items(answered.unwrap_or(checkpoint), checkpoint).await?;
         if let Some(check) = self.item_check() {
             check.check_recovery().await?;

@@ -1,4 +1,4 @@
-//! Tests of exactly-once sinks whose log was restored from an older copy.
+//! Tests of sinks whose log was restored from an older copy.
 
 use super::tests::{Bench, names};
 use super::*;
@@ -131,7 +131,32 @@ async fn a_sink_that_has_run_since_the_restore_goes_on_with_the_new_history() {
         seconds(3).await;
         assert_eq!(sink.status().state, SinkState::CaughtUp, "{:?}", sink.status());
         assert_eq!(bench.meta.list("restored/").await.expect("readable"), [], "it has run");
+        assert!(sink.findings().notices().is_empty());
         sink.stop().await;
     }
     assert_eq!(keys(&destination), [names(0..5), names(20..40)].concat());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restored_sink_without_a_position_at_its_destination_keeps_a_notice() {
+    let bench = Bench::new();
+    bench.put(0, 5);
+    let sink = bench.spawn("out").await;
+    seconds(3).await;
+    assert!(sink.findings().notices().is_empty());
+    sink.stop().await;
+    let stored = bench.meta.list("").await.expect("readable");
+    let restored = RestoredTree { end: bench.log.end().lsn, seeds: (SeedNumber::ZERO, SeedNumber::ZERO) };
+    let ends = restored_sinks(&stored, &bench.log.identity().tree, &restored).expect("readable");
+    bench.meta.commit(ends).await.expect("stored");
+    for is_dismissed in [false, false, true] {
+        let sink = bench.spawn("out").await;
+        seconds(3).await;
+        if is_dismissed {
+            sink.findings().dismiss();
+        }
+        assert_eq!(sink.findings().notices().is_empty(), is_dismissed);
+        assert_eq!(sink.findings().gap(), None);
+        sink.stop().await;
+    }
 }

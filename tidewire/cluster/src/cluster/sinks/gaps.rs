@@ -267,16 +267,27 @@ impl Sinks {
             let (cause, remedy) = self.handle(&place.0, &place.1).ok()?.findings().gap()?;
             describe(place, &cause, &format!("{remedy}, or keep the destination as it is with"))
         });
-        let unreadable = places.iter().filter_map(|(tree, name)| {
-            self.handle(tree, name).ok().filter(|handle| handle.findings().is_unreadable())?.check_owner().ok()?;
+        let notices = places.iter().flat_map(|place| self.notices_of(place));
+        of_keys.chain(of_deletes).chain(reported).chain(notices).collect()
+    }
+
+    /// Returns the notices of a sink, if this site delivers it.
+    fn notices_of(&self, (tree, name): &SinkKey) -> Vec<HealthProblem> {
+        let handle = self.handle(tree, name).ok().filter(|handle| handle.check_owner().is_ok());
+        let mut problems = Vec::new();
+        for (kind, (cause, advice)) in handle.map(|handle| handle.findings().notices()).unwrap_or_default() {
+            let kind = if kind == Findings::CANNOT_READ {
+                problem_kinds::SINK_CANNOT_READ
+            } else {
+                problem_kinds::LOSS_CHECK_UNAVAILABLE
+            };
             let subject = ProblemSubject::of_tree(tree).sink(name);
-            let description = format!(
-                "sink {name} ({tree}) is not allowed to read its topic, so it may not notice lost messages or old values"
+            problems.push(
+                HealthProblem::new(kind, subject, format!("sink {name} ({tree}) {cause}"))
+                    .with_advice(advice),
             );
-            let problem = HealthProblem::new(problem_kinds::SINK_CANNOT_READ, subject, description);
-            Some(problem.with_advice("grant Read on the topic"))
-        });
-        of_keys.chain(of_deletes).chain(reported).chain(unreadable).collect()
+        }
+        problems
     }
 }
 

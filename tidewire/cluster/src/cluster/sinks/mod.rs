@@ -244,7 +244,16 @@ impl Sinks {
         }
         self.runs_while_idle.lock().insert(place.clone(), sink.delivers_while_idle());
         self.gaps.note_started(&place, &mut *sink);
+        // The only built-in sink without a state is the one for tests.
+        let is_stateless = sink.stateful().is_none() && sink.kind() != "memory";
         let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
+        let cause = "does not recognize its destination, so it cannot notice if that is emptied or replaced";
+        handle.findings().set_notice(
+            "stateless",
+            is_stateless,
+            cause,
+            "implement `StatefulSink` in the plugin",
+        );
         self.unstarted.lock().remove(&place);
         self.running.lock().insert(place, handle);
     }
