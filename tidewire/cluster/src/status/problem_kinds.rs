@@ -213,6 +213,8 @@ problem_kinds! {
     WRITES_DROPPED = "writes_dropped", Notice;
     /// The store has standbys, but does not wait for them, so a failover can lose acknowledged writes.
     STORE_NOT_SYNCHRONOUS = "store_not_synchronous", Notice;
+    /// An observer has panicked, and is no longer called.
+    OBSERVER_PANICKED = "observer_panicked", Degraded;
     /// A sink has lately delivered a write that is older than one of its resolved marks.
     SINK_LATE_WRITES = "sink_late_writes", Degraded;
     /// A source is failing, paused or waiting.

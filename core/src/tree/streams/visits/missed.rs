@@ -258,8 +258,10 @@ impl MissedVisits {
     /// or a crash. The time and cause of the deletion are unknown, so an expiry is reported if it is possible.
     pub(super) fn end_if_gone(&self, tree: &Tree, path: &str) {
         let Some(visit) = self.get(path).filter(|visit| visit.is_gone(tree)) else { return };
+        // The home's clock may be ahead. The hybrid clock has passed the deletion in any case.
+        let now_ms = tree.0.clock.shown_millis().max(tree.0.clock.last().millis());
         // Look again, because a record of the deletion may have ended the visit just now.
-        if self.get(path).is_some() && visit.may_have_kept(tree.0.clock.shown_millis()) {
+        if self.get(path).is_some() && visit.may_have_kept(now_ms) {
             let describe = || format!("{path:?} (unless it was deleted on purpose)");
             tree.loss_notes().note(LossKind::ExpiredStream, describe);
         }
@@ -410,6 +412,17 @@ mod tests {
 
     fn is_reported(tree: &Tree) -> bool {
         tree.loss_notes().all().contains_key(&LossKind::ExpiredStream)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_expiry_by_a_faster_clock_is_reported() {
+        let (_site, _disk, tree) = opened(1).await;
+        let meta = crashed(&tree, 590_000).await;
+        tree.0.clock.observe(crate::id::Hlc::from_millis(tree.0.clock.shown_millis() + 20_000));
+        let visits = MissedVisits::default();
+        visits.load(meta, &tree).await.expect("loaded");
+        visits.end_if_gone(&tree, "s");
+        assert!(is_reported(&tree));
     }
 
     /// Returns whether `meta` has missed visits, after the background tasks have run.
