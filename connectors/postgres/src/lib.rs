@@ -3,6 +3,7 @@
 //! This crate is a part of `tidewire-connectors`, which re-exports the sink and the source, and opens the store.
 
 mod connection;
+mod definitions;
 mod error;
 mod hosts;
 mod marks;

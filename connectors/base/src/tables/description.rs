@@ -1,5 +1,7 @@
 //! [`TableDescription`]: the columns and the state of one table, as a source stores them in the tree.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tidewire_core::tree::{SourceKeys, Tree};
@@ -35,6 +37,20 @@ pub struct TableDescription {
     /// The links from the table to its parents, and from those to theirs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ancestry: Vec<ParentLink>,
+    /// The columns that are generated or have a user-defined type, by name, as the catalog last showed them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub definitions: BTreeMap<String, ColumnDefinition>,
+}
+
+/// What determines a column's values, in a form that can be compared between databases.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ColumnDefinition {
+    /// The path and the base type of each scalar in a value, in order, such as `("[].price", "numeric(5,2)")`.
+    pub parts: Vec<(String, String)>,
+    /// The expression of a generated column. It is SQL from another system: show it, but never run it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expression: Option<String>,
 }
 
 /// States that one table is a partition of another, or inherits from it.

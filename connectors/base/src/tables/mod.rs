@@ -5,7 +5,7 @@ mod position;
 mod renames;
 
 pub use description::{
-    ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription, TypeKind,
+    ColumnDefinition, ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription, TypeKind,
 };
 pub use position::{POSITION_FORMAT_2, is_consistent};
 pub use renames::RenameGuard;

@@ -22,6 +22,7 @@ use super::tables::{Column, KeyColumn, TABLES, Table};
 use super::values::{Scalar, ValueKind};
 use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
 use crate::connection::{MAY_EMIT_MESSAGES, MAY_LOCK};
+use crate::definitions::DEFINITIONS;
 use crate::names::quote_identifier;
 use crate::{Connection, Connector};
 
@@ -219,7 +220,9 @@ impl<'a> Catalog<'a> {
                 None => "does not exist; create it with CREATE PUBLICATION",
                 Some(false) => "leaves out some changes; set publish = 'insert, update, delete, truncate'",
                 Some(true) => {
-                    let rows = self.query(TABLES, &[(name, Type::TEXT)]).await?;
+                    let sql =
+                        format!("SELECT *, {DEFINITIONS} AS definitions FROM ({TABLES}) c ORDER BY oid");
+                    let rows = self.query(&sql, &[(name, Type::TEXT)]).await?;
                     return rows.iter().map(|row| Table::from_row(row, &self.config.key_prefix)).collect();
                 }
             };

@@ -62,6 +62,7 @@ impl Descriptions {
             oid: table.oid,
             former_prefixes: former_prefixes.into_iter().collect(),
             ancestry: table.ancestry.clone(),
+            definitions: table.definitions.clone(),
         }
     }
 
@@ -87,7 +88,14 @@ impl Descriptions {
     pub(super) fn set_columns(&mut self, table: &Table, mut columns: Vec<ColumnDescription>) {
         let Some(known) = self.by_prefix.get(&table.prefix) else { return };
         trace_columns(&known.columns, &mut columns, Evidence::Stream);
-        self.set(TableDescription { columns, ..known.clone() });
+        let mut new = TableDescription { columns, ..known.clone() };
+        // The definition of a converted column is unknown until the next look at the catalog.
+        for column in &new.columns {
+            if known.column(&column.name).is_none_or(|old| old.data_type != column.data_type) {
+                new.definitions.remove(&column.name);
+            }
+        }
+        self.set(new);
     }
 
     /// Sets the tables of this run, and marks the others as removed.

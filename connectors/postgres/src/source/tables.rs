@@ -1,7 +1,9 @@
 //! [`Table`]: a published table, as the catalog shows it.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
-use tidewire_connectors_base::internal::{ParentLink, TableDescription};
+use tidewire_connectors_base::internal::{ColumnDefinition, ParentLink, TableDescription};
 use tidewire_source::SourceError;
 use tokio_postgres::Row;
 
@@ -125,6 +127,7 @@ pub(super) struct Table {
     pub(super) columns: Vec<Column>,
     pub(super) key: Vec<KeyColumn>,
     pub(super) ancestry: Vec<ParentLink>,
+    pub(super) definitions: BTreeMap<String, ColumnDefinition>,
     /// The published rows, as SQL that starts with `FROM` and ends with a condition.
     pub(super) rows: String,
     /// Why the table cannot be replicated, and what to do.
@@ -147,7 +150,7 @@ pub(super) struct KeyColumn {
 }
 
 impl Table {
-    /// Reads a row of [`TABLES`].
+    /// Reads a row of [`TABLES`] with the additional column `definitions`.
     pub(super) fn from_row(row: &Row, key_prefix: &str) -> Result<Self, SourceError> {
         let list = |column: &str| row.get::<_, Option<Vec<String>>>(column).unwrap_or_default();
         let name = TableName { schema: row.get("schemaname"), table: row.get("tablename") };
@@ -199,6 +202,7 @@ impl Table {
             has_left: false,
             publication: fingerprint([row.get::<_, &str>("publication")]),
             ancestry: serde_json::from_str(row.get("ancestry")).map_err(|_| malformed())?,
+            definitions: serde_json::from_str(row.get("definitions")).map_err(|_| malformed())?,
             membership: row.get("membership"),
             name,
             columns,

@@ -2,6 +2,7 @@
 
 mod balances;
 mod database;
+mod definitions;
 mod remedies;
 mod takeover;
 mod whole_database;

@@ -13,6 +13,7 @@ use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::{Change, SourceRecord, SourceRecordKind};
 use tidewire_source::SourceObserver;
 
+use super::definitions::has_redefined_type;
 use super::masks::ColumnMasks;
 use super::source_state::{SourceState, unreadable_record};
 use super::stage::is_sink_table;
@@ -342,11 +343,14 @@ impl Assembler {
         };
         // The source writes only the rows that differ from the tree's, so the others must come from there.
         let needs_refill = is_followed(&new)
-            && old.is_none_or(|old| key_of(old) != key_of(&new) || has_lost_expression(old));
+            && old.is_none_or(|old| {
+                key_of(old) != key_of(&new) || has_lost_expression(old) || has_redefined_type(old, &new)
+            });
         let has_left_parent = new.state == TableState::Removed && !new.ancestry.is_empty();
         if has_left_parent
             || old.is_none_or(|old| {
                 (&old.columns, &old.key, &old.ancestry) != (&new.columns, &new.key, &new.ancestry)
+                    || old.definitions != new.definitions
             })
         {
             // The transaction will know only the new shape, which does not fit the earlier rows.

@@ -6,6 +6,7 @@
 //! transaction with the sink's progress.
 
 mod assembler;
+mod definitions;
 mod hierarchy;
 mod masks;
 mod migration;

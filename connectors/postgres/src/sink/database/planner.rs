@@ -23,7 +23,7 @@ impl WantedColumn<'_> {
 }
 
 /// Returns whether the type `wide` holds every value of `narrow`, in the same text form.
-fn is_wider(wide: &str, narrow: &str) -> bool {
+pub(super) fn is_wider(wide: &str, narrow: &str) -> bool {
     let text = |name: &str| match name {
         "text" | "character varying" => Some(usize::MAX),
         _ => name.strip_prefix("character varying(")?.strip_suffix(')')?.parse().ok(),

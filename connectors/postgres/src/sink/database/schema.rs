@@ -11,6 +11,7 @@ use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
 
 use super::command;
+use super::definitions::differences;
 use super::hierarchy::Hierarchy;
 use super::masks::ColumnMasks;
 use super::migration::{Migration, Phase};
@@ -165,6 +166,9 @@ impl SchemaRules {
             problems.extend(self.mask_problems(statements, &table).await?);
             targets.push(Target::new(&self.ctx, &description, table, &self.masks, &relaxation));
         }
+        // This follows the migration, because a new table or column can get a type that only has the right name.
+        let differing = Box::pin(differences(statements, &self.masks, targets.iter().collect())).await?;
+        problems.extend(differing.into_iter().map(|(_, problem)| problem));
         if problems.is_empty() { Ok(targets) } else { Err(self.halt(&problems.join("; "))) }
     }
 

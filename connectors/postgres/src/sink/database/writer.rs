@@ -13,6 +13,7 @@ use tidewire_core::tree::Change;
 use tokio_postgres::types::{ToSql, Type};
 
 use super::assembler::{Operation, Plan};
+use super::definitions::differences;
 use super::schema::{SchemaRules, name_of};
 use super::stage::{Stage, StagedRow};
 use super::statements::{PAGE_ROWS, Statements};
@@ -148,6 +149,13 @@ impl DatabaseWriter {
         let followed = self.catalog.descriptions.iter().filter(|table| is_followed(table));
         let prefixes = followed.map(|table| table.prefix.clone()).collect();
         self.check_unchanged(&prefixes, false).await?;
+        // Signatures leave out definitions, which cost too much to read in every transaction. The next publication
+        // prepares these tables again, and halts unless the source has made the same change by then.
+        let targets = self.targets.values().collect();
+        let differing = Box::pin(differences(&mut self.statements, &self.rules.masks, targets)).await?;
+        for (prefix, _) in differing {
+            self.targets.remove(&prefix);
+        }
         self.statements.send(Step::Commit, "COMMIT".to_owned(), 0);
         self.statements.finish().await
     }

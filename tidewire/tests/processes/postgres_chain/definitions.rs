@@ -1,0 +1,79 @@
+//! A sink for a whole database compares the definitions of types and generated columns, not only their names.
+
+use super::database::Database;
+use super::source_section;
+use super::whole_database::{run, sink_section, wait_for_reason, wait_until_same};
+use crate::processes::server::Server;
+
+/// Starts to copy the table `t` between databases with these schemas.
+fn start(source_schema: &str, sink_schema: &str) -> (Database, Database, Server) {
+    let (origin, replica, mut server) = (Database::new(), Database::new(), Server::new("a"));
+    origin.run(&format!("{source_schema}; CREATE PUBLICATION everything FOR ALL TABLES"));
+    replica.run(sink_schema);
+    let (source, sink) = (source_section(&origin), sink_section(&replica.url()));
+    server.configure(&[], &format!("{source}on_migration = 'resync'\n{sink}"));
+    server.start();
+    (origin, replica, server)
+}
+
+fn repair(server: &Server, (origin, replica): (&Database, &Database), reason: &str, sql: &str) {
+    wait_for_reason(server, "halted", reason);
+    replica.run(sql);
+    run(server, &["sinks", "restart", "replica"]);
+    wait_until_same(server, (origin, replica), &["t"]);
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_a_composite_type_with_other_attributes_halts_the_sink() {
+    let table = "CREATE TABLE t (id int PRIMARY KEY, home addr)";
+    let (origin, replica, server) = start(
+        &format!("CREATE TYPE addr AS (street text, city text); {table}; INSERT INTO t VALUES (1, '(s,c)')"),
+        &format!("CREATE TYPE addr AS (city text, street text); {table}"),
+    );
+    let reorder = "ALTER TYPE addr DROP ATTRIBUTE city, ADD ATTRIBUTE city text";
+    repair(&server, (&origin, &replica), "(home.city text, home.street text) in the destination", reorder);
+
+    // The first row keeps its text, so the resync does not send it again. Only a refill restores its country.
+    let migration = "ALTER TYPE addr DROP ATTRIBUTE street, ADD ATTRIBUTE country text";
+    origin.run(&format!("{migration}; UPDATE t SET home = '(s,c)'; INSERT INTO t VALUES (2, '(c,x)')"));
+    repair(&server, (&origin, &replica), "home.country text) in the source", migration);
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_a_nested_domain_that_would_round_halts_the_sink() {
+    let types = |base: &str| format!("CREATE DOMAIN d AS {base}; CREATE TYPE span AS RANGE (subtype = d)");
+    let table =
+        "CREATE TABLE t (id int PRIMARY KEY, v span[]); INSERT INTO t VALUES (1, ARRAY[span(1.2345, 2)])";
+    let exact = types("numeric(12,4)");
+    let (origin, replica, server) = start(&format!("{exact}; {table}"), &types("numeric(10,2)"));
+    repair(
+        &server,
+        (&origin, &replica),
+        "v[] range numeric(10,2)",
+        &format!("DROP DOMAIN d CASCADE; {exact}"),
+    );
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_another_generated_expression_halts_the_sink_but_another_spelling_does_not() {
+    let schema = |labels: &str, condition: &str| {
+        format!(
+            "CREATE TYPE mood AS ENUM ({labels});
+             CREATE TABLE t (id int PRIMARY KEY, v varchar, m mood, span interval,
+                 same bool GENERATED ALWAYS AS ({condition} AND m = 'ok' AND span > '1 day') STORED,
+                 g int GENERATED ALWAYS AS (id * 2) STORED)"
+        )
+    };
+    let (origin, replica, server) = start(
+        &schema("'ok'", "v IN ('a', 'b')"),
+        &schema("'new', 'ok'", "v::text = ANY (ARRAY['a'::varchar, 'b'::varchar]::text[])"),
+    );
+    origin.run("INSERT INTO t VALUES (1)");
+    wait_until_same(&server, (&origin, &replica), &["t"]);
+    let migration = "ALTER TABLE t DROP g, ADD g int GENERATED ALWAYS AS (id * 3) STORED";
+    origin.run(migration);
+    repair(&server, (&origin, &replica), "SET EXPRESSION AS (id * 3)", migration);
+}
