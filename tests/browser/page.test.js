@@ -256,6 +256,15 @@ test('differences come with the command that repairs them', async () => {
   await context.close();
 });
 
+test('the overview lists notices with their advice', async () => {
+  const { page, context } = await openPage(browser, site.url);
+  const json = await (await fetch(`${site.url}/v1/status`)).json();
+  json.problems = [{ kind: 'writes_dropped', severity: 'notice', subject: {}, description: 'writes were dropped', advice: 'repair the site' }];
+  await page.route((url) => url.pathname === '/v1/status', (route) => route.fulfill({ json }));
+  await page.getByText('writes were dropped; repair the site').waitFor();
+  await context.close();
+});
+
 test('a consumer shows how far it is, and can be paused', async () => {
   const streams = `${site.url}/v1/trees/orders/streams`;
   const send = async (method, path, body, type = 'application/json') => {

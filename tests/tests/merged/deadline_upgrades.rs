@@ -110,12 +110,11 @@ fn the_feature_waits_for_an_older_standby_also_after_a_takeover() {
         }
         let successor = world.owner().expect("a standby has taken over").1.cluster;
         assert_eq!([awaited(&peer), awaited(&successor)], [[NODE_SITE]; 2]);
-        assert!(reports(&peer, LOSS_CHECK_UNAVAILABLE));
+        assert!(!reports(&peer, LOSS_CHECK_UNAVAILABLE), "the owner runs this release");
 
         world.nodes[older].start(Arc::new(|_: Opened| {}));
         sleep(60 * SECOND).await;
         assert!(merges_deadlines(&tree).await);
-        assert!(!reports(&peer, LOSS_CHECK_UNAVAILABLE));
     });
 }
 
@@ -133,5 +132,20 @@ fn a_deadline_that_rewrites_a_long_key_has_a_notice_until_it_is_accepted() {
         assert!(reports(&world.cluster(0), DEADLINE_NOT_MERGED));
         world.cluster(0).accept_loss(Some("t")).await.expect("accepted");
         assert!(!reports(&world.cluster(0), DEADLINE_NOT_MERGED));
+    });
+}
+
+#[test]
+fn a_peer_that_reports_like_release_0_3_has_a_notice_until_it_is_upgraded() {
+    virtual_time(async {
+        let mut world = three_sites(0).await;
+        assert!(merges_deadlines(&world.tree(0)).await);
+        sleep(40 * SECOND).await;
+        world.tree(1).reports().attach_bytes("deadlines", Vec::new().into()).expect("removed");
+        sleep(10 * SECOND).await;
+        assert!(reports(&world.cluster(0), LOSS_CHECK_UNAVAILABLE));
+        world.kill_and_start(1).await;
+        sleep(40 * SECOND).await;
+        assert!(!reports(&world.cluster(0), LOSS_CHECK_UNAVAILABLE));
     });
 }

@@ -7,8 +7,8 @@ use std::io::Write;
 
 use serde::Deserialize;
 use tidewire_cluster::status::{
-    Direction, HealthProblem, HealthState, HomeStatus, Lag, PeerState, PeerStatus, RefusedStatus, Status,
-    TreeStatus, ValueStatus, problem_kinds,
+    Direction, HealthProblem, HealthState, HomeStatus, Lag, PeerState, PeerStatus, ProblemSeverity,
+    RefusedStatus, Status, TreeStatus, ValueStatus, problem_kinds,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -79,12 +79,21 @@ pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailu
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
         writeln!(out, "refused: {}", on_one_line(&said))?;
     }
-    for problem in Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default() {
-        if problem.is(problem_kinds::HOME_SUGGESTED) || problem.is(problem_kinds::KEYSPACE_EVENTS_OFF) {
-            writeln!(out, "note: {}", on_one_line(&problem.to_string()))?;
-        }
+    for notice in notices(&raw, totals.is_some()) {
+        writeln!(out, "note: {}", on_one_line(&notice))?;
     }
     write_tables(&status, &unfit_nodes(&raw), totals.as_deref(), out)
+}
+
+/// Returns the notices in the JSON of a status, which are not among the reasons of its health.
+fn notices(raw: &serde_json::Value, is_summary: bool) -> Vec<String> {
+    let mut problems = Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default();
+    problems.retain(|problem| problem.severity == ProblemSeverity::Notice && !problem.blocks_readiness);
+    let mut lines = problems.iter().map(ToString::to_string).collect();
+    if is_summary {
+        summary::shorten_reasons(&mut lines, &problems);
+    }
+    lines
 }
 
 /// Returns the unfit nodes in the JSON of a status. The health reasons above the table say why they are unfit.
@@ -437,6 +446,23 @@ pub(super) fn lag_for_people(lag: Lag) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn notices_of_any_kind_are_listed_and_a_summary_shortens_them() {
+        let problem = |kind, tree: &str| {
+            HealthProblem::new(
+                kind,
+                tidewire_cluster::status::ProblemSubject::site().tree(tree),
+                tree.to_owned(),
+            )
+        };
+        let mut problems =
+            ["a", "b", "c", "d"].map(|tree| problem(problem_kinds::WRITES_DROPPED, tree)).to_vec();
+        problems.push(problem(problem_kinds::DEAD_LETTERS, "e"));
+        let raw = serde_json::json!({ "problems": problems });
+        assert_eq!(notices(&raw, false), ["a", "b", "c", "d"]);
+        assert_eq!(notices(&raw, true), ["a", "b", "c", "and 1 more of the same kinds"]);
+    }
 
     #[test]
     fn a_lag_of_one_entry_is_singular() {

@@ -173,7 +173,8 @@ impl RunState {
             recent_keys: Arc::default(),
             next_comparison: Arc::default(),
             remembered: RememberedRange::decode(ctx.timeline().unwrap_or_default()).unwrap_or_default(),
-            is_timeline_damaged: TopicPosition::decode(ctx.timeline().unwrap_or_default()).is_err(),
+            is_timeline_damaged: TopicPosition::decode(ctx.timeline().unwrap_or_default())
+                .map_or(true, |left| left.has_lost_history),
             circles: CircleWatch::new(ctx, &config.brokers, &config.topic),
             ended: CancellationToken::new(),
         }

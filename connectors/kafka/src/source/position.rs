@@ -130,7 +130,9 @@ impl TopicPosition {
 
     /// Returns what a reset keeps of a stored position: only which messages had been read.
     pub(super) fn after_reset(stored: &[u8], has_late_writes: bool) -> Option<Bytes> {
-        let mut position = Self::decode(stored).ok()?;
+        let Ok(mut position) = Self::decode(stored) else {
+            return Some(Self { has_lost_history: true, ..Self::default() }.to_bytes());
+        };
         let mut before_reset = if position.is_complete() && position.replay_ends.is_empty() {
             Box::new(position)
         } else {

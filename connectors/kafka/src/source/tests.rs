@@ -115,6 +115,7 @@ fn a_reset_remembers_the_furthest_position_and_whether_it_fits_the_topic() {
     assert_eq!(TopicPosition::left_by_reset(&once), Some(stored()));
     assert_eq!(TopicPosition::left_by_reset(&stored().to_bytes()), None);
 
+    assert!(<TopicPosition as prost::Message>::decode(reset(&[0xff])).unwrap().has_lost_history);
     let late = TopicPosition::after_reset(&stored().to_bytes(), true).unwrap();
     assert!(TopicPosition::left_by_reset(&reset(&late)).unwrap().has_late_writes);
 

@@ -24,7 +24,7 @@ const SETTINGS_TIME: Duration = Duration::from_secs(5);
 /// How often the settings are requested. The client reports a refusal and a temporary error in the same way.
 const LOOKUPS: usize = 3;
 /// How many short requests for settings may stay unanswered in a row.
-const SHORT_REQUESTS: usize = 5;
+const SHORT_REQUESTS: u32 = 5;
 /// How long to wait for a topic to be created.
 const CREATION_TIME: Duration = Duration::from_secs(10);
 
@@ -116,9 +116,10 @@ pub(crate) fn settings_of(
     let admin = connect(config).ok()?;
     let look_up = |topic: &&str| {
         for _ in 0..LOOKUPS {
-            let settings = (0..SHORT_REQUESTS)
+            let settings = (1..=SHORT_REQUESTS)
                 .take_while(|_| !has_ended())
-                .find_map(|_| admin.topic_settings_within(topic, super::SLICE).ok())?;
+                // Each attempt waits longer, so that a slow broker is checked too.
+                .find_map(|attempt| admin.topic_settings_within(topic, super::SLICE * attempt).ok())?;
             if !settings.is_empty() {
                 return Some(settings);
             }

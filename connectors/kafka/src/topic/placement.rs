@@ -278,7 +278,7 @@ fn set_sample_failed(findings: &Findings, has_failed: bool) {
 /// Gives a notice of added partitions that leave no old values behind permanently.
 fn note_lost_order(findings: &Findings, topic: &str) {
     let cause = format!(
-        "uses other partitions since topic {topic} got more of them, and cannot tell whether consumers read the \
+        "sends keys to different partitions since some were added to topic {topic}, and cannot tell whether consumers read the \
          messages of a key or stream out of order"
     );
     let advice =

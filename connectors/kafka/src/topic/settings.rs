@@ -49,7 +49,7 @@ pub(crate) fn check(
     update(
         "hidden_settings",
         hidden,
-        "whose settings it may not read, so it cannot tell deleted messages from expired ones",
+        "whose settings it is not allowed to read, so it cannot tell deleted messages from expired ones",
         "grant DescribeConfigs on the topic",
     );
     update(

@@ -27,6 +27,9 @@ struct SupportReport {
     is_supported: bool,
     #[prost(message, repeated, tag = "2")]
     awaited: Vec<AwaitedSite>,
+    /// Whether the site is waiting for its own standbys. Without this, its report would look like that of release 0.3.
+    #[prost(bool, tag = "3")]
+    awaits_nodes: bool,
 }
 
 /// A site that is not known to support the feature.
@@ -74,14 +77,16 @@ impl Tree {
         Some(report.attachment::<SupportReport>(ATTACHMENT).is_some_and(|support| support.is_supported))
     }
 
-    /// Returns the other sites that are known to have a node of release 0.3 or earlier.
+    /// Returns the other sites that are known to run release 0.3 or earlier.
     #[doc(hidden)]
     pub fn sites_of_older_releases(&self) -> Vec<ClusterId> {
         let board = &self.0.reports;
-        let is_older = |site: &ClusterId| {
-            board.exchanges_reports(site) == Some(false) || self.is_site_upgraded(site) == Some(false)
-        };
-        board.sites().into_iter().map(|view| view.site).filter(is_older).collect()
+        let older = board.sites().into_iter().filter(|view| {
+            let support =
+                view.report.as_ref().map(|report| report.attachment(ATTACHMENT).unwrap_or_default());
+            board.exchanges_reports(&view.site) == Some(false) || support == Some(SupportReport::default())
+        });
+        older.map(|view| view.site).collect()
     }
 
     /// Returns whether the reports show that every site supports a feature.
@@ -111,7 +116,11 @@ impl Tree {
             if self.0.members.lock().is_some() {
                 let has_sites = !self.0.reports.sites().is_empty();
                 self.conclude(
-                    &SupportReport { is_supported, awaited: self.awaited_sites(recalls) },
+                    &SupportReport {
+                        is_supported,
+                        awaited: self.awaited_sites(recalls),
+                        awaits_nodes: !is_supported,
+                    },
                     has_sites,
                 );
             }
@@ -121,7 +130,7 @@ impl Tree {
                 () = sleep_until(recalls_from), if !recalls => {}
             }
         }
-        self.conclude(&SupportReport { is_supported: true, awaited: Vec::new() }, true);
+        self.conclude(&SupportReport { is_supported: true, ..SupportReport::default() }, true);
     }
 
     fn awaited_sites(&self, recalls: bool) -> Vec<AwaitedSite> {
@@ -139,7 +148,7 @@ impl Tree {
                 _ => report.as_ref().map(|report| report.attachment(ATTACHMENT).unwrap_or_default()),
             };
             let is_heard = heard.is_some();
-            let recalled = SupportReport { is_supported: recalls && was_clear, awaited: Vec::new() };
+            let recalled = SupportReport { is_supported: recalls && was_clear, ..SupportReport::default() };
             let obstacles =
                 heard.unwrap_or(recalled).obstacles(site.as_str(), self.0.identity.cluster.as_str(), &known);
             if is_heard && obstacles.is_empty() != was_clear {

@@ -60,7 +60,7 @@ fn has_pending_work(tree: &TreeStatus) -> bool {
 }
 
 /// Keeps the first reasons of each kind, so that a problem that every tree has does not bury the others.
-fn shorten_reasons(reasons: &mut Vec<String>, problems: &[HealthProblem]) {
+pub(super) fn shorten_reasons(reasons: &mut Vec<String>, problems: &[HealthProblem]) {
     let (mut counts, mut hidden) = (BTreeMap::<_, usize>::new(), BTreeSet::new());
     for problem in problems.iter().filter(|problem| problem.subject.tree.is_some()) {
         let count = counts.entry((&problem.kind, &problem.subject.peer)).or_default();

@@ -63,12 +63,11 @@ const SKIPPED_DELETE: &str = "while memory was full, this site could not store t
     values have arrived since and may have survived them, such as";
 const EXPIRED_STREAM: &str = "streams may have expired with all their items, because their home did not learn in time that this site \
     was reading or consuming them, such as";
-const APPEND_AGAIN: &str =
-    "append the unprocessed items again, to a stream with a longer time to live or none";
-const UNMERGED: &str = "deadlines were set by the rules of release 0.3, so a concurrent write on another site may have been \
+const APPEND_AGAIN: &str = "keep any backup that has them, and append the unprocessed items again, to a stream with a longer time to live or none";
+const UNMERGED: &str = "deadlines could not be merged, so a concurrent write on another site may have been \
     undone or may have lost its deadline, in keys such as";
-const MERGE_DEADLINES: &str = "connect or upgrade the sites that `tidewire status` names and keep keys under 4,080 bytes, or \
-    write each expiring key on one site";
+const MERGE_DEADLINES: &str = "check the expiring keys that several sites write; deadlines merge for keys under 4,080 bytes, \
+    once all sites are upgraded and have connected";
 const REUSED_OFFSETS: &str = "this site was restored and wrote before it had recovered, so these sinks of other sites may have \
     skipped or repeated stream items:";
 const DELETE_AGAIN: &str =
@@ -79,7 +78,7 @@ const DAMAGED: &str = "a loss may go unreported, because this site has discarded
 const CHECK_COPIES: &str =
     "compare the tree with its peers using `tidewire verify`, and check its sinks and last batches";
 const UNLISTED: &str =
-    "batches may be incomplete, because the sender of a seed had more gaps than it can list, which is";
+    "batches may be incomplete, because the sender of a seed had too many gaps to list; the limit is";
 const CHECK_BATCHES: &str = "check the batches that the sender reports, and the last ones of lost sites";
 const PARTNERS: &str = "a seed may bring half of a batch unnoticed, because the number of trees that share batches with this \
     one has reached the limit of";
@@ -100,7 +99,7 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
         ),
         LossKind::InheritedDrop => (
             problem_kinds::SEED_LACKED_KEYS,
-            format!("the sender of a seed had dropped writes, so this site may lack them too: {keys}"),
+            format!("this site may lack writes that it or the sender of a seed had dropped: {keys}"),
             format!("if a peer has them, run `tidewire verify {name} --peer PEER --repair`"),
         ),
         LossKind::ExpiredEarly => (
@@ -108,7 +107,7 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
             format!("{EXPIRED_EARLY} {keys}"),
             format!(
                 "find them with `tidewire verify {name} --peer PEER`, and write them again; the other sites keep them for \
-                 two hours after the extension"
+                 two hours after the extension, so also keep any backup that has them"
             ),
         ),
         LossKind::SagaEndedTwice => (
@@ -136,7 +135,7 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
         LossKind::RivalEntries => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("two homes have added to the Redis stream {keys}, so entries may have been replaced or missed"),
-            "read it again with XRANGE, as well as other streams that both homes wrote".to_owned(),
+            "read it again with XRANGE, as well as other streams that both homes wrote; keep your backup if you need the old entries".to_owned(),
         ),
         LossKind::ExpiredStream => (problem_kinds::EXPIRED_EARLY, format!("{EXPIRED_STREAM} {keys}"), APPEND_AGAIN.to_owned()),
         LossKind::UnmergedDeadline => (problem_kinds::DEADLINE_NOT_MERGED, format!("{UNMERGED} {keys}"), MERGE_DEADLINES.to_owned()),
@@ -146,7 +145,8 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
         LossKind::OverwrittenItem => (
             problem_kinds::STREAM_KEY_OVERWRITTEN,
             format!("{keys} was written again, and readers that had passed it do not get the new value"),
-            "make your program write each number once, and put the values that readers need under new numbers".to_owned(),
+            "make your program write each number once, and put the values that readers need under new numbers; keep your \
+             backup if you need the old values".to_owned(),
         ),
     }
 }
@@ -169,7 +169,8 @@ impl Cluster {
 
     /// Continues without the data that health reports as lost, and returns the problems that this has ended.
     ///
-    /// These are `saga_ended_twice`, `writes_dropped`, `log_shortened`, `batch_incomplete`, `seed_lacked_keys`, `expired_early`,
+    /// These are `saga_ended_twice`, `writes_dropped`, `deadline_not_merged`, `log_shortened`, `batch_incomplete`,
+    /// `seed_lacked_keys`, `expired_early`,
     /// `delete_skipped`, `deleted_key_returned`, `consumer_ran_twice`, `metadata_lost` and `stream_key_overwritten` of one tree. They
     /// include its `keys_differ` about a peer that the run history cannot confirm, and its `sink_may_differ` about the
     /// sinks of other sites. Without a tree, they are those of all trees, and the site's `metadata_lost`. Afterwards a backup may

@@ -16,7 +16,7 @@ pub(super) fn unchecked_sites(trees: &[Tree]) -> Vec<HealthProblem> {
 
 fn older_release(site: &ClusterId) -> HealthProblem {
     let description =
-        format!("site {site} has a node of release 0.3 or earlier, which lacks several checks for lost data");
+        format!("site {site} runs release 0.3 or earlier, which lacks several checks for lost data");
     HealthProblem::new(LOSS_CHECK_UNAVAILABLE, ProblemSubject::site().peer(site), description)
         .with_advice("upgrade all its nodes")
 }
@@ -31,5 +31,8 @@ fn unchecked_eviction(tree: &Tree) -> Option<HealthProblem> {
         peers.join(", ")
     );
     let problem = HealthProblem::new(LOSS_CHECK_UNAVAILABLE, ProblemSubject::of_tree(name), description);
-    Some(problem.with_advice("add a mailbox for receipts, or check those sites yourself"))
+    Some(
+        problem
+            .with_advice("check those sites yourself, or add a mailbox for receipts, which ends this notice"),
+    )
 }

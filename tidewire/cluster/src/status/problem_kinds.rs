@@ -223,7 +223,7 @@ problem_kinds! {
     SOURCE_HALTED = "source_halted", Degraded;
     /// A source has found that its tree differs from the system that it reads.
     SOURCE_DIVERGED = "source_diverged", Degraded;
-    /// A source has discarded rows that were inserted and deleted in one transaction.
+    /// A source has discarded rows that were inserted and deleted in one transaction, or has skipped invalid messages.
     SOURCE_DISCARDED_ROWS = "source_discarded_rows", Notice;
 
     // Streams and consumers

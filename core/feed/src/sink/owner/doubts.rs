@@ -59,7 +59,7 @@ impl Doubt {
                 "dead letters with undelivered items were dropped, so the destination may or may not get those items"
                     .to_owned()
             }
-            Self::Unreadable => "this site has stored a reason that it cannot read".to_owned(),
+            Self::Unreadable => "the stored reason is unreadable".to_owned(),
             Self::DroppedWrites => {
                 "this site has dropped writes that another site may have delivered, and cannot resend all of their keys"
                     .to_owned()

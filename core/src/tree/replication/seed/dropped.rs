@@ -113,6 +113,8 @@ impl Tree {
         letters.dropped().change(|list| list.retain(|dropped| dropped != open)).await?;
         let mut left = letters.dropped().get();
         left.retain(|dropped| matches!(dropped, Dropped::Until(last) if last.origin == origin));
+        let accepted = letters.accepted_drops().get();
+        left.retain(|dropped| !accepted.lists(dropped));
         if !left.is_empty() {
             tracing::warn!(
                 tree = %self.0.identity.tree,

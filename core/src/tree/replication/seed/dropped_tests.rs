@@ -210,6 +210,10 @@ async fn writes_that_a_returning_site_will_not_send_again_are_reported() {
         .expect("stored");
     b.let_return(&a.identity().cluster).await.expect("stored");
     assert!(has_note(&b, LossKind::InheritedDrop));
+    b.accept_drops().await.expect("accepted");
+    b.loss_notes().accept(b.size().log.next).await.expect("accepted");
+    b.let_return(&a.identity().cluster).await.expect("stored");
+    assert!(!has_note(&b, LossKind::InheritedDrop));
 }
 
 #[tokio::test(start_paused = true)]

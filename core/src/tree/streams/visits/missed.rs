@@ -335,7 +335,7 @@ impl MissedVisits {
             };
             // A loss must be durable before the visit that shows it is forgotten.
             let result = match tree.loss_notes().store().await {
-                Ok(()) => meta.commit(vec![change]).await,
+                Ok(()) => meta.commit(vec![change]).await.map_err(Error::from),
                 Err(error) => Err(error),
             };
             if let Err(error) = result {

@@ -132,8 +132,9 @@ impl HomeKeeper {
 
     /// Returns the mailbox peers that get this site's mail, know the current home, and cause no health problem.
     fn working_mailbox_peers(&self, cluster: &Cluster) -> Vec<ClusterId> {
-        let (record, problems, mut sites) =
+        let (record, mut problems, mut sites) =
             (self.stored().record, cluster.problems(), self.survey(cluster).other_sites());
+        problems.retain(|problem| problem.severity > crate::status::ProblemSeverity::Notice);
         let links = cluster.0.links.state.lock();
         sites.retain(|site| {
             links.roll.peer(&site.name).is_ok_and(|peer| peer.mailbox.is_some() && peer.sends())

@@ -247,7 +247,7 @@ impl Sinks {
         // The only built-in sink without a state is the one for tests.
         let is_stateless = sink.stateful().is_none() && sink.kind() != "memory";
         let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
-        let cause = "does not recognize its destination, so it cannot notice if that is emptied or replaced";
+        let cause = "cannot detect an emptied or replaced destination";
         handle.findings().set_notice(
             "stateless",
             is_stateless,

@@ -12,6 +12,8 @@ import { largest, treeTable } from './trees.js';
 
 /** The maximum number of links and sinks with charts. Those with the highest lag are shown. */
 const CHARTED = 12;
+/** The maximum number of notices that are listed. */
+const NOTICES = 10;
 /** More problems than this would push the map off the first screen, so they then follow it. */
 const CAUSES_ABOVE_MAP = 2;
 /** The maximum number of trees on this page. Those with the largest logs are shown. */
@@ -56,6 +58,7 @@ export function draw({ status, history, consumers, rates, again }) {
   const top = [causesPart(found, status, again), mapPart(status)];
   return [
     found.length > CAUSES_ABOVE_MAP ? top.toReversed() : top,
+    noticesPart(status.problems ?? []),
     history && lagPart(status, history),
     part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
       status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`))),
@@ -77,6 +80,17 @@ function causesPart(found, status, again) {
       (cause.orders.length || cause.page) && el('div', { class: 'buttons' },
         cause.orders.map((order) => orderButton(order, again)),
         cause.page && el('a', { href: cause.page, 'aria-label': `Details: ${visible(cause.title)}` }, 'Details'))))));
+}
+
+/**
+ * Lists the risks and hints that leave health ok. Returns nothing if there are none.
+ * @param {{severity: string, blocks_readiness: boolean, description: string, advice?: string}[]} problems
+ */
+function noticesPart(problems) {
+  const notices = problems.filter((problem) => problem.severity === 'notice' && !problem.blocks_readiness);
+  return notices.length > 0 && part('notices', `Notices: ${notices.length}`,
+    notices.slice(0, NOTICES).map(({ description, advice }) => el('p', null, visible(advice ? `${description}; ${advice}` : description))),
+    notices.length > NOTICES && el('p', null, el('code', null, 'tidewire status --full'), ' lists all.'));
 }
 
 /** Charts for the links and sinks that have lagged recently. Returns nothing if none has. */

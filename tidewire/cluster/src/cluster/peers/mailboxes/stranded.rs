@@ -110,9 +110,8 @@ impl Links {
             );
         }
         problems.extend(state.unsearched.iter().map(|(peer, reason)| {
-            let description = format!(
-                "peer {peer}: the mailbox cannot be searched for bundles that nothing reads: {reason}"
-            );
+            let description =
+                format!("peer {peer}: the mailbox cannot be searched for unread bundles: {reason}");
             HealthProblem::new(
                 problem_kinds::LOSS_CHECK_UNAVAILABLE,
                 ProblemSubject::site().peer(peer),
