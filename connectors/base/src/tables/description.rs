@@ -51,6 +51,12 @@ pub struct ColumnDefinition {
     /// The expression of a generated column. It is SQL from another system: show it, but never run it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expression: Option<String>,
+    /// The bound and the expression of each partition that generates the column in its own way, ordered by bound.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<(String, String)>,
+    /// A hash of the body of each user-defined function that these expressions call directly, by signature.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub functions: BTreeMap<String, String>,
 }
 
 /// States that one table is a partition of another, or inherits from it.

@@ -81,18 +81,8 @@ pub(super) async fn resume(
         progress.lease = ctx.epoch.get();
     }
     let keeps_rows = committed.is_some() || !(ctx.restart.is_from_snapshot || ctx.restart.is_accepted);
-    if keeps_rows && loss.is_none() && table.has_emptied_partitions(&session.client, &identity).await? {
-        ctx.findings.note_risk("emptied_partition", || {
-            let cause = "has found an empty partition of its table that may have been truncated";
-            let remedy =
-                format!("run `tidewire sinks reset {} --tree {} --to beginning`", ctx.sink, ctx.tree);
-            (cause.to_owned(), remedy)
-        });
-        // The commit below records the partition's new file, so a later run would not notice it.
-        ctx.findings
-            .store_now()
-            .await
-            .map_err(|error| SinkError::new(SinkErrorKind::Transient, error.to_string()))?;
+    if keeps_rows && loss.is_none() {
+        report_partitions(&session, ctx, &table, &identity).await?;
     }
     let epoch = session.raise_epoch(ctx, &identity_of(config, &table), &progress).await?;
     session.mark_table(table.oid).await?;
@@ -107,6 +97,37 @@ pub(super) async fn resume(
         }
     }
     Ok((run, committed.and(Some(from))))
+}
+
+/// Reports the partitions whose rows may have left the table since `known`.
+async fn report_partitions(
+    session: &Session,
+    ctx: &SinkContext,
+    table: &Table,
+    known: &TableIdentity,
+) -> Result<(), SinkError> {
+    let sink = format!("{} --tree {}", ctx.sink, ctx.tree);
+    let reset = format!("run `tidewire sinks reset {sink} --to beginning`");
+    let is_removed = !table.has_partitions_of(known);
+    if is_removed {
+        // This is only a notice, because dropping old partitions is a usual way to expire rows.
+        ctx.findings.keep_notice(
+            "removed_partition",
+            "has found that a partition of its table was dropped or detached, so the table may lack rows",
+            &format!("{reset}, or keep the table as it is with `tidewire sinks accept {sink}`"),
+        );
+    }
+    let is_emptied = table.has_emptied_partitions(&session.client, known).await?;
+    if is_emptied {
+        let cause = "has found an empty partition of its table that may have been truncated";
+        ctx.findings.note_risk("emptied_partition", || (cause.to_owned(), reset));
+    }
+    if is_removed || is_emptied {
+        // The run's first commit records the current partitions, so a later run would not notice the change.
+        let stored = ctx.findings.store_now().await;
+        stored.map_err(|error| SinkError::new(SinkErrorKind::Transient, error.to_string()))?;
+    }
+    Ok(())
 }
 
 /// Makes this site the owner in the progress table, unless a greater owner is there. Returns the previous record.

@@ -312,6 +312,11 @@ impl Table {
         Ok(!found.map_err(failed)?.is_empty())
     }
 
+    /// Returns whether no partition has been dropped or detached since `known`.
+    pub(super) fn has_partitions_of(&self, known: &TableIdentity) -> bool {
+        known.partitions.iter().all(|(oid, _)| self.partitions.iter().any(|(now, _)| now == oid))
+    }
+
     /// Returns the OIDs of the partitions that have got a new file since `known`.
     fn rewritten_partitions(&self, known: &TableIdentity) -> Vec<u32> {
         let files: BTreeMap<u32, u32> = known.partitions.iter().copied().collect();

@@ -36,6 +36,12 @@ impl Descriptions {
             .is_some_and(|known| (known.server, known.oid) == (self.server, table.oid))
     }
 
+    /// Returns the prefixes of the tables that were dropped, renamed or unpublished.
+    pub(super) fn removed_prefixes(&self) -> Vec<String> {
+        let removed = self.by_prefix.values().filter(|table| table.state == TableState::Removed);
+        removed.map(|table| table.prefix.clone()).collect()
+    }
+
     /// Describes a table from the catalog. It inherits the history of the same table under another name, and that of
     /// another table under the same name.
     pub(super) fn successor(&self, table: &Table, mut columns: Vec<ColumnDescription>) -> TableDescription {

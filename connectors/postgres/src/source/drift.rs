@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
+use tidewire_core::tree::Tree;
 use tidewire_source::{SourceContext, SourceError};
 
 use super::catalog::Catalog;
@@ -21,6 +22,8 @@ use super::tables::{self, Table};
 /// How many removed tables are remembered that have changed without being copied. An application may create them
 /// without end.
 pub(super) const MAX_UNREAD_TABLES: usize = if cfg!(test) { 10 } else { 100 };
+/// How many prefixes of removed tables health names at a time. Each costs one read per look at the catalog.
+const MAX_LEFTOVERS: usize = 5;
 
 /// What the catalog has shown at some time between two points of the log.
 pub(super) struct CatalogLook {
@@ -36,12 +39,18 @@ pub(super) struct DriftWatch {
     pub(super) inserted: HashSet<Bytes>,
     /// The last commit at which the stream has shown a new table or new columns. An earlier look is out of date for it.
     surprises: BTreeMap<u32, Lsn>,
+    /// The prefixes of removed tables that have no keys left. A run does not scan their tombstones twice.
+    cleared: HashSet<String>,
 }
 
 /// Returns whether the tree has keys of a table, after the queued batches.
 pub(super) async fn has_stored_rows(ctx: &mut SourceContext, table: &Table) -> Result<bool, SourceError> {
     ctx.flush().await?;
-    Ok(!ctx.tree().fetch_key_page(table.prefix.as_bytes(), None, (1, usize::MAX)).await?.rows.is_empty())
+    has_keys(ctx.tree(), &table.prefix).await
+}
+
+async fn has_keys(tree: &Tree, prefix: &str) -> Result<bool, SourceError> {
+    Ok(!tree.fetch_key_page(prefix.as_bytes(), None, (1, usize::MAX)).await?.rows.is_empty())
 }
 
 impl DriftWatch {
@@ -135,7 +144,36 @@ impl DriftWatch {
             unread += usize::from(is_unread);
             is_unread && unread <= MAX_UNREAD_TABLES
         });
+        self.find_leftovers((ctx, ledger), &look.tables).await?;
         ledger.describe(catalog, &checked).await
+    }
+
+    /// Notes the removed tables that still have keys. Their descriptions outlast a reset, so the notice does too.
+    async fn find_leftovers(
+        &mut self,
+        (ctx, ledger): (&mut SourceContext, &mut Ledger),
+        published: &[Table],
+    ) -> Result<(), SourceError> {
+        let mut leftovers = Vec::new();
+        for prefix in ledger.descriptions.removed_prefixes() {
+            // After a change of `key_prefix`, an old prefix can cover the keys of a current table.
+            if leftovers.len() == MAX_LEFTOVERS
+                || self.cleared.contains(&prefix)
+                || published.iter().any(|table| table.prefix.starts_with(&prefix))
+            {
+                continue;
+            }
+            if !ledger.stored.leftovers.contains(&prefix) {
+                ctx.flush().await?;
+            }
+            if has_keys(ctx.tree(), &prefix).await? {
+                leftovers.push(prefix);
+            } else {
+                self.cleared.insert(prefix);
+            }
+        }
+        ledger.stored.leftovers = leftovers;
+        Ok(())
     }
 }
 

@@ -20,6 +20,8 @@ use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
 
 /// Precedes the fingerprints if earlier ones were lost. No table has this OID.
 const DAMAGE_MARK: [u8; 4] = [0; 4];
+/// Precedes each leftover prefix. No table has this OID either.
+const LEFTOVER_MARK: [u8; 4] = [0, 0, 0, 1];
 
 /// The contents of the timeline's key. They change rarely, and always in one write with the position.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +35,8 @@ pub(super) struct StoredTables {
     pub(super) fingerprints: Fingerprints,
     /// Whether these contents could not be decoded at some time since the last resync of all tables.
     was_damaged: bool,
+    /// The first few prefixes of removed tables under which the tree still has keys.
+    pub(super) leftovers: Vec<String>,
 }
 
 impl StoredTables {
@@ -47,6 +51,11 @@ impl StoredTables {
         bytes.put_u32(0);
         if self.was_damaged {
             bytes.put_slice(&DAMAGE_MARK);
+        }
+        for prefix in &self.leftovers {
+            bytes.put_slice(&LEFTOVER_MARK);
+            bytes.put_slice(prefix.replace('\0', "\\0").as_bytes());
+            bytes.put_u8(0);
         }
         self.fingerprints.encode(&mut bytes);
         bytes.into()
@@ -71,6 +80,17 @@ impl StoredTables {
         self.was_damaged.then(|| text.to_owned())
     }
 
+    /// Describes the keys of removed tables for health.
+    pub(super) fn leftover_notice(&self) -> Option<String> {
+        (!self.leftovers.is_empty()).then(|| {
+            format!(
+                "the keys under {} are no longer updated, because their table was dropped, renamed or unpublished; \
+                 delete them, or publish the table again under its old name",
+                self.leftovers.join(", ")
+            )
+        })
+    }
+
     /// Requests a comparison of one table or all. Only the latter ends the report of damage.
     pub(super) fn request_resync(&mut self, table: Option<&str>) -> Result<(), Error> {
         self.fingerprints.request_resync(table)?;
@@ -92,8 +112,14 @@ impl StoredTables {
         if was_damaged {
             cursor.u32()?;
         }
+        let mut leftovers = Vec::new();
+        while cursor.0.starts_with(&LEFTOVER_MARK) {
+            cursor.u32()?;
+            leftovers.push(cursor.string()?.to_owned());
+        }
         Ok(Self {
             was_damaged,
+            leftovers,
             publication,
             revisions,
             copied,

@@ -112,7 +112,9 @@ impl Source for PostgresSource {
     }
 
     fn unavailable_check(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
-        StoredTables::decode(timeline).ok()?.fingerprints.unavailable_check()
+        let stored = StoredTables::decode(timeline).ok()?;
+        let causes = [stored.fingerprints.unavailable_check(), stored.leftover_notice()];
+        causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
     }
 
     fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {

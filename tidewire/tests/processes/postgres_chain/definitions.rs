@@ -3,6 +3,7 @@
 use super::database::Database;
 use super::source_section;
 use super::whole_database::{run, sink_section, wait_for_reason, wait_until_same};
+use crate::processes::eventually;
 use crate::processes::server::Server;
 
 /// Starts to copy the table `t` between databases with these schemas.
@@ -76,4 +77,20 @@ fn needs_stores_another_generated_expression_halts_the_sink_but_another_spelling
     let migration = "ALTER TABLE t DROP g, ADD g int GENERATED ALWAYS AS (id * 3) STORED";
     origin.run(migration);
     repair(&server, (&origin, &replica), "SET EXPRESSION AS (id * 3)", migration);
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_a_different_body_of_a_generating_function_gives_a_notice() {
+    let schema = |factor: u8| {
+        format!(
+            "CREATE FUNCTION same(i int) RETURNS int IMMUTABLE RETURN i + 1;
+             CREATE FUNCTION scaled(i int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT i * {factor}';
+             CREATE TABLE t (id int PRIMARY KEY, g int GENERATED ALWAYS AS (same(id) + scaled(id)) STORED)"
+        )
+    };
+    let (_origin, _replica, server) = start(&format!("{}; INSERT INTO t VALUES (1)", schema(2)), &schema(3));
+    eventually("health names the function", 60, || {
+        server.api().admin("GET", "/v1/status").1.contains("function public.scaled(integer)").then_some(())
+    });
 }

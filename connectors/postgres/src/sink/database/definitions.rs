@@ -1,4 +1,4 @@
-//! Finds the types and generated columns that have the same name in both databases, but another definition.
+//! Finds the types and generated columns that have the same name in both databases, but a different definition.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,9 @@ use tidewire_connectors_base::internal::{ColumnDefinition, TableDescription};
 use tidewire_core::error::SinkError;
 use tokio_postgres::types::Type;
 
-use super::masks::ColumnMasks;
+use super::command;
 use super::planner::is_wider;
+use super::schema::SchemaRules;
 use super::statements::Statements;
 use super::stored::is_followed;
 use super::target::Target;
@@ -31,9 +32,11 @@ pub(super) fn has_redefined_type(old: &TableDescription, new: &TableDescription)
 }
 
 /// Returns the table's prefix and an explanation for each column that differs. Must run in a transaction.
+///
+/// Different functions and partitions only give a notice, because they may well compute the same values.
 pub(super) async fn differences(
     statements: &mut Statements,
-    masks: &ColumnMasks,
+    rules: &SchemaRules,
     mut targets: Vec<&Target>,
 ) -> Result<Vec<(String, String)>, SinkError> {
     // The description of a removed table is never updated, so it could contradict the others permanently.
@@ -53,12 +56,25 @@ pub(super) async fn differences(
         let name = table.name.to_string();
         let existing: BTreeMap<String, ColumnDefinition> = serde_json::from_str(row.get(0))
             .map_err(|error| misconfigured(format!("cannot read the columns of table {name}: {error}")))?;
-        for column in table.columns.iter().filter(|column| !masks.excludes(&column.name)) {
+        for column in table.columns.iter().filter(|column| !rules.masks.excludes(&column.name)) {
             if let Some(wanted) = description.definitions.get(&column.name)
                 && let Some(found) = existing.get(&column.name)
-                && let Some(problem) = explain(&name, column, wanted, found)
             {
-                problems.push((description.prefix.clone(), problem));
+                if let Some(problem) = explain(&name, column, wanted, found) {
+                    problems.push((description.prefix.clone(), problem));
+                } else if let Some(what) = indirect_difference(wanted, found) {
+                    let cause = format!(
+                        "may have wrong values in the generated column {} of table {name}, because {what} differed \
+                         from the source's",
+                        quote_identifier(&column.name)
+                    );
+                    let advice = format!(
+                        "define it as in the source, and then run {}, or {} if the values are right",
+                        command(&rules.ctx, "reset"),
+                        command(&rules.ctx, "accept")
+                    );
+                    rules.ctx.findings.keep_notice("generated_column", &cause, &advice);
+                }
             }
         }
     }
@@ -98,6 +114,28 @@ fn explain(
     })
 }
 
+/// Names what can give a generated column different values although both tables have the same expression.
+fn indirect_difference(wanted: &ColumnDefinition, found: &ColumnDefinition) -> Option<String> {
+    let root = wanted.expression.as_deref().and(found.expression.as_deref())?;
+    for (signature, body) in &wanted.functions {
+        if found.functions.get(signature).is_some_and(|own| own != body) {
+            return Some(format!("the body of function {signature}"));
+        }
+    }
+    for (one, other) in [(wanted, found), (found, wanted)] {
+        for (bound, expression) in &one.partitions {
+            let is_shared = other
+                .partitions
+                .iter()
+                .any(|each| each.0 == *bound && is_same_expression(expression, &each.1));
+            if !is_shared && !is_same_expression(expression, root) {
+                return Some(format!("the expression in the partition {bound}"));
+            }
+        }
+    }
+    None
+}
+
 fn list_parts(column: &str, definition: &ColumnDefinition) -> String {
     let parts = definition.parts.iter().map(|(path, base)| format!("{column}{path} {base}"));
     parts.collect::<Vec<_>>().join(", ")
@@ -116,4 +154,29 @@ fn is_same_expression(source: &str, own: &str) -> bool {
         });
     }
     texts[0] == texts[1]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_with_its_own_expression_must_have_it_in_both_databases() {
+        let plain = ColumnDefinition { expression: Some("id * 2".to_owned()), ..ColumnDefinition::default() };
+        let with = |expression: &str| ColumnDefinition {
+            partitions: vec![("DEFAULT".to_owned(), expression.to_owned())],
+            ..plain.clone()
+        };
+        let tripled = with("id * 3");
+        for (one, other, differs) in [
+            (&tripled, &plain, true),
+            (&tripled, &with("id * 4"), true),
+            (&tripled, &tripled, false),
+            (&tripled, &ColumnDefinition::default(), false),
+            (&with("id * 2"), &plain, false),
+        ] {
+            assert_eq!(indirect_difference(one, other).is_some(), differs, "{one:?}, {other:?}");
+            assert_eq!(indirect_difference(other, one).is_some(), differs, "{other:?}, {one:?}");
+        }
+    }
 }

@@ -167,7 +167,7 @@ impl SchemaRules {
             targets.push(Target::new(&self.ctx, &description, table, &self.masks, &relaxation));
         }
         // This follows the migration, because a new table or column can get a type that only has the right name.
-        let differing = Box::pin(differences(statements, &self.masks, targets.iter().collect())).await?;
+        let differing = Box::pin(differences(statements, self, targets.iter().collect())).await?;
         problems.extend(differing.into_iter().map(|(_, problem)| problem));
         if problems.is_empty() { Ok(targets) } else { Err(self.halt(&problems.join("; "))) }
     }

@@ -206,9 +206,7 @@ async fn is_intact(
 ) -> Result<bool, SinkError> {
     let has_columns =
         known.columns.iter().all(|number| table.columns.iter().any(|column| column.number() == number));
-    let has_partitions =
-        known.partitions.iter().all(|(oid, _)| table.partitions.iter().any(|(now, _)| now == oid));
-    if table.oid != known.oid || !has_columns || !has_partitions {
+    if table.oid != known.oid || !has_columns || !table.has_partitions_of(known) {
         return Ok(false);
     }
     let is_emptied = table.file != known.file

@@ -152,7 +152,7 @@ impl DatabaseWriter {
         // Signatures leave out definitions, which cost too much to read in every transaction. The next publication
         // prepares these tables again, and halts unless the source has made the same change by then.
         let targets = self.targets.values().collect();
-        let differing = Box::pin(differences(&mut self.statements, &self.rules.masks, targets)).await?;
+        let differing = Box::pin(differences(&mut self.statements, &self.rules, targets)).await?;
         for (prefix, _) in differing {
             self.targets.remove(&prefix);
         }

@@ -180,3 +180,23 @@ async fn needs_stores_an_emptied_partition_is_reported_unless_it_is_known_to_hav
         assert_eq!(rig.context.findings.gap().is_some(), is_reported, "{change}");
     }
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_dropped_or_detached_partition_gives_a_notice() {
+    for (change, is_reported) in [
+        ("CREATE TABLE other PARTITION OF t FOR VALUES IN ('c')", false),
+        ("DROP TABLE early", true),
+        ("ALTER TABLE t DETACH PARTITION early", true),
+    ] {
+        let early = "CREATE TABLE early PARTITION OF t FOR VALUES IN ('a')";
+        let mut rig = Rig::new(&format!("{TABLE} {PARTITIONS}; {early}")).await;
+        let mut sink = rig.start().await.unwrap();
+        rig.deliver(&mut sink, &[Mutation::set("a", "1")]).await.unwrap();
+        rig.run(change).await;
+        assert!(rig.deliver(&mut sink, &[Mutation::set("b", "2")]).await.unwrap_err().is_new_run());
+        rig.start().await.unwrap();
+        assert_eq!(rig.context.findings.notices().len(), usize::from(is_reported), "{change}");
+        assert_eq!(rig.context.findings.gap(), None);
+    }
+}

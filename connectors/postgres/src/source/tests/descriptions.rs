@@ -102,3 +102,24 @@ async fn needs_stores_each_row_follows_its_description_and_former_names_outlast_
     assert_eq!(rows, 8);
     database.finish(rig).await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_the_keys_of_removed_tables_give_a_notice_until_they_are_deleted() {
+    let database = Database::new(&format!(
+        "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY);
+         {PUBLISH_ALL} INSERT INTO a VALUES (1); INSERT INTO b VALUES (1)"
+    ))
+    .await;
+    let rig = database.start().await;
+    database.run("DROP TABLE a, c; ALTER TABLE b RENAME TO d").await;
+    rig.wait_until("the notice names the tables with keys", |rig| {
+        rig.report().unavailable_check.is_some_and(|notice| notice.contains("under a/, b/ are"))
+    })
+    .await;
+    for key in ["a/1", "b/1"] {
+        rig.tree().delete(key).await.unwrap();
+    }
+    rig.wait_until("the notice ends", |rig| rig.report().unavailable_check.is_none()).await;
+    database.finish(rig).await;
+}
