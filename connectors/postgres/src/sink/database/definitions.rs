@@ -27,7 +27,10 @@ const SPELL_AS_SOURCE: &str = "
 /// does not announce that, so the last rows may have been read with the old one.
 pub(super) fn has_redefined_type(old: &TableDescription, new: &TableDescription) -> bool {
     new.definitions.iter().any(|(name, now)| {
-        new.column(name).is_some() && old.definitions.get(name).is_none_or(|before| before.parts != now.parts)
+        // Until a new column has a definition, it is not compared. That cannot have changed the label of an enum.
+        let is_enum = matches!(&now.parts[..], [(path, base)] if path.is_empty() && base == "enum");
+        new.column(name).is_some()
+            && old.definitions.get(name).map_or(!is_enum, |before| before.parts != now.parts)
     })
 }
 
