@@ -205,7 +205,7 @@ problem_kinds! {
     SINK_INCOMPLETE = "sink_incomplete", Degraded;
     /// A sink may not read its destination, so it can miss losses there.
     SINK_CANNOT_READ = "sink_cannot_read", Notice;
-    /// A check for lost data cannot run, because a plugin, a permission or an older release withholds what it needs.
+    /// A loss cannot be ruled out, because a check cannot run or cannot tell whether a removal was intended.
     LOSS_CHECK_UNAVAILABLE = "loss_check_unavailable", Notice;
     /// A deadline was set in a way that does not merge with concurrent writes on other sites.
     DEADLINE_NOT_MERGED = "deadline_not_merged", Notice;

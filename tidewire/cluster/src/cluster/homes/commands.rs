@@ -18,7 +18,7 @@ use super::wait::{OtherSite, SiteVoice};
 use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
 use crate::cluster::trees::ConsumerHomes;
-use crate::status::{HomeMove, HomeStatus, SourceStatus};
+use crate::status::{HomeMove, HomeStatus, ProblemSeverity, SourceStatus};
 
 /// How long a move waits for an earlier one.
 const TURN_TIME: Duration = Duration::from_secs(20);
@@ -134,7 +134,7 @@ impl HomeKeeper {
     fn working_mailbox_peers(&self, cluster: &Cluster) -> Vec<ClusterId> {
         let (record, mut problems, mut sites) =
             (self.stored().record, cluster.problems(), self.survey(cluster).other_sites());
-        problems.retain(|problem| problem.severity > crate::status::ProblemSeverity::Notice);
+        problems.retain(|problem| problem.severity > ProblemSeverity::Notice);
         let links = cluster.0.links.state.lock();
         sites.retain(|site| {
             links.roll.peer(&site.name).is_ok_and(|peer| peer.mailbox.is_some() && peer.sends())

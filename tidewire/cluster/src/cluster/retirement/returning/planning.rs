@@ -14,7 +14,7 @@ use crate::cluster::retirement::notice::Notice;
 use crate::cluster::retirement::obstacle::writes;
 use crate::cluster::retirement::survey::writes_of;
 use crate::config::Peer;
-use crate::status::{Direction, HealthProblem, Member, PeerState, PeerStatus, problem_kinds};
+use crate::status::{Direction, HealthProblem, Member, PeerState, PeerStatus, ProblemSeverity, problem_kinds};
 
 /// The problems that a seed from their peer resolves.
 const NEED_SEED: [ProblemKind; 2] = [problem_kinds::LOG_WENT_BACK, problem_kinds::RETIRED_WRITES_NEED_SEED];
@@ -368,6 +368,7 @@ impl Planner<'_> {
                 (&subject.source, &estate.sources),
             ];
             subject.tree.as_deref() == Some(name)
+                && problem.severity > ProblemSeverity::Notice
                 && !is_any(problem, &OF_LOST_OWNER)
                 && items
                     .iter()
