@@ -22,7 +22,7 @@ use super::tables::{Column, KeyColumn, TABLES, Table};
 use super::values::{Scalar, ValueKind};
 use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
 use crate::connection::{MAY_EMIT_MESSAGES, MAY_LOCK};
-use crate::definitions::DEFINITIONS;
+use crate::definitions::definitions_sql;
 use crate::names::quote_identifier;
 use crate::{Connection, Connector};
 
@@ -220,8 +220,10 @@ impl<'a> Catalog<'a> {
                 None => "does not exist; create it with CREATE PUBLICATION",
                 Some(false) => "leaves out some changes; set publish = 'insert, update, delete, truncate'",
                 Some(true) => {
-                    let sql =
-                        format!("SELECT *, {DEFINITIONS} AS definitions FROM ({TABLES}) c ORDER BY oid");
+                    let sql = format!(
+                        "SELECT *, {} AS definitions FROM ({TABLES}) c ORDER BY oid",
+                        definitions_sql()
+                    );
                     let rows = self.query(&sql, &[(name, Type::TEXT)]).await?;
                     return rows.iter().map(|row| Table::from_row(row, &self.config.key_prefix)).collect();
                 }
@@ -230,12 +232,18 @@ impl<'a> Catalog<'a> {
     }
 
     /// Returns whether a migration or the like holds or awaits an exclusive lock on one of `tables`. On newer servers,
-    /// [`tables`](Self::tables) would wait for it.
+    /// [`tables`](Self::tables) would wait for it. Partitions count if one of them has its own generated expression.
     pub(super) async fn is_any_locked(&self, tables: &[Table]) -> Result<bool, SourceError> {
-        let sql = "SELECT FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND relation = ANY ($1)
+        let sql = "SELECT FROM pg_locks WHERE mode = 'AccessExclusiveLock'
+                   AND (relation = ANY ($1) OR ARRAY(SELECT pg_partition_ancestors(relation)::oid) && $2)
                    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
         let oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
-        Ok(!self.query(sql, &[(&oids, Type::OID_ARRAY)]).await?.is_empty())
+        let roots: Vec<u32> = tables
+            .iter()
+            .filter(|table| table.definitions.values().any(|column| !column.partitions.is_empty()))
+            .map(|table| table.oid)
+            .collect();
+        Ok(!self.query(sql, &[(&oids, Type::OID_ARRAY), (&roots, Type::OID_ARRAY)]).await?.is_empty())
     }
 
     /// Looks up the types of `columns`.

@@ -43,6 +43,7 @@ pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceCo
 use self::fingerprints::Fingerprint;
 use self::ledger::{Ledger, StoredTables};
 use self::position::Position;
+pub(crate) use self::position::fingerprint;
 use self::revisions::Revisions;
 use self::standbys::Standbys;
 use self::tables::Table;

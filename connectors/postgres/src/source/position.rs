@@ -140,7 +140,7 @@ impl Position {
 }
 
 /// Hashes a list of strings with FNV-1a. The result is stored, so the function must never change.
-pub(super) fn fingerprint<'a>(parts: impl IntoIterator<Item = &'a str>) -> u32 {
+pub(crate) fn fingerprint<'a>(parts: impl IntoIterator<Item = &'a str>) -> u32 {
     let bytes = parts.into_iter().flat_map(|part| part.bytes().chain([0]));
     bytes.fold(0x811C_9DC5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
 }

@@ -17,6 +17,14 @@ fn start(source_schema: &str, sink_schema: &str) -> (Database, Database, Server)
     (origin, replica, server)
 }
 
+fn status_has(server: &Server, text: &str) -> bool {
+    server.api().admin("GET", "/v1/status").1.contains(text)
+}
+
+fn wait_for_notice(server: &Server, text: &str) {
+    eventually(&format!("health names {text}"), 60, || status_has(server, text).then_some(()));
+}
+
 fn repair(server: &Server, (origin, replica): (&Database, &Database), reason: &str, sql: &str) {
     wait_for_reason(server, "halted", reason);
     replica.run(sql);
@@ -90,7 +98,58 @@ fn needs_stores_a_different_body_of_a_generating_function_gives_a_notice() {
         )
     };
     let (_origin, _replica, server) = start(&format!("{}; INSERT INTO t VALUES (1)", schema(2)), &schema(3));
-    eventually("health names the function", 60, || {
-        server.api().admin("GET", "/v1/status").1.contains("function public.scaled(integer)").then_some(())
-    });
+    wait_for_notice(&server, "function public.scaled(integer)");
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_a_type_redefined_in_the_destination_halts_an_idle_sink() {
+    let schema = "CREATE TYPE addr AS (city text); CREATE TABLE t (id int PRIMARY KEY, home addr)";
+    let (origin, replica, server) = start(&format!("{schema}; INSERT INTO t VALUES (1, '(c)')"), schema);
+    wait_until_same(&server, (&origin, &replica), &["t"]);
+    // The new run has published nothing, so it has not prepared the table.
+    run(&server, &["sinks", "restart", "replica"]);
+    replica.run("ALTER TYPE addr ADD ATTRIBUTE zip text");
+    repair(
+        &server,
+        (&origin, &replica),
+        "home.zip text) in the destination",
+        "ALTER TYPE addr DROP ATTRIBUTE zip",
+    );
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_each_generated_column_has_a_notice_until_its_definitions_are_accepted() {
+    let nested =
+        |body: &str| format!("CREATE OR REPLACE FUNCTION nested(i int) RETURNS bool IMMUTABLE RETURN {body}");
+    let schema = |body: &str, version: &str| {
+        format!(
+            "CREATE EXTENSION pg_trgm VERSION '{version}'; {};
+             CREATE FUNCTION caller(i int) RETURNS bool IMMUTABLE RETURN nested(i);
+             CREATE TABLE t (id int PRIMARY KEY, a real GENERATED ALWAYS AS (similarity(id::text, '1')) STORED,
+                 b bool GENERATED ALWAYS AS (caller(id)) STORED)",
+            nested(body)
+        )
+    };
+    let (origin, replica, server) =
+        start(&schema("(i = 1 OR i = 2) AND i > 0", "1.6"), &schema("i = 1 OR (i = 2 AND i > 0)", "1.5"));
+    let copy_row = |id: u8| {
+        origin.run(&format!("INSERT INTO t VALUES ({id})"));
+        wait_until_same(&server, (&origin, &replica), &["t"]);
+    };
+    copy_row(1);
+    wait_for_notice(&server, "public.similarity(");
+    wait_for_notice(&server, "public.nested(");
+
+    run(&server, &["sinks", "accept", "replica"]);
+    copy_row(2);
+    assert!(!status_has(&server, "generated column"));
+    replica.run(&nested("i < 3"));
+    wait_for_notice(&server, "public.nested(");
+    assert!(!status_has(&server, "public.similarity("));
+
+    // A reset alone repairs nothing, so it must not count as an acceptance.
+    run(&server, &["sinks", "reset", "replica", "--to", "beginning"]);
+    wait_for_notice(&server, "public.similarity(");
 }

@@ -4,18 +4,22 @@ use std::collections::BTreeMap;
 
 use tidewire_connectors_base::internal::{ColumnDefinition, TableDescription};
 use tidewire_core::error::SinkError;
+use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
 
 use super::command;
 use super::planner::is_wider;
-use super::schema::SchemaRules;
+use super::schema::{SchemaRules, name_of};
 use super::statements::Statements;
 use super::stored::is_followed;
-use super::target::Target;
-use crate::definitions::DEFINITIONS;
+use crate::definitions::definitions_sql;
 use crate::names::quote_identifier;
 use crate::sink::errors::{Step, misconfigured};
-use crate::sink::table::TableColumn;
+use crate::sink::progress::to_json;
+use crate::source::fingerprint;
+
+/// The note with the instance of the sink that last started over. `sinks accept` leaves it unchanged.
+pub(super) const COPY_NOTE: &str = "copy";
 
 /// Makes the session spell names and constants as the source's does. The other settings are the same already.
 const SPELL_AS_SOURCE: &str = "
@@ -27,70 +31,90 @@ const SPELL_AS_SOURCE: &str = "
 /// does not announce that, so the last rows may have been read with the old one.
 pub(super) fn has_redefined_type(old: &TableDescription, new: &TableDescription) -> bool {
     new.definitions.iter().any(|(name, now)| {
-        // Until a new column has a definition, it is not compared. That cannot have changed the label of an enum.
+        // A new enum column needs no refill, because its labels are either copied exactly or rejected.
         let is_enum = matches!(&now.parts[..], [(path, base)] if path.is_empty() && base == "enum");
         new.column(name).is_some()
             && old.definitions.get(name).map_or(!is_enum, |before| before.parts != now.parts)
     })
 }
 
-/// Returns the table's prefix and an explanation for each column that differs. Must run in a transaction.
+/// Returns the table's prefix and an explanation for each column that differs. Each of `tables` comes with its OID in
+/// the destination. Must run in a transaction.
 ///
 /// Different functions and partitions only give a notice, because they may well compute the same values.
 pub(super) async fn differences(
     statements: &mut Statements,
     rules: &SchemaRules,
-    mut targets: Vec<&Target>,
+    mut tables: Vec<(&TableDescription, u32)>,
 ) -> Result<Vec<(String, String)>, SinkError> {
     // The description of a removed table is never updated, so it could contradict the others permanently.
-    targets.retain(|target| is_followed(&target.description) && !target.description.definitions.is_empty());
+    tables.retain(|(description, _)| is_followed(description) && !description.definitions.is_empty());
     let mut problems = Vec::new();
-    if targets.is_empty() {
+    if tables.is_empty() {
         return Ok(problems);
     }
-    let oids: Vec<u32> = targets.iter().map(|target| target.table.oid).collect();
-    let sql =
-        format!("SELECT {DEFINITIONS} FROM unnest($1) WITH ORDINALITY AS c (oid, number) ORDER BY number");
+    let oids: Vec<u32> = tables.iter().map(|(_, oid)| *oid).collect();
+    let sql = format!(
+        "SELECT {} FROM unnest($1) WITH ORDINALITY AS c (oid, number) ORDER BY number",
+        definitions_sql()
+    );
     statements.send(Step::Check, SPELL_AS_SOURCE.to_owned(), 0);
     let rows = statements.query(&sql, &[(&oids, Type::OID_ARRAY)]).await?;
     statements.send(Step::Check, "ROLLBACK TO spelling; RELEASE spelling".to_owned(), 0);
     statements.finish().await?;
-    for (Target { description, table, .. }, row) in targets.into_iter().zip(&rows) {
-        let name = table.name.to_string();
+    for ((description, _), row) in tables.into_iter().zip(&rows) {
+        let name = name_of(description).to_string();
         let existing: BTreeMap<String, ColumnDefinition> = serde_json::from_str(row.get(0))
             .map_err(|error| misconfigured(format!("cannot read the columns of table {name}: {error}")))?;
-        for column in table.columns.iter().filter(|column| !rules.masks.excludes(&column.name)) {
-            if let Some(wanted) = description.definitions.get(&column.name)
-                && let Some(found) = existing.get(&column.name)
-            {
-                if let Some(problem) = explain(&name, column, wanted, found) {
-                    problems.push((description.prefix.clone(), problem));
-                } else if let Some(what) = indirect_difference(wanted, found) {
-                    let cause = format!(
-                        "may have wrong values in the generated column {} of table {name}, because {what} differed \
-                         from the source's",
-                        quote_identifier(&column.name)
-                    );
-                    let advice = format!(
-                        "define it as in the source, and then run {}, or {} if the values are right",
-                        command(&rules.ctx, "reset"),
-                        command(&rules.ctx, "accept")
-                    );
-                    rules.ctx.findings.keep_notice("generated_column", &cause, &advice);
-                }
+        for (column, wanted) in &description.definitions {
+            let Some(found) = existing.get(column).filter(|_| !rules.masks.excludes(column)) else {
+                continue;
+            };
+            match explain(&name, column, wanted, found) {
+                Some(problem) => problems.push((description.prefix.clone(), problem)),
+                None => notice_once(&rules.ctx, description, column, wanted, found),
             }
         }
     }
     Ok(problems)
 }
 
-fn explain(
-    table: &str,
-    column: &TableColumn,
+/// Begins the notice of an [`indirect_difference`], unless this copy has had one for the same pair of definitions.
+fn notice_once(
+    ctx: &SinkContext,
+    table: &TableDescription,
+    column: &str,
     wanted: &ColumnDefinition,
     found: &ColumnDefinition,
-) -> Option<String> {
-    let name = quote_identifier(&column.name);
+) {
+    let Some(what) = indirect_difference(wanted, found) else { return };
+    // A table can have thousands of partitions, so they share one notice.
+    let root = table.ancestry.last().filter(|link| link.bound.is_some());
+    let (schema, name) = root.map_or((&table.schema, &table.name), |link| (&link.parent.0, &link.parent.1));
+    // Names can contain tabs and line breaks, which separate stored findings. JSON escapes them.
+    let kind = format!("generated_column:{}", to_json(&(schema, name, column)));
+    let note = format!("noticed:{:x}", fingerprint([to_json(&(&kind, wanted, found)).as_str()]));
+    let copy = ctx.findings.note(COPY_NOTE).unwrap_or_default();
+    ctx.findings.share_notes();
+    if ctx.findings.note(&note).as_ref() == Some(&copy) {
+        return;
+    }
+    let cause = format!(
+        "may have wrong values in the generated column {} of table {}, because {what} differed from the source's",
+        quote_identifier(column),
+        name_of(table)
+    );
+    let advice = format!(
+        "define it as in the source and run {}, or run {} if both definitions give the same values",
+        command(ctx, "reset"),
+        command(ctx, "accept")
+    );
+    ctx.findings.keep_notice(&kind, &cause.replace(char::is_control, " "), &advice);
+    ctx.findings.set_note(&note, Some(&copy));
+}
+
+fn explain(table: &str, column: &str, wanted: &ColumnDefinition, found: &ColumnDefinition) -> Option<String> {
+    let name = quote_identifier(column);
     let fits = wanted.parts.len() == found.parts.len()
         && wanted
             .parts
@@ -99,12 +123,11 @@ fn explain(
             .all(|(source, own)| source == own || source.0 == own.0 && is_wider(&own.1, &source.1));
     if !fits {
         return Some(format!(
-            "type {} of column {name} of table {table} holds ({}) in the destination, but ({}) in the source; alter \
+            "the type of column {name} of table {table} holds ({}) in the destination, but ({}) in the source; alter \
              the type in the destination, or rename it, create it as in the source and convert the column (if it was \
              the destination's type that changed, also reset the sink)",
-            column.declared_type,
-            list_parts(&column.name, found),
-            list_parts(&column.name, wanted)
+            list_parts(column, found),
+            list_parts(column, wanted)
         ));
     }
     let (source, own) = (wanted.expression.as_deref()?, found.expression.as_deref()?);
@@ -120,9 +143,10 @@ fn explain(
 /// Names what can give a generated column different values although both tables have the same expression.
 fn indirect_difference(wanted: &ColumnDefinition, found: &ColumnDefinition) -> Option<String> {
     let root = wanted.expression.as_deref().and(found.expression.as_deref())?;
-    for (signature, body) in &wanted.functions {
-        if found.functions.get(signature).is_some_and(|own| own != body) {
-            return Some(format!("the body of function {signature}"));
+    let mut causes = Vec::new();
+    for (signature, hash) in &wanted.functions {
+        if found.functions.get(signature) != Some(hash) {
+            causes.push(format!("the definition or extension version of function {signature}"));
         }
     }
     for (one, other) in [(wanted, found), (found, wanted)] {
@@ -132,11 +156,13 @@ fn indirect_difference(wanted: &ColumnDefinition, found: &ColumnDefinition) -> O
                 .iter()
                 .any(|each| each.0 == *bound && is_same_expression(expression, &each.1));
             if !is_shared && !is_same_expression(expression, root) {
-                return Some(format!("the expression in the partition {bound}"));
+                causes.push(format!("the expression in the partition {bound}"));
+                break;
             }
         }
     }
-    None
+    causes.dedup();
+    (!causes.is_empty()).then(|| causes.join(" and "))
 }
 
 fn list_parts(column: &str, definition: &ColumnDefinition) -> String {

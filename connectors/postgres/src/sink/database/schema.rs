@@ -115,7 +115,7 @@ impl SchemaRules {
         Ok(rows.iter().map(|row| row.get(0)).collect())
     }
 
-    fn halt(&self, message: &str) -> SinkError {
+    pub(super) fn halt(&self, message: &str) -> SinkError {
         misconfigured(format!("{message}, and then run {}", command(&self.ctx, "restart")))
     }
 
@@ -167,7 +167,8 @@ impl SchemaRules {
             targets.push(Target::new(&self.ctx, &description, table, &self.masks, &relaxation));
         }
         // This follows the migration, because a new table or column can get a type that only has the right name.
-        let differing = Box::pin(differences(statements, self, targets.iter().collect())).await?;
+        let prepared = targets.iter().map(|target| (&target.description, target.table.oid)).collect();
+        let differing = Box::pin(differences(statements, self, prepared)).await?;
         problems.extend(differing.into_iter().map(|(_, problem)| problem));
         if problems.is_empty() { Ok(targets) } else { Err(self.halt(&problems.join("; "))) }
     }

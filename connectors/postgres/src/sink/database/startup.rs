@@ -12,6 +12,7 @@ use tidewire_core::tree::Consistency;
 use tokio_postgres::error::SqlState;
 
 use super::assembler::Assembler;
+use super::definitions::COPY_NOTE;
 use super::masks::ColumnMasks;
 use super::run::DatabaseRun;
 use super::schema::{SchemaRules, name_of};
@@ -72,6 +73,7 @@ pub(in crate::sink) async fn resume(
     let reason = snapshot_reason(stored, committed.is_some(), ctx.is_new)
         .or((writer.catalog.settings != settings).then_some("the source or the hidden fields have changed"));
     if is_starting_over {
+        ctx.findings.set_note(COPY_NOTE, Some(&format!("{:x}", ctx.instance.get())));
         progress = progress.without_position();
         writer.catalog.settings = settings;
         writer.catalog.tables.values_mut().for_each(|table| table.is_replaced = true);
@@ -138,6 +140,7 @@ async fn new_writer(
         has_new_catalog: false,
         targets: BTreeMap::new(),
         is_schema_checked: false,
+        differing_checks: 0,
         stored: (0, String::new()),
         session,
     })

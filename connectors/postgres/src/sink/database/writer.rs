@@ -29,6 +29,9 @@ use crate::sink::table::TableIdentity;
 pub(super) const AS_REPLICA: &str = "SET LOCAL session_replication_role = replica";
 /// With this setting, a statement fails if a policy would hide rows from it.
 pub(super) const WITHOUT_POLICIES: &str = "SET LOCAL row_security = off";
+/// An idle sink halts when this many checks in a row find different definitions. The delay lets it hear of a migration
+/// that was made in both databases.
+const MAX_DIFFERING_CHECKS: u8 = 4;
 
 pub(super) struct DatabaseWriter {
     pub(super) session: Session,
@@ -43,6 +46,8 @@ pub(super) struct DatabaseWriter {
     pub(super) targets: BTreeMap<String, Target>,
     /// Whether this run has compared the schema with the current descriptions.
     pub(super) is_schema_checked: bool,
+    /// How many checks in a row have found different definitions since the last publication.
+    pub(super) differing_checks: u8,
     /// The epoch and the progress that this run has stored last.
     pub(super) stored: (i64, String),
 }
@@ -84,6 +89,7 @@ impl DatabaseWriter {
             }
             let rows = self.reduce(operations).await?;
             self.publish(rows).await?;
+            self.differing_checks = 0;
         }
         let rows = self.reduce(later).await?;
         self.stage.put(&mut self.statements, &rows).await?;
@@ -149,15 +155,33 @@ impl DatabaseWriter {
         let followed = self.catalog.descriptions.iter().filter(|table| is_followed(table));
         let prefixes = followed.map(|table| table.prefix.clone()).collect();
         self.check_unchanged(&prefixes, false).await?;
-        // Signatures leave out definitions, which cost too much to read in every transaction. The next publication
-        // prepares these tables again, and halts unless the source has made the same change by then.
-        let targets = self.targets.values().collect();
-        let differing = Box::pin(differences(&mut self.statements, &self.rules, targets)).await?;
-        for (prefix, _) in differing {
-            self.targets.remove(&prefix);
-        }
+        Box::pin(self.check_definitions()).await?;
         self.statements.send(Step::Commit, "COMMIT".to_owned(), 0);
         self.statements.finish().await
+    }
+
+    /// Compares definitions. Signatures leave them out, because they cost too much to read in every transaction.
+    async fn check_definitions(&mut self) -> Result<(), SinkError> {
+        // While a publication is pending, a table that is not prepared may be about to be migrated.
+        let is_idle = self.rules.ctx.publication.unpublished_from().is_none();
+        let mut tables = Vec::new();
+        for (prefix, owned) in &self.catalog.tables {
+            if !owned.is_replaced && (is_idle || self.targets.contains_key(prefix)) {
+                tables.extend(self.catalog.descriptions.get(prefix).map(|table| (table, owned.identity.oid)));
+            }
+        }
+        let differing = differences(&mut self.statements, &self.rules, tables).await?;
+        let mut problems = Vec::new();
+        for (prefix, problem) in differing {
+            // The next publication prepares the table again, and halts unless the source has made the same change.
+            self.targets.remove(&prefix);
+            problems.push(problem);
+        }
+        self.differing_checks = if problems.is_empty() { 0 } else { self.differing_checks + 1 };
+        if self.differing_checks >= MAX_DIFFERING_CHECKS {
+            return Err(self.rules.halt(&problems.join("; ")));
+        }
+        Ok(())
     }
 
     /// Compares the signatures of the sink's own tables among `prefixes`. A lock keeps them as they are until the commit.

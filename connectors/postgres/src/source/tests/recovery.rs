@@ -305,6 +305,26 @@ async fn needs_stores_a_copy_that_the_tree_cannot_take_releases_its_table() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_locked_partition_postpones_the_check_only_if_expressions_differ() {
+    let database = Database::new(
+        "CREATE TABLE t (id int PRIMARY KEY, g int GENERATED ALWAYS AS (id) STORED) PARTITION BY LIST (id);
+         CREATE TABLE part PARTITION OF t DEFAULT;
+         CREATE PUBLICATION p FOR ALL TABLES WITH (publish_via_partition_root)",
+    )
+    .await;
+    let connector = Connector::new(database.config.connection()).unwrap();
+    let catalog = Catalog::connect(&connector, &database.config).await.unwrap();
+    let mut tables = catalog.tables().await.unwrap();
+    database.run("BEGIN; LOCK part").await;
+    assert!(!catalog.is_any_locked(&tables).await.unwrap());
+    // PostgreSQL 15 cannot create such a partition.
+    tables[0].definitions.get_mut("g").unwrap().partitions.push(("DEFAULT".to_owned(), "id * 2".to_owned()));
+    assert!(catalog.is_any_locked(&tables).await.unwrap());
+    database.run("ROLLBACK").await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_locked_table_postpones_the_check_of_the_publication() {
     let database = Database::new(&format!("{ITEMS} {DOCUMENTS} {PUBLISH_ALL}")).await;
     let connector = Connector::new(database.config.connection()).unwrap();
