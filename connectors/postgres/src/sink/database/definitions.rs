@@ -89,7 +89,10 @@ fn notice_once(
 ) {
     let Some(what) = indirect_difference(wanted, found) else { return };
     // A table can have thousands of partitions, so they share one notice.
-    let root = table.ancestry.last().filter(|link| link.bound.is_some());
+    let root = table
+        .ancestry
+        .iter()
+        .find(|link| link.bound.is_some() && table.ancestry.iter().all(|other| other.child != link.parent));
     let (schema, name) = root.map_or((&table.schema, &table.name), |link| (&link.parent.0, &link.parent.1));
     // Names can contain tabs and line breaks, which separate stored findings. JSON escapes them.
     let kind = format!("generated_column:{}", to_json(&(schema, name, column)));
