@@ -54,7 +54,7 @@ pub struct ColumnDefinition {
     /// The bound and the expression of each partition that generates the column in its own way, ordered by bound.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub partitions: Vec<(String, String)>,
-    /// A hash of the body of each user-defined function that these expressions call directly, by signature.
+    /// A hash of the definition and extension version of each function that these expressions call, by signature.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub functions: BTreeMap<String, String>,
 }
