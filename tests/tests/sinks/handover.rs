@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use tidewire_cluster::KeyRange;
 use tidewire_cluster::status::{HealthState, problem_kinds};
+use tidewire_cluster::{ErrorKind, KeyRange};
 use tidewire_core::limits::Limits;
+use tidewire_core::sink::{SinkCall, SinkFault};
 use tidewire_tests::{ProblemFilter, ProblemQueries, SharedSink, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -358,5 +359,52 @@ fn a_successor_corrects_merged_values_that_included_lost_writes() {
 fn a_successor_delivers_every_key_if_too_many_merged_values_included_lost_writes() {
     scenario(&Limits::tiny(), with_two_replicas, async |world, sink| {
         lose_writes_that_delivered_values_include(world, sink, 1_010).await;
+    });
+}
+
+#[test]
+fn a_successor_delivers_a_row_that_was_skipped_for_a_lost_write() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let (mut world, sink) = (three_sites(seed, &Limits::default()).await, with_two_replicas());
+            // These keys fill the first page of rows.
+            for number in 0..1_100 {
+                put(&world, 0, &format!("k{number}"), "1").await;
+            }
+            put(&world, 0, "skipped", "old").await;
+            seconds(5).await;
+            // A sink that is added after a seed starts with a snapshot.
+            cluster(&world, 0).reseed("b", None).await.expect("b is a peer");
+            seconds(10).await;
+            sink.faults.order(SinkCall::Write, 0, SinkFault::Late(Duration::from_secs(15)));
+            sink.add_to_all(&world).await;
+            seconds(8).await;
+            put(&world, 0, "replicated", "1").await;
+            seconds(3).await;
+            world.isolate(0);
+            put(&world, 0, "skipped", "lost").await;
+            seconds(20).await;
+            assert!(sink.contents().contains_key(&b"replicated"[..]), "seed {seed}");
+            assert!(!sink.contents().contains_key(&b"skipped"[..]), "seed {seed}");
+
+            world.sites[0].crash().await;
+            sink.take_over(&world.sites[1]).await.expect("a standby");
+            sink.demand_complete(&world).await;
+            assert_eq!(sink.contents()[&b"skipped"[..]], "old", "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn a_resend_is_not_confirmed_while_it_skips_a_key_for_an_unreplicated_write() {
+    scenario(&Limits::tiny(), with_two_replicas, async |world, sink| {
+        put(world, 0, "k", "old").await;
+        sink.demand_complete(world).await;
+        world.isolate(0);
+        put(world, 0, "k", "new").await;
+        let resent = cluster(world, 0).resend_sink(TREE, SINK, KeyRange::one("k")).await;
+        assert_eq!(resent.expect_err("only a has the write").kind(), ErrorKind::Unavailable);
+        world.heal().await;
+        sink.demand_complete(world).await;
     });
 }

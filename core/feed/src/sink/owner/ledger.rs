@@ -40,6 +40,7 @@ pub(super) struct ProgressLedger {
     commits: VecDeque<Lsn>,
     /// The end of the log when the run started, or when snapshot rows became due. A sink that reaches it with all its
     /// rows has passed everything that the site had then, including the writes that are not in the log.
+    /// [`end_rows`](Self::end_rows) moves the position past the writes that arrived during the snapshot.
     ahead: Option<Standing>,
     owes_rows: bool,
     /// The last seed that `ahead` includes.
@@ -51,6 +52,8 @@ pub(super) struct ProgressLedger {
     provisional: BTreeMap<Bytes, ProvisionalValue>,
     /// The `writes` and the greatest `until` of provisional values that were too many to list.
     unlisted: Option<(VersionVector, Lsn)>,
+    /// The next expiry mark to report, and the position that the sink must reach first.
+    pending_mark: Option<(u64, Lsn)>,
 }
 
 impl ProgressLedger {
@@ -66,6 +69,7 @@ impl ProgressLedger {
             postponed: BTreeMap::new(),
             provisional: BTreeMap::new(),
             unlisted: None,
+            pending_mark: None,
         }
     }
 
@@ -120,9 +124,33 @@ impl ProgressLedger {
         self.progress.is_incomplete = true;
     }
 
-    /// Records that all snapshot rows are durable.
-    pub(super) fn end_rows(&mut self) {
+    /// Records that all snapshot rows are durable. `end` is the end of the log after the last row was read.
+    ///
+    /// A row is skipped if its key was written again, and that write can be lost with this site. The progress therefore
+    /// stays incomplete until the sink has reached `end`.
+    pub(super) fn end_rows(&mut self, end: Lsn) {
+        if let Some(ahead) = self.ahead.as_mut().filter(|_| self.owes_rows) {
+            ahead.end.lsn = end;
+        }
         self.owes_rows = false;
+    }
+
+    /// Returns the expiry mark for a successor, given the pump's `mark` and the `end` of the log, read in that order.
+    ///
+    /// A scan skips an expired value whose key was written again, and that write can be lost with this site. A mark
+    /// therefore counts only once the sink has passed the writes that preceded it.
+    pub(super) fn settle_expiry_mark(&mut self, mark: u64, end: Lsn) -> u64 {
+        if let Some((passed, _)) = self.pending_mark.take_if(|(_, until)| *until <= self.durable) {
+            self.progress.expiry_mark = passed;
+        }
+        // The mark falls if the clock is set back.
+        if end <= self.durable || mark <= self.progress.expiry_mark {
+            (self.progress.expiry_mark, self.pending_mark) = (mark, None);
+        } else {
+            let (pending, _) = self.pending_mark.get_or_insert((mark, end));
+            *pending = mark.min(*pending);
+        }
+        self.progress.expiry_mark
     }
 
     fn look_ahead(&mut self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
@@ -226,5 +254,23 @@ impl ProgressLedger {
             progress.is_incomplete = false;
         }
         progress
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_expiry_mark_is_reported_once_the_writes_before_it_are_delivered() {
+        let progress = "1 1 a 0 0 0 false e:100".parse().expect("a valid progress");
+        let mut ledger = ProgressLedger::new(Lsn::ZERO, progress);
+        // The sink is behind at first, then catches up, and finally its clock is set back.
+        for (durable, end, mark, reported) in
+            [(0, 2, 200, 100), (1, 3, 300, 100), (2, 4, 400, 200), (4, 4, 500, 500), (4, 5, 50, 50)]
+        {
+            ledger.advance(Lsn::new(durable));
+            assert_eq!(ledger.settle_expiry_mark(mark, Lsn::new(end)), reported);
+        }
     }
 }

@@ -111,7 +111,8 @@ impl SinkTenure {
         self.confirm_values();
         let mut progress = self.ledger.lock().at(position, seeded);
         progress.interest = interest;
-        progress.expiry_mark = cursors.expiry_marks().get(&consumer_of(name)).unwrap_or(0);
+        let (mark, end) = (cursors.expiry_marks().get(&consumer_of(name)).unwrap_or(0), log.end().lsn);
+        progress.expiry_mark = self.ledger.lock().settle_expiry_mark(mark, end);
         for (origin, stretch) in parked {
             progress.unsettle(Span {
                 origin,
@@ -181,7 +182,8 @@ impl SinkTenure {
 
     /// Records that all snapshot rows are durable.
     pub(crate) fn end_rows(&self) {
-        self.ledger.lock().end_rows();
+        let end = self.owned.log.end().lsn;
+        self.ledger.lock().end_rows(end);
     }
 
     /// Notes the writes of a batch that is about to be passed to the sink.

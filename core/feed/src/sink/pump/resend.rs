@@ -49,6 +49,10 @@ impl PumpWorker {
                 return Ok(());
             }
         };
+        // A skipped key would never be sent if its pending write were lost with this site.
+        if !self.wait_for_pending_writes(at).await {
+            return Ok(());
+        }
         if self.owes_rows() {
             // The rows of the new seed may belong after later log records.
             return Err(FeedError::Seeded.into());

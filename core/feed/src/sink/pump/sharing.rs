@@ -67,6 +67,18 @@ impl PumpWorker {
         self.unless_stopped(gate.wait_for_writes(writes, written_ms)).await.is_some()
     }
 
+    /// Waits until enough sites have the writes after `at`, so that a successor could deliver them. Returns false if
+    /// the pump was stopped.
+    pub(super) async fn wait_for_pending_writes(&self, at: Cursor) -> bool {
+        let Some(gate) = self.tenure().and(self.gate()) else { return true };
+        let (standing, written_ms) = (self.pump.log.standing(), self.pump.log.written_ms(at.lsn));
+        standing.end.lsn <= at.lsn
+            || self
+                .unless_stopped(gate.wait_for_all(&standing.progress.watermarks, written_ms))
+                .await
+                .is_some()
+    }
+
     /// Returns a view that decodes what the sink delivers: keys, or stream items.
     pub(super) fn decoder(&self) -> Arc<dyn ChangeView> {
         match self.item_check().and(self.tenure()) {
