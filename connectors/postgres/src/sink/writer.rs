@@ -21,6 +21,9 @@ use super::table::{FAMILY, Obstacles, Table, TypeKind, signature_sql};
 use crate::marks::Mark;
 use crate::{Connection, PostgresError};
 
+/// One in this many idle checks looks at the table.
+const IDLE_CHECKS_PER_TABLE_CHECK: u64 = 10;
+
 /// The SQL of a run.
 struct Statements {
     check_table: String,
@@ -76,6 +79,7 @@ pub(super) struct TableWriter {
     /// The progress that this run has sent last, as JSON.
     progress: String,
     in_transaction: bool,
+    idle_checks: u64,
 }
 
 impl TableWriter {
@@ -142,6 +146,7 @@ impl TableWriter {
             epoch,
             progress: to_json(progress),
             in_transaction: false,
+            idle_checks: 0,
         })
     }
 
@@ -160,9 +165,13 @@ impl TableWriter {
     fn send_table_check(&mut self, sql_of: fn(&Statements) -> &str) {
         let (client, statements) = (self.session.client.clone(), self.statements.clone());
         let (table, signature) = (self.session.table.to_string(), self.signature.clone());
+        let in_transaction = self.in_transaction;
         self.pipeline.send(Step::Check, 0, async move {
-            let sql = sql_of(&statements);
-            client.execute_typed(sql, &[(&table, Type::TEXT), (&signature, Type::TEXT)]).await.map(drop)
+            let parameters: [(&(dyn ToSql + Sync), Type); 2] =
+                [(&table, Type::TEXT), (&signature, Type::TEXT)];
+            let check = client.execute_typed(sql_of(&statements), &parameters);
+            let checked = if in_transaction { check.await } else { client.run(check).await };
+            checked.map(drop)
         });
     }
 
@@ -206,8 +215,16 @@ impl TableWriter {
     }
 
     /// Checks that the database still has the last commit, unless a lost connection or the next commit would tell.
+    /// Sometimes checks the table instead, because a truncation would otherwise go unnoticed until the next change.
     pub(super) fn send_idle_check(&mut self) {
-        if self.session.is_direct || self.in_transaction {
+        if self.in_transaction {
+            return;
+        }
+        self.idle_checks += 1;
+        if self.idle_checks.is_multiple_of(IDLE_CHECKS_PER_TABLE_CHECK) {
+            return self.send_table_check(|statements| &statements.check_table);
+        }
+        if self.session.is_direct {
             return;
         }
         let (client, statements) = (self.session.client.clone(), self.statements.clone());

@@ -76,7 +76,7 @@ type Notes = BTreeMap<LossKind, String>;
 /// The last loss of each kind that a replay has found, with its position in the log.
 pub(in crate::tree) type ReplayedLosses = BTreeMap<LossKind, (Lsn, String)>;
 
-/// How much of an unreadable line is shown.
+/// How much of a key or an unreadable line is shown.
 const SHOWN_CHARS: usize = 200;
 /// The pause after the notes could not be stored.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -145,7 +145,10 @@ impl LossNotes {
     }
 
     pub(in crate::tree) fn note_key(&self, kind: LossKind, key: &[u8]) {
-        self.note(kind, || format!("\"{}\"", key.escape_ascii()));
+        let (shown, rest) = key.split_at(key.len().min(SHOWN_CHARS));
+        self.note(kind, || {
+            format!("\"{}\"{}", shown.escape_ascii(), if rest.is_empty() { "" } else { "..." })
+        });
     }
 
     /// Replaces a metadata entry that cannot be decoded with a note, so that no later start reports it again. Call it

@@ -65,6 +65,27 @@ async fn needs_stores_the_sink_overrides_the_timeouts_of_its_session() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_an_idle_sink_notices_a_truncation_also_behind_a_pooler() {
+    let pooler = TestServer::find().start_pooler("transaction");
+    let check = async |is_pooled: bool, is_truncated: bool| {
+        let mut rig = Rig::new("").await;
+        if is_pooled {
+            (rig.config.url, rig.config.table) = (pooler.url.clone(), format!("{}.t", rig.schema));
+        }
+        let mut sink = rig.start().await.unwrap();
+        if is_truncated {
+            rig.run("TRUNCATE t").await;
+        }
+        let patience = std::time::Duration::from_secs(if is_truncated { 60 } else { 12 });
+        let ended = tokio::time::timeout(patience, sink.durable()).await;
+        assert_eq!(ended.ok().map(|result| result.unwrap_err().is_new_run()), is_truncated.then_some(true));
+    };
+    let cases = [(false, false), (false, true), (true, false), (true, true)];
+    futures::future::join_all(cases.map(|(is_pooled, is_truncated)| check(is_pooled, is_truncated))).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_an_idle_sink_starts_again_when_its_connection_ends() {
     let mut rig = Rig::new("").await;
     let mut sink = rig.start().await.unwrap();

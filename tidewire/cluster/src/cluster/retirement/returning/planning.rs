@@ -14,7 +14,9 @@ use crate::cluster::retirement::notice::Notice;
 use crate::cluster::retirement::obstacle::writes;
 use crate::cluster::retirement::survey::writes_of;
 use crate::config::Peer;
-use crate::status::{Direction, HealthProblem, Member, PeerState, PeerStatus, ProblemSeverity, problem_kinds};
+use crate::status::{
+    Direction, HealthProblem, Member, PeerState, PeerStatus, ProblemSeverity, problem_kinds,
+};
 
 /// The problems that a seed from their peer resolves.
 const NEED_SEED: [ProblemKind; 2] = [problem_kinds::LOG_WENT_BACK, problem_kinds::RETIRED_WRITES_NEED_SEED];
