@@ -91,6 +91,7 @@ async fn a_standby_that_cannot_check_the_store_gives_a_notice_until_it_restarts(
     let first = within(60, builder().open()).await.expect("it opens");
     put(&first, "key").await;
     first.shutdown().await.expect("a handover");
+    drop(first);
     rig.open(config("b")).await.shutdown().await.expect("a handover");
     // Release 0.3 writes the descriptor without its history.
     let stored = rig.first.peek("eu/descriptor").expect("it exists");
