@@ -127,6 +127,8 @@ async fn a_pipeline_that_waits_for_its_client_stops_when_the_token_is_revoked() 
     // The commands fit into one read, and their replies do not fit into the buffers of the socket.
     exchange(&mut client, &format!("SET early v|{}SET late v|", "GET k|".repeat(120)), "+OK|").await;
     site.server.tokens().replace(Vec::new());
+    // The connections share a thread, so this reply shows that the pipeline is waiting. Reading at once could keep it running.
+    exchange(&mut site.connect().await, "GET k|", "-NOAUTH").await;
     let rest = timeout(PATIENCE, tokio::io::copy(&mut client, &mut tokio::io::sink())).await;
     rest.expect("in time").expect("closed cleanly");
     assert!(tree.get("early").is_some() && tree.get("late").is_none());
