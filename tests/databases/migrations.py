@@ -66,7 +66,7 @@ class Operator:
         while True:
             difference, problems = self.difference(), self.pipeline.problems()
             # The keys of dropped and renamed tables stay on purpose, and so does the notice about them.
-            problems = [problem for problem in problems if problem["kind"] != "loss_check_unavailable"]
+            problems = [problem for problem in problems if "are no longer updated" not in problem["description"]]
             if not difference and not problems:
                 return
             assert time.monotonic() < deadline, f"{difference or 'the copies are equal'}, and health reports {problems}"
