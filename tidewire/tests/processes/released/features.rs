@@ -6,14 +6,20 @@
 //! scenario, so add a new scenario for anything new that is stored.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files beside real processes")]
 
+mod deadlines;
+mod disk_values;
+mod homes;
 mod intents;
+mod losses;
 mod mailboxes;
 mod merged;
+mod outbox;
 mod retirement;
 mod sagas;
 mod site;
 mod sources;
 mod store;
+mod webhooks;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -24,8 +30,8 @@ use tempfile::TempDir;
 use super::clock::RecordedClock;
 use super::{differences, released};
 
-/// The release that first had these scenarios. It proves that the search for recordings finds some.
-const FIRST_RELEASE: &str = "53daf2c";
+const VERSION_0_3: &str = "53daf2c";
+const VERSION_0_4: &str = "1c3e35a";
 
 /// The directory in which the sites of a scenario run, each in its own folder.
 struct Workspace {
@@ -79,7 +85,9 @@ fn assert_facts(what: &str, actual: &Value, expected: &Value) {
 }
 
 /// Records a scenario with this version, and then resumes that recording and those of all releases.
-fn check(scenario: &str, write: fn(&Workspace) -> Value, resume: fn(&Workspace, &Value)) {
+///
+/// `since` is the first release that has the scenario. It proves that the search for recordings finds some.
+fn check(scenario: &str, since: &str, write: fn(&Workspace) -> Value, resume: fn(&Workspace, &Value)) {
     let scratch = tempfile::tempdir().expect("a directory");
     let recording_of = |release: PathBuf| release.join("features").join(scenario);
     let own = recording_of(match std::env::var("TIDEWIRE_RELEASE") {
@@ -96,10 +104,7 @@ fn check(scenario: &str, write: fn(&Workspace) -> Value, resume: fn(&Workspace, 
     let releases = std::fs::read_dir(released()).expect("a folder");
     let recordings = releases.map(|entry| recording_of(entry.expect("an entry").path()));
     let mut recordings: Vec<PathBuf> = recordings.filter(|path| path.exists()).collect();
-    assert!(
-        recordings.contains(&recording_of(released().join(FIRST_RELEASE))),
-        "{scenario} has no recording"
-    );
+    assert!(recordings.contains(&recording_of(released().join(since))), "{scenario} has no recording");
     if !recordings.contains(&own) {
         recordings.push(own);
     }
@@ -112,35 +117,65 @@ fn check(scenario: &str, write: fn(&Workspace) -> Value, resume: fn(&Workspace, 
 
 #[test]
 fn released_merged_values_and_key_streams_resume() {
-    check("merged", merged::write, merged::resume);
+    check("merged", VERSION_0_3, merged::write, merged::resume);
 }
 
 #[test]
 fn released_sagas_can_be_committed_and_aborted() {
-    check("sagas", sagas::write, sagas::resume);
+    check("sagas", VERSION_0_3, sagas::write, sagas::resume);
 }
 
 #[test]
 fn released_batches_across_trees_are_recovered_from_their_intents() {
-    check("intents", intents::write, intents::resume);
+    check("intents", VERSION_0_3, intents::write, intents::resume);
 }
 
 #[test]
 fn released_retirements_and_their_heirs_stay_in_effect() {
-    check("retirement", retirement::write, retirement::resume);
+    check("retirement", VERSION_0_3, retirement::write, retirement::resume);
 }
 
 #[test]
 fn released_mailbox_messages_are_read() {
-    check("mailboxes", mailboxes::write, mailboxes::resume);
+    check("mailboxes", VERSION_0_3, mailboxes::write, mailboxes::resume);
 }
 
 #[test]
 fn released_sources_resume_at_their_positions() {
-    check("sources", sources::write, sources::resume);
+    check("sources", VERSION_0_3, sources::write, sources::resume);
 }
 
 #[test]
 fn released_sites_in_a_store_are_taken_over() {
-    check("store", store::write, store::resume);
+    check("store", VERSION_0_3, store::write, store::resume);
+}
+
+#[test]
+fn released_values_on_disk_are_read_and_restored() {
+    check("disk_values", VERSION_0_4, disk_values::write, disk_values::resume);
+}
+
+#[test]
+fn released_homes_redis_streams_and_long_members_resume() {
+    check("homes", VERSION_0_4, homes::write, homes::resume);
+}
+
+#[test]
+fn released_races_with_deadlines_keep_their_results() {
+    check("deadlines", VERSION_0_4, deadlines::write, deadlines::resume);
+}
+
+#[test]
+fn released_sinks_of_stream_items_resume() {
+    check("outbox", VERSION_0_4, outbox::write, outbox::resume);
+}
+
+#[test]
+fn released_webhook_subscriptions_keep_their_work() {
+    check("webhooks", VERSION_0_4, webhooks::write, webhooks::resume);
+}
+
+#[test]
+fn released_reports_of_losses_stay_until_they_are_accepted() {
+    check("losses", VERSION_0_4, losses::write, losses::resume);
 }

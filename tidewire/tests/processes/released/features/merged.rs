@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::site::{BACKUPS, Site, connect, converge, list};
+use super::site::{BACKUPS, Site, connect, converge, list, rejoin};
 use super::{Workspace, assert_facts};
 use crate::processes::pause;
 
@@ -88,14 +88,6 @@ fn write_concurrently(eu: &Site, us: &Site, stage: &str) {
         {"op": "delete", "key": "logout"},
     ]);
     write_in(eu, stage, on_eu);
-}
-
-fn rejoin(eu: &mut Site, us: &mut Site) {
-    eu.run(&["peers", "resume", "us"]);
-    us.run(&["peers", "resume", "eu"]);
-    eu.run(&["peers", "restart", "us"]);
-    connect([&mut *eu, &mut *us]);
-    converge(&[eu, us]);
 }
 
 /// Writes a key of the key stream `parts`.

@@ -7,7 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::Workspace;
 use crate::processes::eventually;
-use crate::processes::server::Server;
+use crate::processes::redis_port::client::RespClient;
+use crate::processes::server::{Server, free_port};
 
 pub(super) const TREES: [&str; 2] = ["orders", "stock"];
 pub(super) const BACKUPS: &str = "[backup]\ndir = 'backups'\n";
@@ -19,6 +20,9 @@ pub(super) struct Site {
     pub(super) folder: PathBuf,
     /// The sections of the configuration file in addition to the addresses and trees.
     pub(super) settings: String,
+    /// The settings of the tree `orders`.
+    pub(super) tree_settings: &'static str,
+    redis_port: u16,
 }
 
 impl Site {
@@ -29,7 +33,7 @@ impl Site {
             server.set_environment(clock.environment());
         }
         std::fs::create_dir_all(&folder).expect("created");
-        Self { server, folder, settings: settings.to_owned() }
+        Self { server, folder, settings: settings.to_owned(), tree_settings: "", redis_port: free_port() }
     }
 
     /// Sites that are all peers of each other, not started yet.
@@ -56,10 +60,13 @@ impl Site {
     fn command(&self, args: &[&str]) -> std::process::Command {
         let config = format!(
             "[cluster]\nid = '{}'\ndata_dir = 'data'\n[listen]\nhttp = '127.0.0.1:{}'\nreplication = '127.0.0.1:{}'\n\
-             [[trees]]\nname = 'orders'\n[[trees]]\nname = 'stock'\n{}",
+             redis = '127.0.0.1:{}'\n[redis]\ndatabases = ['orders']\n\
+             [[trees]]\nname = 'orders'\n{}\n[[trees]]\nname = 'stock'\n{}",
             self.id(),
             self.server.http_port(),
             self.server.replication_port(),
+            self.redis_port,
+            self.tree_settings,
             self.settings
         );
         std::fs::write(self.folder.join("tidewire.toml"), config).expect("written");
@@ -96,6 +103,11 @@ impl Site {
     /// Runs a command against the server. Returns its standard output.
     pub(super) fn run(&self, args: &[&str]) -> String {
         self.run_offline(&[args, &["--url", &self.url()]].concat())
+    }
+
+    /// Connects to the Redis port, which serves `orders`.
+    pub(super) fn redis(&self) -> RespClient {
+        RespClient::connect(self.redis_port)
     }
 
     pub(super) fn get(&self, path: &str) -> Value {
@@ -255,6 +267,15 @@ pub(super) fn connect<const N: usize>(mut sites: [&mut Site; N]) {
         !links.is_empty() && links.iter().all(|link| link["state"] == "caught_up")
     };
     eventually("the links catch up", 60, || sites.iter().all(has_caught_up).then_some(()));
+}
+
+/// Resumes the paused links between `eu` and `us`, and waits until they have the same contents.
+pub(super) fn rejoin(eu: &mut Site, us: &mut Site) {
+    eu.run(&["peers", "resume", "us"]);
+    us.run(&["peers", "resume", "eu"]);
+    eu.run(&["peers", "restart", "us"]);
+    connect([&mut *eu, &mut *us]);
+    converge(&[eu, us]);
 }
 
 /// Waits until the sites have the same contents.
