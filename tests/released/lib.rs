@@ -1,8 +1,7 @@
 //! What released versions offered to programs, a folder for each, named after its commit. It has to compile with every
 //! later version: a path, a field or an argument that is missing here has broken somebody's program.
 //!
-//! `d916295` is version 0.1, `18bb932` is version 0.2, and `53daf2c` is version 0.3. `README.md` has the rules, and says
-//! what to do about an error in this crate.
+//! `README.md` has the version of each commit and the rules, and says what to do about an error in this crate.
 //!
 //! A path that gets a better name keeps its old one: `#[doc(hidden)] pub use new as old;`. What stands in a released folder
 //! is never edited.
@@ -16,6 +15,9 @@ mod release_18bb932;
 #[rustfmt::skip]
 #[path = "53daf2c/mod.rs"]
 mod release_53daf2c;
+#[rustfmt::skip]
+#[path = "1c3e35a/mod.rs"]
+mod release_1c3e35a;
 
 /// A value of any type, in code that compiles and never runs.
 fn any<T>() -> T {

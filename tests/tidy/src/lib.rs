@@ -43,6 +43,14 @@ const GENERATED: &[&str] = &[
     "tests/released/53daf2c/site.rs",
     "tests/released/53daf2c/source.rs",
     "tests/released/53daf2c/tidewire.rs",
+    "tests/released/1c3e35a/applier.rs",
+    "tests/released/1c3e35a/connectors.rs",
+    "tests/released/1c3e35a/core.rs",
+    "tests/released/1c3e35a/mailbox.rs",
+    "tests/released/1c3e35a/shipper.rs",
+    "tests/released/1c3e35a/site.rs",
+    "tests/released/1c3e35a/source.rs",
+    "tests/released/1c3e35a/tidewire.rs",
 ];
 /// Files whose wording is not ours to choose: released programs, the generated protocol, the samples of the rule itself.
 const QUOTED: &[&str] = &["tests/released/", "core/feed/proto/replication.rs", "tests/tidy/src/wording.rs"];

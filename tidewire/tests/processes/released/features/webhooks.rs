@@ -32,6 +32,8 @@ fn subscribe(site: &Site) -> u16 {
 fn facts_after_a_failure(site: &Site) -> Value {
     eventually("a delivery fails", 60, || (site.get(SUBSCRIPTION)["status"] == "failed").then_some(()));
     let mut facts = site.facts();
+    // Each attempt is stored, and so changes the digest.
+    facts["orders"] = select(&facts["orders"], &["rows"]);
     facts["subscription"] =
         select(&site.get(SUBSCRIPTION), &["type", "pattern", "lease_ttl_ms", "created_at"]);
     facts
