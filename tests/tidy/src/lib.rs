@@ -14,6 +14,7 @@ mod metrics;
 mod order;
 mod packages;
 mod proto;
+mod releases;
 mod rules;
 mod source;
 mod walls;
