@@ -12,3 +12,4 @@ mod pauses;
 mod proving;
 mod real;
 mod rig;
+mod slow_sends;

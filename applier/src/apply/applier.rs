@@ -169,7 +169,11 @@ impl Applier {
         &*self.0.target
     }
 
-    pub(crate) fn view(&self) -> Follower<Arc<View>> {
+    pub(crate) fn view(&self) -> Arc<View> {
+        self.0.view.get()
+    }
+
+    pub(crate) fn follow_view(&self) -> Follower<Arc<View>> {
         self.0.view.follow()
     }
 

@@ -118,8 +118,8 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     server.register_source(&applier, &caller, &port);
     server.drop_lost_parts(&applier, &caller).await;
     super::seeding::await_replaced_seed(&applier, peer).await;
-    let mut view = applier.view();
-    let now = view.get();
+    let mut view = applier.follow_view();
+    let now = view.get_and_mark_seen();
     if !port.is_of(now.epoch) {
         let anew = wire::Goodbye { reason: ANEW.to_owned() };
         return farewell(link.sender, link.receiver, vec![Frame::new(0, Body::Goodbye(anew))]).await;
@@ -225,6 +225,7 @@ pub(crate) struct Running {
     pub(crate) slot: Arc<Slot>,
     pub(crate) port: Arc<Port>,
     pub(crate) session: Session,
+    /// Only the code that acknowledges a view may mark it as seen. Otherwise the peer would never hear of it.
     pub(crate) view: Follower<Arc<View>>,
     pub(crate) stop: CancellationToken,
     pub(super) reports: Option<ReportLink>,
@@ -298,8 +299,8 @@ impl Running {
     }
 
     /// Whether something that the peer sent may not be acknowledged yet.
-    fn owes(&mut self) -> bool {
-        self.applier.queued(&self.port.peer) > 0 || self.view.get().waiting(&self.port).next().is_some()
+    fn owes(&self) -> bool {
+        self.applier.queued(&self.port.peer) > 0 || self.view.peek().waiting(&self.port).next().is_some()
     }
 
     fn take(&mut self, frame: Frame) -> Result<Pending, End> {
@@ -348,20 +349,20 @@ impl Running {
                 if heartbeat.origin == self.port.peer.tag() {
                     self.slot.comes(0);
                 }
-                self.slot.progress(&self.applier.view().get());
+                self.slot.progress(&self.applier.view());
                 Ok(Pending { input: Some(Input::Heartbeat(heartbeat)), ..Pending::default() })
             }
         }
     }
 
     /// Fails if the session belongs to an earlier epoch of the tree.
-    pub(crate) fn check_epoch(&mut self) -> Result<(), End> {
-        let goes_on = self.port.is_of(self.view.get().epoch);
+    pub(crate) fn check_epoch(&self) -> Result<(), End> {
+        let goes_on = self.port.is_of(self.view.peek().epoch);
         if goes_on { Ok(()) } else { Err(End::Here(Ending::Goodbye(ANEW))) }
     }
 
     async fn acknowledge(&mut self, repeat: bool) -> Result<(), End> {
-        let view = self.view.get();
+        let view = self.view.get_and_mark_seen();
         self.slot.progress(&view);
         if view.closed {
             return Err(SHUTTING_DOWN);
@@ -409,7 +410,7 @@ impl Running {
                 if matches!(refusal.kind, RefusalKind::NotPermitted | RefusalKind::Reaped) {
                     self.count_seed();
                 }
-                let view = self.view.get();
+                let view = self.view.peek();
                 self.session.refuse(refusal, standing(&self.applier, &self.port, &view, None))
             }
         };

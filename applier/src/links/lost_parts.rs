@@ -26,8 +26,8 @@ impl ServerInner {
             known.1
         };
         {
-            let (view, state) = (applier.view().get(), self.state.lock());
-            let has_nothing = |partner: &Applier| !partner.view().get().received.contains_key(&origin);
+            let (view, state) = (applier.view(), self.state.lock());
+            let has_nothing = |partner: &Applier| !partner.view().received.contains_key(&origin);
             let is_lost = |waiting: &Waiting| {
                 let mut partners = waiting.partners.iter().filter_map(|tree| state.trees.get(tree));
                 waiting.origin == origin && waiting.since <= started && partners.any(has_nothing)

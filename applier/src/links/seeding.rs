@@ -181,7 +181,11 @@ impl Running {
             let frame = tokio::select! { biased;
                 () = self.stop.cancelled() => return Err(SHUTTING_DOWN),
                 ending = self.port.ended() => return Err(End::Here(ending)),
-                () = self.view.changed() => continue,
+                () = self.view.changed() => {
+                    // The session ends with the seed, so only the view's epoch still matters.
+                    self.view.mark_seen();
+                    continue;
+                }
                 frame = self.receiver.receive() => frame,
                 () = sleep_until(heard + silence) => {
                     return Err(End::There(format!("received no snapshot data for {} s", silence.as_secs())));

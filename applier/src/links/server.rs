@@ -298,7 +298,7 @@ impl ServerInner {
         }
         let applier = trees.get(&caller.tree);
         // Read the epoch before the interest, so that any later change ends the session.
-        let epoch = applier.map(|applier| applier.view().get().epoch);
+        let epoch = applier.map(|applier| applier.view().epoch);
         let held = applier.map(|applier| applier.target().interest()).unwrap_or_default();
         let origin = caller.peer.tag();
         let known = Known {

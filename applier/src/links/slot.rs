@@ -324,7 +324,7 @@ impl Slot {
         rests: bool,
         explain: impl FnOnce(&Waiting) -> String,
     ) -> ReceiveStatus {
-        let view = applier.view().get();
+        let view = applier.view();
         applier.show_dead_letters();
         let series = applier.metrics(&self.peer);
         let live = self.state.lock().live.clone();

@@ -44,7 +44,7 @@ pub struct HeldPart {
 impl Applier {
     /// Returns the origins whose writes are waiting for another tree.
     pub fn held_parts(&self) -> Vec<HeldPart> {
-        let view = self.view().get();
+        let view = self.view();
         let held = view.waiting.iter().filter_map(|waiting| {
             Some(HeldPart {
                 origin: waiting.origin,
@@ -70,7 +70,7 @@ impl Applier {
 
     /// Returns the origins whose writes are waiting for dependencies.
     pub fn held(&self) -> Vec<BlockedOrigin> {
-        let view = self.view().get();
+        let view = self.view();
         let held =
             view.waiting.iter().filter(|waiting| waiting.partners.is_empty()).map(|waiting| BlockedOrigin {
                 origin: waiting.origin,

@@ -153,7 +153,7 @@ impl Server {
     pub fn long_waits(&self, tree: &TreeName, least: Duration) -> Vec<LongWait> {
         let state = self.inner.state.lock();
         let Some(applier) = state.trees.get(tree) else { return Vec::new() };
-        let view = applier.view().get();
+        let view = applier.view();
         let long_waits = || view.waiting.iter().filter(|waiting| waiting.since.elapsed() >= least);
         let held_back = |waiting: &Waiting| {
             let (bytes, origin) = (waiting.bytes, applier.name(waiting.origin));

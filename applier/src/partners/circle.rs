@@ -33,7 +33,7 @@ pub(super) fn find_circle(
         if !seen.insert((node, is_blocked)) {
             continue;
         }
-        let view = member.applier.view().get();
+        let view = member.applier.view();
         match view.waiting.iter().find(|waiting| waiting.origin == writer) {
             Some(waiting) if waiting.partners.is_empty() => next.push(((tree, waiting.on), is_blocked)),
             Some(waiting) => {

@@ -337,9 +337,7 @@ impl PartHolder {
             let served = held.partners.iter().filter_map(|(tag, hlc)| Some((self.partners.get(tag)?, *hlc)));
             let mut served: Vec<_> = served.collect();
             // A partner that has its own part is only waiting for a third tree, so it comes last.
-            served.sort_by_cached_key(|(partner, _)| {
-                partner.applier.view().get().received.contains_key(&origin)
-            });
+            served.sort_by_cached_key(|(partner, _)| partner.applier.view().received.contains_key(&origin));
             let damaged =
                 held.partners.iter().filter_map(|(tag, hlc)| Some((self.board.damaged_tree(*tag)?, *hlc)));
             let served = served.iter().map(|(partner, hlc)| (partner.name().clone(), *hlc));

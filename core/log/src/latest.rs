@@ -79,6 +79,9 @@ impl<T: Clone> Latest<T> {
 }
 
 /// The receiving side of a [`Latest`], for use by one task.
+///
+/// [`changed`](Self::changed) no longer returns for an update that has been marked as seen. So mark the value only in the
+/// code that acts on it, and before acting. Use [`peek`](Self::peek) everywhere else.
 #[derive(Debug)]
 pub struct Follower<T> {
     shared: Arc<FollowedValue<T>>,
@@ -86,8 +89,23 @@ pub struct Follower<T> {
 }
 
 impl<T: Clone> Follower<T> {
-    /// Returns a clone of the current value and marks it as seen.
+    /// Returns a clone of the current value, and leaves a pending update for [`changed`](Self::changed) to report.
+    pub fn peek(&self) -> T {
+        self.shared.value.lock().1.clone()
+    }
+
+    /// Marks the current value as seen.
+    pub fn mark_seen(&mut self) {
+        self.seen = self.shared.value.lock().0;
+    }
+
+    /// The same as [`get_and_mark_seen`](Self::get_and_mark_seen), whose name says that it is more than a read.
     pub fn get(&mut self) -> T {
+        self.get_and_mark_seen()
+    }
+
+    /// Returns a clone of the current value and marks it as seen.
+    pub fn get_and_mark_seen(&mut self) -> T {
         let now = self.shared.value.lock();
         self.seen = now.0;
         now.1.clone()
@@ -115,6 +133,17 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn an_update_stays_pending_until_it_is_marked_as_seen() {
+        let latest = Latest::new(0);
+        let mut follower = latest.follow();
+        latest.set(1);
+        assert_eq!(follower.peek(), 1);
+        assert!(follower.changed().now_or_never().is_some());
+        follower.mark_seen();
+        assert!(follower.changed().now_or_never().is_none());
+    }
+
     #[tokio::test(flavor = "current_thread")]
     async fn followers_see_the_last_value_once_and_wake_in_the_order_in_which_they_waited() {
         let latest = Latest::new(0);
@@ -124,7 +153,7 @@ mod tests {
             let (mut follower, woken) = (latest.follow(), woken.clone());
             tasks.spawn("follow", async move {
                 follower.changed().await;
-                assert_eq!(follower.get(), 2);
+                assert_eq!(follower.get_and_mark_seen(), 2);
                 assert!(follower.changed().now_or_never().is_none());
                 woken.lock().push(number);
             });

@@ -113,7 +113,7 @@ impl Confirmed {
     /// it. Cancel-safe.
     pub async fn changed(&mut self) -> Option<Bytes> {
         self.follower.changed().await;
-        self.follower.get()
+        self.follower.get_and_mark_seen()
     }
 }
 

@@ -49,8 +49,8 @@ impl Keeper {
         let (mut bounds, mut reloads) = (self.bounds.follow(), self.limits.follow());
         show_zeros(&self.tree);
         loop {
-            bounds.get();
-            reloads.get();
+            bounds.mark_seen();
+            reloads.mark_seen();
             if let Some(pace) = self.pace() {
                 self.run_at(pace).await;
                 continue;
@@ -89,14 +89,14 @@ impl Keeper {
             let repaced = async {
                 while self.pace() == Some(pace) {
                     reloads.changed().await;
-                    reloads.get();
+                    reloads.mark_seen();
                 }
             };
             tokio::select! {
                 biased;
                 () = repaced => return,
                 () = sleep(wait) => {}
-                () = bounds.changed() => drop(bounds.get()),
+                () = bounds.changed() => bounds.mark_seen(),
                 ((), ()) = freed => {}
                 ((), ()) = needed => {}
                 ((), ()) = exceeded => {}
@@ -105,9 +105,9 @@ impl Keeper {
             if self.pace() != Some(pace) {
                 return;
             }
-            snapshots.get();
-            shortages.get();
-            excesses.get();
+            snapshots.mark_seen();
+            shortages.mark_seen();
+            excesses.mark_seen();
             wait = schedule.after(self.pass().await);
         }
     }

@@ -164,7 +164,7 @@ impl ReportLink {
     /// Returns frames with the reports that the peer needs and does not have yet. The caller must send them or end the
     /// session.
     pub fn frames(&mut self) -> Vec<Frame> {
-        self.changes.get();
+        self.changes.mark_seen();
         let (mut frames, mut bytes) = (Vec::<wire::Reports>::new(), 0);
         for report in self.take_due() {
             let report = encode_report(&report);

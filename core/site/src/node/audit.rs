@@ -60,7 +60,7 @@ pub(super) async fn audit_regularly(checkpointer: &Checkpointer) {
             (audited, begun) = (Audited::default(), Instant::now());
         }
         let revision = owner.descriptor().revision;
-        named.get();
+        named.mark_seen();
         let error = audit(checkpointer, &mut audited).await.err();
         {
             let failing = &mut checkpointer.audit.lock().failing;

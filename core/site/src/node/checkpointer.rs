@@ -162,7 +162,7 @@ impl Checkpointer {
             )));
             self.wanted.notify_one();
             loop {
-                named.get();
+                named.mark_seen();
                 let size = journal.size();
                 if size.slots < limit.slots && size.bytes < limit.bytes {
                     break;
@@ -177,7 +177,7 @@ impl Checkpointer {
         let mut named = self.named.follow();
         loop {
             named.changed().await;
-            named.get();
+            named.mark_seen();
             self.record_locally().await;
         }
     }

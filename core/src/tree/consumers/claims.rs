@@ -195,7 +195,7 @@ impl Consumer {
     pub async fn claim_within(&self, holder: &str, wait: Duration) -> Result<Claimed, Error> {
         let (end, mut moved) = (Instant::now() + wait, self.slot.moved.follow());
         loop {
-            moved.get();
+            moved.mark_seen();
             let claimed = self.claim(holder).await?;
             let pause = match &claimed {
                 Claimed::Leased(_) | Claimed::Paused(_) => return Ok(claimed),

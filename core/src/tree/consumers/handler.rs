@@ -63,7 +63,7 @@ impl Handling {
     pub async fn stop(&self) {
         self.stop.cancel();
         let mut over = self.is_over.follow();
-        while !over.get() {
+        while !over.get_and_mark_seen() {
             over.changed().await;
         }
     }
@@ -95,7 +95,7 @@ async fn run<F, W>(
 {
     let mut moved = consumer.slot.moved.follow();
     while !stop.is_cancelled() {
-        moved.get();
+        moved.mark_seen();
         let pause = match consumer.claim_as(holder).await {
             Ok(Claimed::Leased(lease)) => {
                 let epoch = lease.epoch;

@@ -66,7 +66,7 @@ async fn run(tree: Weak<Opaque<TreeInner>>, mut stirred: Follower<u64>, mut swep
     let mut next_pass = next_poll + if swept.is_some() { FULL_PASS } else { Duration::ZERO };
     let mut next_idle_pass = next_poll + IDLE_PASS;
     loop {
-        stirred.get();
+        stirred.mark_seen();
         let Some(here) = tree.upgrade().map(Tree) else { return };
         let (mut names, now) = (std::mem::take(&mut *here.0.consumers.due.lock()), Instant::now());
         if now >= next_poll {

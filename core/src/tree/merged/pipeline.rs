@@ -334,7 +334,7 @@ impl Tree {
                     if let Some((number, mut decided)) =
                         run.turn.as_ref().map(|turn| (turn.number, turn.decided.follow()))
                     {
-                        while decided.get() < number {
+                        while decided.get_and_mark_seen() < number {
                             decided.changed().await;
                         }
                     }

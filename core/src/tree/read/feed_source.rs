@@ -86,7 +86,7 @@ impl TreeReader {
 impl FeedReader for TreeReader {
     async fn next(&mut self) -> Result<Batch, FeedError> {
         loop {
-            let end = self.moved.get().0;
+            let end = self.moved.get_and_mark_seen().0;
             self.tree.check_seeds(self.epoch)?;
             self.tree.check_cursor(self.cursor)?;
             if self.cursor.lsn < end {

@@ -136,7 +136,7 @@ impl FilteredFeed {
     /// After any error, the reader cannot continue. Create a new one.
     pub async fn next(&mut self) -> Result<FilteredBatch, FeedError> {
         loop {
-            let end = self.moved.get().0;
+            let end = self.moved.get_and_mark_seen().0;
             self.tree.check_seeds(self.epoch)?;
             self.tree.check_cursor(self.cursor)?;
             if self.cursor.lsn < end {

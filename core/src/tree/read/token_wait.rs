@@ -27,7 +27,7 @@ impl Tree {
         let mut moved = self.0.applied.moved.follow();
         let arrives = async {
             loop {
-                moved.get();
+                moved.mark_seen();
                 if self.covers(token.frontier()) {
                     return;
                 }

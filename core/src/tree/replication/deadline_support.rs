@@ -109,9 +109,9 @@ impl Tree {
         // A site may have been downgraded since the last run, so it gets the chance to report first.
         let recalls_from = Instant::now() + CONNECT_GRACE;
         while !self.has_feature(Feature::Deadlines) {
-            reports.get();
+            reports.mark_seen();
             let (is_supported, recalls) =
-                (of_nodes.get().contains(&Feature::Deadlines), Instant::now() >= recalls_from);
+                (of_nodes.get_and_mark_seen().contains(&Feature::Deadlines), Instant::now() >= recalls_from);
             // The peers are unknown until the members are declared.
             if self.0.members.lock().is_some() {
                 let has_sites = !self.0.reports.sites().is_empty();
@@ -140,7 +140,7 @@ impl Tree {
             self.0.streams.receivers().into_iter().map(|site| (site, None)).collect();
         sites.extend(board.sites().into_iter().map(|view| (view.site, view.report)));
         let (known, mut awaited) = (sites.keys().map(ClusterId::as_str).collect(), Vec::new());
-        let remembered = self.follow_peer_support().get();
+        let remembered = self.follow_peer_support().peek();
         for (site, report) in &sites {
             let was_clear = remembered.get(site).is_some_and(|names| names.contains(REMEMBERED));
             let heard = match board.exchanges_reports(site) {

@@ -67,7 +67,7 @@ impl Features {
     pub(super) fn has_older_node(&self, feature: Feature) -> bool {
         // Nodes of 0.3 support these without saying so.
         !matches!(feature, Feature::Merge | Feature::CrossTree)
-            && self.of_nodes.lock().as_mut().is_some_and(|common| !common.get().contains(&feature))
+            && self.of_nodes.lock().as_ref().is_some_and(|common| !common.peek().contains(&feature))
     }
 
     pub(super) fn note_peer(&self, peer: &ClusterId, supported: &[Feature]) {

@@ -141,8 +141,8 @@ impl Tree {
         let (mut others, mut moved) = (self.0.reports.follow(), self.0.applied.moved.follow());
         let stop = self.0.tasks.stop_token();
         loop {
-            others.get();
-            moved.get();
+            others.mark_seen();
+            moved.mark_seen();
             if is_done() {
                 return;
             }
@@ -207,8 +207,8 @@ impl Tree {
         let board = &self.0.reports;
         let (mut reports, mut moved) = (board.follow_reports(), self.0.applied.moved.follow());
         loop {
-            reports.get();
-            moved.get();
+            reports.mark_seen();
+            moved.mark_seen();
             if !board.has_audience() {
                 reports.changed().await;
             } else if board.publish(self.local_progress(), reading(&self.0.clock)) {

@@ -100,10 +100,10 @@ pub(in crate::tree) async fn keep_snapshots(
     let mut age = SnapshotAge { number: None, first_seen: Instant::now() };
     let mut patience = 1;
     loop {
-        moved.get();
-        triggers.get();
-        reloads.get();
-        requests.get();
+        moved.mark_seen();
+        triggers.mark_seen();
+        reloads.mark_seen();
+        requests.mark_seen();
         let Some(tree) = tree.upgrade().map(Tree) else { return };
         let due_in = tree.next_snapshot_in(age.measure(&tree));
         if due_in == Some(Duration::ZERO) {

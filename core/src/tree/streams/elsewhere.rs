@@ -67,7 +67,7 @@ impl Stream {
             let mut moved = self.slot.moved.follow();
             let arrives = async {
                 loop {
-                    moved.get();
+                    moved.mark_seen();
                     if self.info()?.is_none_or(|info| info.last.number >= last.number) {
                         return Ok::<(), Error>(());
                     }

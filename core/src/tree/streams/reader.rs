@@ -224,7 +224,7 @@ impl StreamReader {
             return Err(deleted);
         }
         loop {
-            self.follower.get();
+            self.follower.mark_seen();
             let chain = self.stream.chain()?;
             let last = chain.stretches.last();
             let is_over = last.map(|now| self.stream.is_over(now)).transpose()?;

@@ -118,7 +118,7 @@ impl ValueUpkeep {
         let ValueDirectory { pressure, tasks, .. } = &*self.mover.directory;
         let mut snapshots = self.snapshots.generation.follow();
         while self.is_active.load(Ordering::Acquire) {
-            snapshots.get();
+            snapshots.mark_seen();
             let upkeep = self.clone();
             let mut round = std::pin::pin!(tasks.blocking(move || upkeep.round()));
             let outcome = match timeout(self.mover.limits.commit_deadline(), &mut round).await {

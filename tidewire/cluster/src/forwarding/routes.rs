@@ -125,7 +125,7 @@ impl ClusterRoute {
     async fn read_again(&self) {
         let (now, mut follower) = (Instant::now(), self.snapshot.follow());
         self.refresh.notify_one();
-        while follower.get().read_at.is_none_or(|read_at| read_at < now) {
+        while follower.get_and_mark_seen().read_at.is_none_or(|read_at| read_at < now) {
             follower.changed().await;
         }
     }

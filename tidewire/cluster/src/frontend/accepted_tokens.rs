@@ -59,10 +59,10 @@ impl OpenRequest {
     pub async fn revoked(&self, accepted: &AcceptedTokens) {
         let Some(latest) = &accepted.tokens else { return std::future::pending().await };
         let mut follower = latest.follow();
-        let mut before = follower.get();
+        let mut before = follower.get_and_mark_seen();
         loop {
             follower.changed().await;
-            let after = follower.get();
+            let after = follower.get_and_mark_seen();
             if self.0.lock().as_deref().is_some_and(|secret| loses_access(secret, &before, &after)) {
                 return;
             }

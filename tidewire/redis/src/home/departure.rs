@@ -86,7 +86,7 @@ impl Departure {
     pub(crate) async fn find_home(&mut self) -> Result<Option<HomeLink>, CommandError> {
         let (began, mut follower) = (Instant::now(), self.tree.follow_home());
         loop {
-            let home = match follower.get() {
+            let home = match follower.get_and_mark_seen() {
                 TreeHome::None | TreeHome::Here => return Ok(None),
                 TreeHome::Waiting(_) => None,
                 TreeHome::Elsewhere(home) => Some(home),
@@ -160,7 +160,7 @@ impl HomeLink {
         // A former home normally closes the connection itself, but it may not know that it was replaced.
         let stop_reading = async {
             let (mut follower, mut stop) = (tree.follow_home(), std::pin::pin!(stop_reading));
-            while matches!(follower.get(), TreeHome::Elsewhere(site) if site == home) {
+            while matches!(follower.get_and_mark_seen(), TreeHome::Elsewhere(site) if site == home) {
                 tokio::select! { biased;
                     () = stop.as_mut() => return,
                     _ = tree.gone() => return,

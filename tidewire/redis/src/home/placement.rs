@@ -91,7 +91,7 @@ impl Placement {
         if self.used.get(&database).is_none_or(|(known, _)| *known != incarnation) {
             let mut home = tree.follow_home();
             let left = rare_event(async move {
-                while home.get().accepts_writes() {
+                while home.get_and_mark_seen().accepts_writes() {
                     home.changed().await;
                 }
             });

@@ -47,7 +47,7 @@ async fn until_ended(tree: Tree) {
     while check_single_writer(&tree).is_ok() {
         tokio::select! { biased;
             _ = tree.gone() => return,
-            () = home.changed() => drop(home.get()),
+            () = home.changed() => home.mark_seen(),
         }
     }
 }

@@ -257,7 +257,7 @@ impl SinkHandle {
             pump.stop().await;
         }
         loop {
-            match phase.get() {
+            match phase.get_and_mark_seen() {
                 Phase::Stopped => return,
                 Phase::Paused if !stop => return,
                 _ => phase.changed().await,

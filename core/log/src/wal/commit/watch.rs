@@ -38,7 +38,7 @@ impl WriterShared {
         let mut stirred: Option<Instant> = None;
         let mut reloads = self.limits.follow();
         loop {
-            reloads.get();
+            reloads.mark_seen();
             let quiet = self.limits.commit_deadline() / 8;
             // A leader that nobody polls is noticed by the next write, or here.
             let tick = if self.runner.lends_threads() { quiet.min(NOTICE) } else { quiet };

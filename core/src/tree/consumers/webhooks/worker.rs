@@ -101,7 +101,7 @@ impl WebhookWorker {
         let slot = self.consumer.slot.clone();
         let mut moved = slot.moved.follow();
         loop {
-            let seen = moved.get();
+            let seen = moved.get_and_mark_seen();
             self.consumer = self.consumer.current();
             let next = match Box::pin(self.step()).await {
                 Ok(next) => next,
@@ -120,7 +120,7 @@ impl WebhookWorker {
                 NextStep::Exit => {
                     // An item that arrived during the step found this worker running, and started no other.
                     let mut task = slot.webhook.lock();
-                    if moved.get() == seen {
+                    if moved.peek() == seen {
                         task.is_running = false;
                         return;
                     }

@@ -90,7 +90,10 @@ impl Tree {
         // This creates the metric.
         self.evicted_keys();
         loop {
-            let (own, ..) = (terms.get(), reports.get(), writes.get(), home.get());
+            let own = terms.get_and_mark_seen();
+            reports.mark_seen();
+            writes.mark_seen();
+            home.mark_seen();
             let has_budget = own.budget > 0;
             let outcome = if has_budget { evict(self, &own, &mut position).await } else { Ok(false) };
             *self.0.evictor.obstacle.lock() = outcome.clone().err();

@@ -36,14 +36,14 @@ impl Tree {
         let (mut writes, mut reloads) = (self.0.applied.moved.follow(), self.0.limits.follow());
         while self.0.limits.memory.most() == 0 {
             reloads.changed().await;
-            reloads.get();
+            reloads.mark_seen();
         }
         // Those that the last pass had to keep do not count.
         let kept = self.last_reaping().map_or(0, |report| report.left.total());
         loop {
             writes.changed().await;
             sleep(CHECK_INTERVAL).await;
-            writes.get();
+            writes.mark_seen();
             if self.reaps_early() {
                 let (now, state) = (self.0.clock.wall_millis(), self.0.applied.read());
                 if state.graves(now).total()

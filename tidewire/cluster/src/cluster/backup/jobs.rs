@@ -105,7 +105,7 @@ impl BackupJob {
     pub(super) async fn result(&self) -> Result<BackupProgress, Error> {
         let mut outcome = self.outcome.follow();
         loop {
-            if let Some((_, result)) = outcome.get() {
+            if let Some((_, result)) = outcome.get_and_mark_seen() {
                 return result;
             }
             outcome.changed().await;

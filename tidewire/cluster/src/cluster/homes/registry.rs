@@ -79,8 +79,8 @@ impl TreeHomes {
                         () = sleep(ROUND_INTERVAL), if keeper.tree.home() != TreeHome::None => {}
                     }
                 }
-                reports.get();
-                settings.get();
+                reports.mark_seen();
+                settings.mark_seen();
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 is_unfinished = keeper.run_round(&cluster).await;
             }

@@ -38,7 +38,7 @@ impl Links {
     pub(in crate::cluster) fn joined_peers(&self) -> Vec<String> {
         let mut joined = BTreeSet::new();
         for enrolled in self.enrolled() {
-            let support = enrolled.tree.follow_peer_support().get();
+            let support = enrolled.tree.follow_peer_support().peek();
             joined.extend(
                 support.into_iter().filter(|(_, names)| !names.is_empty()).map(|(peer, _)| peer.to_string()),
             );
@@ -116,7 +116,7 @@ pub(super) fn keep_reporting(
     stored: BTreeSet<ClusterId>,
 ) -> StoreFailure {
     let (reporter, stop, failure) = (tree.clone(), tree.tasks().stop_token(), StoreFailure::default());
-    let (shown, support) = (failure.clone(), tree.follow_peer_support().get());
+    let (shown, support) = (failure.clone(), tree.follow_peer_support().peek());
     tree.tasks().spawn(format!("reports of {}", tree.identity().tree), async move {
         tokio::select! { biased;
             () = stop.cancelled() => {}
@@ -131,7 +131,7 @@ pub(super) fn keep_reporting(
 async fn store_support(meta: &dyn MetaStore, tree: &Tree, mut stored: BTreeMap<ClusterId, BTreeSet<String>>) {
     let (prefix, mut changes) = (prefix(tree), tree.follow_peer_support());
     loop {
-        let support = changes.get();
+        let support = changes.get_and_mark_seen();
         let mut commit = Vec::new();
         for (peer, names) in support.iter().filter(|(peer, names)| stored.get(*peer) != Some(*names)) {
             let key = format!("{prefix}{peer}{SUPPORT_SUFFIX}");
@@ -160,7 +160,7 @@ async fn store_sites(
 ) {
     let (prefix, mut changes) = (prefix(tree), tree.reports().follow_reports());
     loop {
-        changes.get();
+        changes.mark_seen();
         let learned = tree.reports().learned();
         if learned == stored {
             *failure.lock() = None;

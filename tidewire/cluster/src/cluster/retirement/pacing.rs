@@ -51,7 +51,7 @@ impl ReportWatch {
                 () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => return,
                 () = self.changes.changed() => {}
             }
-            self.changes.get();
+            self.changes.mark_seen();
             match pace {
                 Pace::Watchful | Pace::Unfinished => return,
                 _ if bulletins(&self.board) != self.bulletins => return,

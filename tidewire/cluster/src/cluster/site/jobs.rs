@@ -24,7 +24,7 @@ impl StoreJobs {
         let outcome = self.join_or_start(name, tasks, work)?;
         let (mut follower, stop) = (outcome.follow(), tasks.stop_token());
         loop {
-            if let Some(result) = follower.get() {
+            if let Some(result) = follower.get_and_mark_seen() {
                 self.0.lock().take_if(|(_, latest)| Arc::ptr_eq(latest, &outcome));
                 return result;
             }

@@ -64,7 +64,7 @@ pub(super) struct Ending {
 async fn first_value<T: Clone>(latest: &Latest<Option<T>>) -> T {
     let mut follower = latest.follow();
     loop {
-        if let Some(value) = follower.get() {
+        if let Some(value) = follower.get_and_mark_seen() {
             return value;
         }
         follower.changed().await;

@@ -137,7 +137,7 @@ impl SpoolReader {
     pub(in crate::tree) async fn next(&mut self, tasks: &Tasks) -> Result<Option<SealedRows>, Error> {
         let (mut follower, stop, offset) = (self.spool.written.follow(), tasks.stop_token(), self.offset);
         let written = loop {
-            let written = follower.get()?;
+            let written = follower.get_and_mark_seen()?;
             if written > offset {
                 break written;
             }
