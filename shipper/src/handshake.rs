@@ -1,6 +1,6 @@
 //! Builds a shipper's Hello and validates the peer's reply. Does no I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::causal::{OriginMarks, VersionVector, Watermarks};
 use tidewire_core::error::LinkError;
@@ -8,6 +8,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::id::{BootId, ClusterId, Hlc, Incarnation, OriginTag, SessionNumber};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{PROTOCOLS, ZSTD};
@@ -32,7 +33,7 @@ pub(crate) struct PeerWelcome {
     /// The other origins that the peer accepts over this link.
     pub(crate) taken: BTreeSet<OriginTag>,
     /// The origins that the peer refuses, with reasons.
-    pub(crate) not_taken: BTreeMap<OriginTag, String>,
+    pub(crate) not_taken: SmallMap<OriginTag, String>,
     /// The refused origins that are sealed or lack the right to write.
     pub(crate) barred: BTreeSet<OriginTag>,
     /// The number of unacknowledged bytes that may be in flight.

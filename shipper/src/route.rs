@@ -3,12 +3,13 @@
 //! Every session carries the local origin. It carries another origin if the peer accepts it and both sides agree on its
 //! history. The remaining origins are excluded and listed in the status, and the link continues without them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Located, TreeIdentity};
 
 use crate::error::says_recreated;
@@ -24,7 +25,7 @@ const LOOK_AGAIN_BARRED: Duration = Duration::from_mins(10);
 #[derive(Clone, Debug)]
 pub(crate) struct Route {
     /// The peer's watermarks for each origin that is carried.
-    pub(crate) carried: BTreeMap<OriginTag, OriginMarks>,
+    pub(crate) carried: SmallMap<OriginTag, OriginMarks>,
     /// Origins whose blocks are skipped on purpose: the peer itself, and those that cannot be carried.
     pub(crate) omitted: BTreeSet<OriginTag>,
     /// Why not all is carried: one line for each origin.

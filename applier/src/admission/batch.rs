@@ -1,12 +1,11 @@
 //! [`Batch`]: the groups that have passed the gate and will be applied next. Does no I/O.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::causal::VersionVector;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::id::{Dot, Hlc, OriginTag, TreeTag};
 use tidewire_core::limits::MAX_GROUP_FRAMES;
 use tidewire_core::record::Block;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::ReadyGroup;
 use tokio::time::Instant;
 
@@ -75,8 +74,8 @@ impl Batch {
     }
 
     /// Returns the record counts for each origin.
-    pub(crate) fn counts(&self) -> BTreeMap<OriginTag, Counts> {
-        let mut counts: BTreeMap<OriginTag, Counts> = BTreeMap::new();
+    pub(crate) fn counts(&self) -> SmallMap<OriginTag, Counts> {
+        let mut counts: SmallMap<OriginTag, Counts> = SmallMap::new();
         for held in &self.groups {
             let of = counts.entry(held.group.origin).or_default();
             of.records += held.records();

@@ -13,11 +13,11 @@
 //! peer ignores its credit, its pages are no longer accepted once it alone has buffered more than the limit plus one
 //! page of the maximum size. Memory use is therefore bounded by the limit plus two such pages per peer.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire_core::id::{OriginTag, SessionNumber};
+use tidewire_core::small_map::SmallMap;
 use tokio::sync::Notify;
 
 /// The minimum credit of a session that has no buffered bytes.
@@ -29,7 +29,7 @@ pub(crate) type Account = (OriginTag, SessionNumber);
 #[derive(Debug, Default)]
 struct Used {
     total: u64,
-    by: BTreeMap<Account, u64>,
+    by: SmallMap<Account, u64>,
 }
 
 impl Used {

@@ -5,10 +5,11 @@
 //! the origin's direct link works again and nothing is missing. It also ends after a long period in which nothing was
 //! missing and no relay forwarded the origin's writes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tidewire_core::id::OriginTag;
+use tidewire_core::small_map::SmallMap;
 use tokio::time::Instant;
 
 use crate::admission::gate::Waiting;
@@ -33,13 +34,13 @@ struct Demand {
 #[derive(Debug)]
 pub(crate) struct Demands {
     after: Option<Duration>,
-    demands: BTreeMap<OriginTag, Demand>,
+    demands: SmallMap<OriginTag, Demand>,
 }
 
 impl Demands {
     /// Creates an empty set. `after` is how long a group waits before relays are asked, or `None` to never ask.
     pub(crate) fn new(after: Option<Duration>) -> Self {
-        Self { after, demands: BTreeMap::new() }
+        Self { after, demands: SmallMap::new() }
     }
 
     /// Changes how long a group waits before relays are asked. Zero ends all demands.

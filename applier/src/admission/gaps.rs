@@ -7,13 +7,14 @@
 //! A new tree must get everything that its peers had when they first connected. It requests a seed for the writes that
 //! cannot be forwarded, because their origin is sealed here or because no peer forwards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tidewire_core::causal::{VersionVector, Watermarks};
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, SessionNumber};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Progress;
 use tokio::time::Instant;
 
@@ -67,12 +68,12 @@ pub(crate) struct Gaps {
     /// Whether the tree had no records at all when it was opened.
     opened_empty: bool,
     rules: OriginRules,
-    sources: BTreeMap<ClusterId, Source>,
-    open: BTreeMap<OriginTag, Gap>,
+    sources: SmallMap<ClusterId, Source>,
+    open: SmallMap<OriginTag, Gap>,
     /// For each origin whose writes have had to wait here, the HLC of the first waiting one. No older write is missing.
     first_waiting: VersionVector,
     /// Whether each peer has paused this site. The shipper to that peer owns and sets the flag.
-    paused_by: BTreeMap<OriginTag, Weak<AtomicBool>>,
+    paused_by: SmallMap<OriginTag, Weak<AtomicBool>>,
 }
 
 impl Gaps {

@@ -19,6 +19,7 @@ use tidewire_core::causal::{OriginMarks, VersionVector};
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, TreeName, TreeTag};
 use tidewire_core::record::Block;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::pages::{Page, PageGroup};
 use tidewire_core::tree::{Consistency, Progress, ReadyGroup};
 use tokio::time::Instant;
@@ -96,7 +97,7 @@ pub(crate) struct GaveUp {
 pub(crate) struct Gate {
     partitions: u16,
     consistency: Consistency,
-    queues: BTreeMap<OriginTag, Queue>,
+    queues: SmallMap<OriginTag, Queue>,
     /// The origin that goes first in the next batch, because it did not fit in the last one.
     turn: OriginTag,
     /// The tag of this tree, once it holds the parts of batches across trees.
@@ -105,7 +106,7 @@ pub(crate) struct Gate {
 
 impl Gate {
     pub(crate) fn new(partitions: u16, consistency: Consistency) -> Self {
-        Self { partitions, consistency, queues: BTreeMap::new(), turn: OriginTag::ZERO, own_tree: None }
+        Self { partitions, consistency, queues: SmallMap::new(), turn: OriginTag::ZERO, own_tree: None }
     }
 
     /// Admits the new groups of a validated page, all or nothing. Returns the number of duplicate records.

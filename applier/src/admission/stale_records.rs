@@ -4,13 +4,13 @@
 //! origin's direct link is refused until there is. Links from relays skip only that origin, which [`LeftOut`] tracks.
 
 use crate::admission::faults::TOO_MUCH;
-use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Offset, OriginTag, PartitionId};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ApplyTarget, Parking};
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -29,7 +29,7 @@ struct Late {
 
 /// The origins that links leave out, because there was no room to park their stale records.
 #[derive(Debug, Default)]
-pub(crate) struct LeftOut(Mutex<BTreeMap<OriginTag, Late>>);
+pub(crate) struct LeftOut(Mutex<SmallMap<OriginTag, Late>>);
 
 impl LeftOut {
     /// Excludes an origin, starting with the next session. Returns a human-readable reason.

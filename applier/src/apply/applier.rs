@@ -4,10 +4,11 @@
 //! meantime. Sessions build their acknowledgements from the [`View`], which is published after each batch completes, so
 //! they only acknowledge durable writes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tidewire_core::record::Interest;
+use tidewire_core::small_map::SmallMap;
 
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
@@ -56,7 +57,7 @@ pub(crate) struct Shared {
     pub(crate) identity: TreeIdentity,
     pub(crate) settings: Settings,
     pub(crate) metrics: ApplierMetrics,
-    pub(crate) origins: Mutex<BTreeMap<OriginTag, (ClusterId, OriginMetrics)>>,
+    pub(crate) origins: Mutex<SmallMap<OriginTag, (ClusterId, OriginMetrics)>>,
     pub(crate) budget: Budget,
     pub(crate) inbox: mpsc::Sender<Message>,
     pub(crate) view: Latest<Arc<View>>,
@@ -68,13 +69,13 @@ pub(crate) struct Shared {
     pub(crate) gaps: Mutex<Gaps>,
     pub(crate) levelled: LevelledOrigins,
     /// The retired origins of which no more writes will arrive.
-    pub(crate) exhausted: Mutex<BTreeMap<OriginTag, ShownParts>>,
+    pub(crate) exhausted: Mutex<SmallMap<OriginTag, ShownParts>>,
     /// The peers that do not have this tree, according to their last answers to this site's shippers.
     pub(crate) peers_without_tree: Mutex<BTreeSet<OriginTag>>,
     /// Whether a session has seen a part of a batch across trees. Until then the gate does not search for parts.
     pub(crate) has_parts: AtomicBool,
     /// The current run of each peer that has connected, and when it first did.
-    pub(crate) boots: Mutex<BTreeMap<OriginTag, (BootId, Instant)>>,
+    pub(crate) boots: Mutex<SmallMap<OriginTag, (BootId, Instant)>>,
 }
 
 /// Applies the writes that peers send to one tree.

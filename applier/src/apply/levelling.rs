@@ -1,19 +1,20 @@
 //! [`LevellingRequest`]: asks all peers for the last writes of a site that is being sealed or retired.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeTag};
+use tidewire_core::small_map::SmallMap;
 
 use crate::apply::applier::Applier;
 
 /// For each tree, the HLC up to which a remaining site shows the writes of a retired one.
-pub(crate) type ShownParts = Arc<BTreeMap<TreeTag, Hlc>>;
+pub(crate) type ShownParts = Arc<SmallMap<TreeTag, Hlc>>;
 
 /// The number of open requests for each origin.
 #[derive(Debug, Default)]
-pub(crate) struct LevelledOrigins(Mutex<BTreeMap<OriginTag, usize>>);
+pub(crate) struct LevelledOrigins(Mutex<SmallMap<OriginTag, usize>>);
 
 impl LevelledOrigins {
     pub(crate) fn contains(&self, origin: OriginTag) -> bool {
@@ -57,7 +58,7 @@ impl Applier {
     ///
     /// Later parts keep waiting, because the site may have been readmitted without this one knowing yet.
     #[doc(hidden)]
-    pub fn set_exhausted(&self, origin: &ClusterId, shown: Option<Arc<BTreeMap<TreeTag, Hlc>>>) {
+    pub fn set_exhausted(&self, origin: &ClusterId, shown: Option<Arc<SmallMap<TreeTag, Hlc>>>) {
         let mut exhausted = self.0.exhausted.lock();
         if let Some(shown) = shown {
             exhausted.insert(origin.tag(), shown);

@@ -391,7 +391,7 @@ impl Running {
         }
     }
 
-    async fn finish(mut self, end: End, caller: &Caller) {
+    async fn finish(self, end: End, caller: &Caller) {
         let Caller { tree, peer, .. } = caller;
         let session = self.port.number;
         let last = match &end {

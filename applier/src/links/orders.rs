@@ -1,9 +1,10 @@
 //! Admin commands of a [`Server`]: pause or restart a peer's links, change its rights, or seal or retire a site.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::small_map::SmallMap;
 
 use crate::links::port::Ending;
 use crate::links::server::{Enrolled, Server, ServerInner};
@@ -91,7 +92,7 @@ impl Server {
     ///
     /// Once this returns, nothing that such a site sent directly is applied any more.
     #[doc(hidden)]
-    pub async fn refuse_retired(&self, retired: BTreeMap<ClusterId, String>) {
+    pub async fn refuse_retired(&self, retired: SmallMap<ClusterId, String>) {
         let (new, appliers) = {
             let mut state = self.inner.state.lock();
             let new: Vec<&ClusterId> =

@@ -1,11 +1,12 @@
 //! [`Server`]: accepts links from peers and decides which trees each peer may send. A site has one server.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire_core::id::{BootId, ClusterId, OriginTag, SessionNumber, TreeName};
 use tidewire_core::sink::RetrySignal;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::{CertificateNames, Link, Listener, PeerIdentity, wire};
 use tokio::sync::Semaphore;
@@ -44,7 +45,7 @@ pub(crate) struct Peer {
     trees: Option<BTreeSet<TreeName>>,
     /// Whether an operator has paused the peer.
     pub(crate) paused: bool,
-    pub(crate) slots: BTreeMap<TreeName, Arc<Slot>>,
+    pub(crate) slots: SmallMap<TreeName, Arc<Slot>>,
 }
 
 impl Peer {
@@ -61,14 +62,14 @@ impl Peer {
 
 #[derive(Debug, Default)]
 pub(crate) struct Enrolled {
-    pub(crate) peers: BTreeMap<ClusterId, Peer>,
-    pub(crate) trees: BTreeMap<TreeName, Applier>,
+    pub(crate) peers: SmallMap<ClusterId, Peer>,
+    pub(crate) trees: SmallMap<TreeName, Applier>,
     /// The trees that are not open because their files are damaged.
     pub(crate) damaged: BTreeSet<TreeName>,
     /// The sites whose writes are refused on every link.
     pub(crate) sealed: BTreeSet<ClusterId>,
     /// The sites whose direct links are refused because they are retired, each with the message that says so.
-    pub(crate) retired: BTreeMap<ClusterId, String>,
+    pub(crate) retired: SmallMap<ClusterId, String>,
     pub(crate) rights: Rights,
     certificates: Certificates,
     refused: RefusedCallers,
@@ -170,7 +171,7 @@ impl Server {
         let entry = peers.entry(peer.clone()).or_insert_with(|| Peer {
             trees: None,
             paused: false,
-            slots: BTreeMap::new(),
+            slots: SmallMap::new(),
         });
         entry.trees = trees;
         for (tree, applier) in open.iter() {

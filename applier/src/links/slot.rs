@@ -1,11 +1,12 @@
 //! [`Slot`]: the state of one peer and tree that persists across sessions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{BootId, ClusterId, Offset, OriginTag, PartitionId};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 use tokio::time::Instant;
 
@@ -44,7 +45,7 @@ struct SlotState {
     parted: Option<String>,
     wire: LoopGuard,
     /// The known end of the records that the peer has for this site.
-    tails: BTreeMap<(OriginTag, PartitionId), Tail>,
+    tails: SmallMap<(OriginTag, PartitionId), Tail>,
     /// The peer's latest announcement, and when it arrived.
     holdings: Option<(Holdings, Instant)>,
     last_page: Option<Instant>,
@@ -79,7 +80,7 @@ impl Slot {
             unfit: None,
             parted: None,
             wire: LoopGuard::default(),
-            tails: BTreeMap::new(),
+            tails: SmallMap::new(),
             holdings: None,
             last_page: None,
             to_come: 0,

@@ -9,6 +9,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use tidewire_core::causal::VersionVector;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeName};
 use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Imported, TreeIdentity};
 
 use crate::admission::batch::Counts;
@@ -96,7 +97,7 @@ pub(crate) struct OriginMetrics {
 /// Records the latency of writes that are visible now, by the wall clock here. A clock that is behind an origin's shows
 /// 0.
 pub(crate) fn took(
-    origins: &BTreeMap<OriginTag, (ClusterId, OriginMetrics)>,
+    origins: &SmallMap<OriginTag, (ClusterId, OriginMetrics)>,
     wall: Option<u64>,
     written: impl IntoIterator<Item = (OriginTag, Hlc)>,
 ) {
@@ -109,7 +110,7 @@ pub(crate) fn took(
 }
 
 /// Counts the records of an applied batch.
-pub(crate) fn applied(origins: &Origins, counts: &BTreeMap<OriginTag, Counts>) {
+pub(crate) fn applied(origins: &Origins, counts: &SmallMap<OriginTag, Counts>) {
     for (origin, Counts { records, left_out }) in counts {
         if let Some((_, metrics)) = origins.get(origin) {
             metrics.applied.inc_by(*records);
@@ -282,7 +283,7 @@ impl ApplierMetrics {
 }
 
 /// The series of the origins that are known, with their names.
-pub(crate) type Origins = BTreeMap<OriginTag, (ClusterId, OriginMetrics)>;
+pub(crate) type Origins = SmallMap<OriginTag, (ClusterId, OriginMetrics)>;
 
 impl ApplierMetrics {
     /// Updates the gauges of each origin: its waiting records, and how far it is applied.

@@ -1,6 +1,6 @@
 //! [`PartnerTrees`]: the table in which the appliers of a site offer their parts to each other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -8,13 +8,14 @@ use parking_lot::Mutex;
 use tidewire_core::cross_tree::{Coordinator, FailedPart, ReceivedPart};
 use tidewire_core::error::Error;
 use tidewire_core::id::{OriginTag, TreeName, TreeTag};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 
 use super::cut::{OfferedGroup, find_cut};
 use super::member::Member;
 
 /// Some trees of a site.
-pub(super) type Members = BTreeMap<TreeTag, Arc<Member>>;
+pub(super) type Members = SmallMap<TreeTag, Arc<Member>>;
 /// The groups that each tree applies in one call of the coordinator.
 type Shares = Vec<(Arc<Member>, Vec<OfferedGroup>)>;
 
@@ -40,7 +41,7 @@ struct Entry {
     member: Arc<Member>,
     /// The trees whose progress wakes this one.
     watches: BTreeSet<TreeTag>,
-    slots: BTreeMap<OriginTag, Slot>,
+    slots: SmallMap<OriginTag, Slot>,
 }
 
 /// What has become of the offers of a tree.
@@ -54,8 +55,8 @@ pub(super) struct Withdrawn {
 struct Board {
     coordinator: Coordinator,
     tasks: Tasks,
-    entries: Mutex<BTreeMap<TreeTag, Entry>>,
-    damaged: Mutex<BTreeMap<TreeTag, TreeName>>,
+    entries: Mutex<SmallMap<TreeTag, Entry>>,
+    damaged: Mutex<SmallMap<TreeTag, TreeName>>,
 }
 
 /// Connects the appliers of one site, so that they apply the parts of a batch across trees together. Cheap to clone.
@@ -123,7 +124,7 @@ impl PartnerTrees {
 
     pub(super) fn add(&self, member: Arc<Member>) {
         let tag = member.tag;
-        self.0.entries.lock().insert(tag, Entry { member, watches: BTreeSet::new(), slots: BTreeMap::new() });
+        self.0.entries.lock().insert(tag, Entry { member, watches: BTreeSet::new(), slots: SmallMap::new() });
     }
 
     pub(super) fn members(&self) -> Members {
@@ -240,6 +241,6 @@ impl PartnerTrees {
 }
 
 /// Returns the entry of a member, unless its tree was deleted. A new tree may have the same name.
-fn entry_of<'a>(entries: &'a mut BTreeMap<TreeTag, Entry>, member: &Member) -> Option<&'a mut Entry> {
+fn entry_of<'a>(entries: &'a mut SmallMap<TreeTag, Entry>, member: &Member) -> Option<&'a mut Entry> {
     entries.get_mut(&member.tag).filter(|entry| std::ptr::eq(Arc::as_ptr(&entry.member), member))
 }

@@ -1,9 +1,8 @@
 //! [`find_cut`]: decides how many of the offered groups each tree can apply without splitting a batch. Does no I/O.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::id::{Hlc, TreeTag};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::ReadyGroup;
 
 /// A group whose causal dependencies are applied.
@@ -16,14 +15,14 @@ pub(crate) struct OfferedGroup {
 }
 
 /// The next groups of one origin in each tree.
-pub(super) type Offers<'a> = BTreeMap<TreeTag, &'a [OfferedGroup]>;
+pub(super) type Offers<'a> = SmallMap<TreeTag, &'a [OfferedGroup]>;
 
 /// Returns how many groups `start` and the trees that it needs can apply together. The result is empty if the first
 /// group of `start` has to wait.
 ///
 /// Suppose that `a` offers one group with the batches 1 (with `b`) and 3 (with `c`), `b` offers the batches 1 and 2
 /// (with `c`) in two groups, and `c` offers 2 and 3 in one group. Then all four groups go together, or none does.
-pub(super) fn find_cut(start: TreeTag, mut offers: Offers<'_>) -> BTreeMap<TreeTag, usize> {
+pub(super) fn find_cut(start: TreeTag, mut offers: Offers<'_>) -> SmallMap<TreeTag, usize> {
     // Shorten each offer to the groups whose partners reach far enough. That may shorten the partners' offers in turn.
     loop {
         let is_met = |(partner, hlc): &(TreeTag, Hlc)| {
@@ -37,7 +36,7 @@ pub(super) fn find_cut(start: TreeTag, mut offers: Offers<'_>) -> BTreeMap<TreeT
     }
     // Leave out the trees that `start` does not need, so that they cannot make it fail. Also leave out the groups after
     // the last part, because the coordinator would write them twice.
-    let (mut cut, mut needed) = (BTreeMap::<TreeTag, usize>::new(), vec![(start, Hlc::ZERO)]);
+    let (mut cut, mut needed) = (SmallMap::<TreeTag, usize>::new(), vec![(start, Hlc::ZERO)]);
     while let Some((tree, hlc)) = needed.pop() {
         let groups = offers.get(&tree).copied().unwrap_or_default();
         let reaching = groups.iter().position(|offered| offered.group.closed >= hlc);

@@ -1,12 +1,13 @@
 //! [`PartHolder`]: the part of an applier's task that releases held parts or offers them to their partners.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Hlc, OriginTag, TreeTag};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Applied, Tree};
 use tokio::time::Instant;
 
@@ -36,9 +37,9 @@ pub(crate) struct PartHolder {
     own: Arc<Member>,
     /// The partners that are being waited for, if this site serves them.
     partners: Members,
-    waits: BTreeMap<(OriginTag, TreeTag), Wait>,
+    waits: SmallMap<(OriginTag, TreeTag), Wait>,
     /// The HLC up to which parts pass without a partner, to break a circle.
-    circle_breaks: BTreeMap<(OriginTag, TreeTag), Hlc>,
+    circle_breaks: SmallMap<(OriginTag, TreeTag), Hlc>,
     /// The origins whose first groups are with the coordinator.
     running: BTreeSet<OriginTag>,
     /// Whether the board may have an offer or an outcome for this tree.
@@ -61,8 +62,8 @@ impl PartHolder {
             board: board.clone(),
             own,
             partners: Members::new(),
-            waits: BTreeMap::new(),
-            circle_breaks: BTreeMap::new(),
+            waits: SmallMap::new(),
+            circle_breaks: SmallMap::new(),
             running: BTreeSet::new(),
             has_offered: false,
             postponed_until: None,

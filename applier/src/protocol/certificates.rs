@@ -3,9 +3,10 @@
 //! This check runs before the name is used for anything else. A caller that merely claims a peer's name therefore
 //! cannot end that peer's sessions or affect its status.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::{CertificateNames, PeerIdentity};
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -15,7 +16,7 @@ const REMEMBERED: usize = 16;
 
 /// The names that prove each peer, and whether it may come without a certificate.
 #[derive(Debug, Default)]
-pub(crate) struct Certificates(BTreeMap<ClusterId, (CertificateNames, bool)>);
+pub(crate) struct Certificates(SmallMap<ClusterId, (CertificateNames, bool)>);
 
 impl Certificates {
     /// Sets the names that identify a peer and whether it must present a certificate. Returns whether this replaced a

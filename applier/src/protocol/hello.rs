@@ -3,11 +3,10 @@
 //! The caller's claims are compared with the local configuration, starting with the most basic mistakes, and each
 //! refusal says what to do. Nothing is stored and the tree is not changed until all checks pass.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::id::{BootId, ClusterId, Incarnation, OriginTag, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{Hello, LEVELLING, PARTIAL, RELAY};
 use tidewire_core::transport::{PROTOCOLS, Protocols, ZSTD, common_capabilities};
 use tidewire_core::tree::TreeIdentity;
@@ -276,7 +275,7 @@ fn check_tags(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result<(), R
 fn collision<'a>(
     names: impl Iterator<Item = (OriginTag, &'a ClusterId)>,
 ) -> Option<(&'a ClusterId, &'a ClusterId)> {
-    let mut seen = BTreeMap::new();
+    let mut seen = SmallMap::new();
     names.into_iter().find_map(|(tag, name)| {
         let before = *seen.entry(tag).or_insert(name);
         (before != name).then_some((before, name))

@@ -1,10 +1,9 @@
 //! [`Holdings`]: a peer's announcement of how many records it has of each origin. Does no I/O.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::causal::{OriginMarks, Watermarks};
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -26,7 +25,7 @@ pub(crate) struct Holding {
 /// A validated announcement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Holdings {
-    pub(crate) origins: BTreeMap<OriginTag, Holding>,
+    pub(crate) origins: SmallMap<OriginTag, Holding>,
     /// The unacknowledged bytes, as the peer counts them.
     pub(crate) lag_bytes: u64,
     /// The age of the oldest unacknowledged record.
@@ -50,7 +49,7 @@ impl Holdings {
         if announced.origins.len() > MAX_KNOWN_CLUSTERS {
             return Err(malformed("the sender's holdings list too many origins".to_owned()));
         }
-        let mut origins = BTreeMap::new();
+        let mut origins = SmallMap::new();
         for origin in &announced.origins {
             let name = ClusterId::new(&origin.name).map_err(|error| malformed(error.to_string()))?;
             let (tag, records) = (name.tag(), origin.records);

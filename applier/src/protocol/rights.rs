@@ -3,9 +3,10 @@
 //! Rights apply to whole trees and origins, never to single records. A receiver that skipped one record of a page would
 //! still claim to have it, and its next seed would delete the key on the sites that do have it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::small_map::SmallMap;
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
@@ -35,7 +36,7 @@ impl PeerRights {
 /// The rights of all peers. A peer without an entry has all rights.
 #[derive(Debug, Default)]
 pub(crate) struct Rights {
-    peers: BTreeMap<ClusterId, PeerRights>,
+    peers: SmallMap<ClusterId, PeerRights>,
     changes: u64,
 }
 

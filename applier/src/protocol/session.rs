@@ -12,6 +12,7 @@ use tidewire_core::causal::{OriginMarks, VersionVector, Watermarks};
 use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, PageId, SessionNumber};
 use tidewire_core::limits::MAX_GROUP_FRAMES;
 use tidewire_core::record::{Block, FormatError, Kind};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::marks::{decode_offsets, encode_origin, encode_vector};
 use tidewire_core::transport::pages::{Assembler, Page};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -87,7 +88,7 @@ pub(crate) struct Session {
     terms: Terms,
     max_record_bytes: usize,
     assembler: Assembler,
-    said_marks: BTreeMap<OriginTag, OriginMarks>,
+    said_marks: SmallMap<OriginTag, OriginMarks>,
     said_frontier: VersionVector,
     said_room: (u64, u64),
     said_pause: Option<PauseKind>,

@@ -22,6 +22,7 @@ use bytes::{Buf as _, BufMut as _, Bytes};
 use parking_lot::Mutex;
 use tidewire_core::id::OriginTag;
 use tidewire_core::reports::ReportBoard;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Change, LogView, TreeIdentity};
 use tokio::time::Instant;
 
@@ -263,7 +264,7 @@ impl RemoteLineage {
 #[derive(Debug, Default)]
 pub struct TreeLineage {
     local: Vec<Weak<Lineage>>,
-    remote: BTreeMap<OriginTag, RemoteLineage>,
+    remote: SmallMap<OriginTag, RemoteLineage>,
 }
 
 impl TreeLineage {

@@ -15,5 +15,5 @@ pub mod transport;
 use tidewire_core_log::testing;
 use tidewire_core_log::{
     backoff, causal, clock, dead_letters, error, id, latest, limits, meta, metrics, ownership, random,
-    record, tasks, units, wal,
+    record, small_map, tasks, units, wal,
 };

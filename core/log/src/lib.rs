@@ -24,6 +24,8 @@ pub mod opaque;
 pub mod ownership;
 pub mod random;
 pub mod record;
+#[doc(hidden)]
+pub mod small_map;
 pub mod tasks;
 #[cfg(any(test, feature = "test-util"))]
 pub mod testing;

@@ -3,8 +3,10 @@
 //! There is no global registry, because several sites share one process in the demo and in tests. Each counter is
 //! looked up in its family once, and is incremented per group or page, never per record.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use crate::small_map::SmallMap;
 
 use parking_lot::Mutex;
 use prometheus_client::encoding::text::encode;
@@ -26,8 +28,8 @@ const TREE_LABELS: [&str; 10] =
 #[derive(Debug, Default)]
 struct Families {
     registry: Registry,
-    counters: BTreeMap<String, Family<Labels, Counter>>,
-    gauges: BTreeMap<String, Family<Labels, Gauge>>,
+    counters: SmallMap<String, Family<Labels, Counter>>,
+    gauges: SmallMap<String, Family<Labels, Gauge>>,
     histograms: Vec<Histograms>,
     /// The sites whose series are not rendered.
     hidden_sites: Vec<String>,

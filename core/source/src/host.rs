@@ -1,6 +1,6 @@
 //! [`SourceHost`]: a tree as its sources see it, with the records and reports of all sites.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -11,6 +11,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Latest;
 use tidewire_core::limits::Limits;
 use tidewire_core::record::Mutation;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{SourceKeys, SourceWrite, Tree};
 
 use crate::ownership::{Ownership, SourceOwner};
@@ -28,7 +29,7 @@ pub struct SourceHost(Arc<HostInner>);
 struct HostInner {
     tree: Tree,
     limits: Limits,
-    announced: Mutex<BTreeMap<String, Option<SourceOwner>>>,
+    announced: Mutex<SmallMap<String, Option<SourceOwner>>>,
     /// Set by tests to withhold confirmations, as if the other sites were unreachable.
     is_holding: Latest<bool>,
 }
@@ -73,7 +74,7 @@ impl SourceHost {
     }
 
     pub(crate) fn ownership(&self, name: &str, configured: Option<&ClusterId>) -> Result<Ownership, Error> {
-        let (keys, mut records) = (SourceKeys::new(name), BTreeMap::new());
+        let (keys, mut records) = (SourceKeys::new(name), SmallMap::new());
         for site in self.tree().writing_sites() {
             let Some(stored) = self.tree().get(keys.record(&site)) else { continue };
             let record = SiteRecord::decode(stored.value).ok_or_else(|| {
@@ -137,7 +138,7 @@ impl SourceHost {
         }
     }
 
-    fn attach(&self, announced: &BTreeMap<String, Option<SourceOwner>>) {
+    fn attach(&self, announced: &SmallMap<String, Option<SourceOwner>>) {
         let mut text = String::new();
         for (name, claim) in announced {
             // Writing to a string cannot fail.

@@ -1,9 +1,8 @@
 //! [`SourceObserver`]: reads the site records of a source on behalf of a sink. Does no I/O.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 
 use crate::ownership::Ownership;
 use crate::record::SiteRecord;
@@ -17,7 +16,7 @@ impl SourceObserver {
     pub fn new(here: ClusterId) -> Self {
         // With an owner, the records of other sites count too.
         let configured = Some(here.clone());
-        Self(Ownership { here, configured, records: BTreeMap::new(), heard: BTreeMap::new() })
+        Self(Ownership { here, configured, records: SmallMap::new(), heard: SmallMap::new() })
     }
 
     /// Replaces or removes the record of a site. Returns false if it is damaged or from a newer version.

@@ -5,10 +5,11 @@
 //! not answer, B activates without it. Any further batch of A is *late*, because B reads the same changes again.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::id::ClusterId;
 use tidewire_core::ownership::{FIRST_EPOCH, OwnerRank};
+use tidewire_core::small_map::SmallMap;
 
 use crate::record::SiteRecord;
 
@@ -45,10 +46,10 @@ pub(crate) struct Ownership {
     pub(crate) here: ClusterId,
     /// The `owner` setting.
     pub(crate) configured: Option<ClusterId>,
-    pub(crate) records: BTreeMap<ClusterId, SiteRecord>,
+    pub(crate) records: SmallMap<ClusterId, SiteRecord>,
     /// The other sites that report having the source, with the highest claim that each has stored. A report can arrive
     /// long before the record itself.
-    pub(crate) heard: BTreeMap<ClusterId, Option<SourceOwner>>,
+    pub(crate) heard: SmallMap<ClusterId, Option<SourceOwner>>,
 }
 
 impl Ownership {

@@ -3,7 +3,6 @@
 //! Nothing reads the trees yet, so each gets its part on its own. After another crash, the same intents are found again.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use futures::future::BoxFuture;
@@ -16,6 +15,7 @@ use super::redo::cannot_complete;
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, TreeName, Version};
+use crate::small_map::SmallMap;
 use crate::tree::{ClosedTree, Tree, TreeConfig};
 
 /// The intents that the previous process has left.
@@ -43,7 +43,7 @@ pub fn read_intents(disk: &dyn Disk, dir: &Path) -> Result<Vec<(TreeName, Vec<Ve
 }
 
 pub(super) fn versions_by_tree(intents: &[Intent]) -> Vec<(TreeName, Vec<Version>)> {
-    let mut trees: BTreeMap<TreeName, Vec<Version>> = BTreeMap::new();
+    let mut trees: SmallMap<TreeName, Vec<Version>> = SmallMap::new();
     for intent in intents {
         trees.entry(intent.tree.clone()).or_default().extend(intent.versions());
     }

@@ -1,6 +1,5 @@
 //! Repeats the writes of `INTENTS` that were appended without a sync, before any log is opened.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::intent::Intent;
@@ -8,6 +7,7 @@ use super::intent_file::{self, INTENTS_FILE, make_durable};
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind};
 use crate::id::TreeName;
+use crate::small_map::SmallMap;
 use crate::wal::FileWrite;
 
 /// Gives the logs in the data directory `dir` the acknowledged batches that a power failure may have left only in the
@@ -22,7 +22,7 @@ pub fn redo_intents(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
 
 /// Makes the groups of `intents` durable that were appended without a sync. The logs in `dir` must not be open.
 pub(super) fn redo(disk: &dyn Disk, dir: &Path, intents: &[Intent]) -> Result<(), Error> {
-    let mut writes: BTreeMap<&TreeName, Vec<FileWrite>> = BTreeMap::new();
+    let mut writes: SmallMap<&TreeName, Vec<FileWrite>> = SmallMap::new();
     for (tree, write) in intents.iter().filter_map(|intent| Some((&intent.tree, intent.redo.as_ref()?))) {
         writes.entry(tree).or_default().push(FileWrite { path: dir.join(&write.path), ..write.clone() });
     }

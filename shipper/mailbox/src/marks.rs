@@ -3,11 +3,10 @@
 //! A watermark's HLC is that of the last record below it, or zero if that is unknown. Two histories of one origin are told
 //! apart by these HLCs, so an HLC must always stay with its offset.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::causal::{OriginMarks, Watermark, Watermarks};
 use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId};
 use tidewire_core::record::Block;
+use tidewire_core::small_map::SmallMap;
 
 /// Raises one watermark, together with its HLC.
 pub(crate) fn raise_mark(marks: &mut OriginMarks, partition: PartitionId, mark: Watermark) {
@@ -76,7 +75,7 @@ pub(crate) fn marks_at(block: &Block, end: impl Fn(PartitionId) -> Offset) -> Ve
         let ending = runs.filter(|run| run.end() == end(run.partition));
         return ending.map(|run| (run.partition, Watermark { next: run.end(), hlc: run.last })).collect();
     }
-    let mut remaining: BTreeMap<PartitionId, u64> =
+    let mut remaining: SmallMap<PartitionId, u64> =
         runs.map(|run| (run.partition, end(run.partition).since(run.first))).collect();
     let (mut found, mut records) = (Vec::new(), block.records());
     while !remaining.is_empty() {

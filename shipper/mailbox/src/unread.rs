@@ -1,10 +1,9 @@
 //! [`UnreadMail`]: finds the bundles in an inbox that no receiver reads.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::causal::Watermarks;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 
 use crate::format::{BundleHeader, Envelope};
@@ -33,7 +32,7 @@ pub enum TreeReading {
 /// Searches the inbox of one peer. It remembers the bundles that have no new writes, so that each is read once.
 #[derive(Debug, Default)]
 pub struct UnreadMail {
-    resume_at: BTreeMap<TreeName, MessageId>,
+    resume_at: SmallMap<TreeName, MessageId>,
     unlisted: Option<String>,
 }
 

@@ -5,10 +5,9 @@
 //! tails are read together at the current end of the log, and are held here until the session has read that
 //! far.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::causal::{OriginMarks, VersionVector};
 use tidewire_core::id::{Hlc, Lsn, OriginTag};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Progress, Standing};
 
 /// A guarantee that all of an origin's writes up to `closed` lie before `tails`.
@@ -21,9 +20,9 @@ pub(crate) struct ClosedTimestamp {
 /// Closed timestamps that are not sent yet.
 #[derive(Debug, Default)]
 pub(crate) struct ClosedTimestamps {
-    due: BTreeMap<OriginTag, ClosedTimestamp>,
+    due: SmallMap<OriginTag, ClosedTimestamp>,
     /// The timestamps whose records have all been sent, so that they need not wait for the open batch.
-    free: BTreeMap<OriginTag, ClosedTimestamp>,
+    free: SmallMap<OriginTag, ClosedTimestamp>,
     standing: Option<(Lsn, Progress)>,
     /// The closed timestamps that the peer has or knows.
     known: VersionVector,
@@ -103,7 +102,7 @@ impl ClosedTimestamps {
 
     fn give_out(
         &mut self,
-        promises: BTreeMap<OriginTag, ClosedTimestamp>,
+        promises: SmallMap<OriginTag, ClosedTimestamp>,
     ) -> Vec<(OriginTag, ClosedTimestamp)> {
         for (origin, promise) in &promises {
             self.known.raise(*origin, promise.closed);

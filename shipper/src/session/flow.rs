@@ -3,10 +3,9 @@
 //! It tracks a pause requested by the peer, the open page batch's turn under the rate limit, whether pages
 //! are compressed, how much of the log remains after a page, and when the next latency probe is due.
 
-use std::collections::BTreeMap;
-
 use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{ClusterId, OriginTag};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::marks::encode_offsets;
 use tidewire_core::transport::wire;
 use tokio::time::{Duration, Instant};
@@ -40,7 +39,7 @@ pub(crate) struct FlowState {
     /// The largest credit that the peer has granted. The difference from its current credit is queued at the peer.
     most_credit: u64,
     /// Where records of an origin end, until a page has said so.
-    beyond: BTreeMap<OriginTag, Vec<wire::PartitionMark>>,
+    beyond: SmallMap<OriginTag, Vec<wire::PartitionMark>>,
     beyond_bytes: u64,
     canary_every: Option<Duration>,
     canary_at: Instant,
@@ -58,7 +57,7 @@ impl FlowState {
             limited_at: None,
             pause: None,
             most_credit: credit,
-            beyond: BTreeMap::new(),
+            beyond: SmallMap::new(),
             beyond_bytes: 0,
             canary_every: settings.canary,
             canary_at: now,

@@ -2,12 +2,13 @@
 //!
 //! A page is durable only when the peer covers both its range and the ranges of all earlier pages.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId};
 use tidewire_core::record::Block;
+use tidewire_core::small_map::SmallMap;
 use tokio::time::Instant;
 
 /// A page that was sent.
@@ -30,7 +31,7 @@ pub(crate) struct SentPage {
 }
 
 /// The peer's watermarks for each origin that a link carries.
-pub(crate) type PeerMarks = BTreeMap<OriginTag, OriginMarks>;
+pub(crate) type PeerMarks = SmallMap<OriginTag, OriginMarks>;
 
 /// The pages in flight and the peer's watermarks.
 #[derive(Debug)]

@@ -6,6 +6,7 @@ use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use tidewire_core::record::{Block, FormatError, Group, Interest, Kept};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::pages::PageGroup;
 
 use super::interest_filter::InterestFilter;
@@ -44,7 +45,7 @@ struct CarriedOrigin {
 /// The origins that a session carries.
 #[derive(Debug)]
 pub(crate) struct Origins {
-    lines: BTreeMap<OriginTag, CarriedOrigin>,
+    lines: SmallMap<OriginTag, CarriedOrigin>,
     /// Which keys the peer holds.
     interest: Interest,
 }

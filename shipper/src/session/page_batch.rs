@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Incarnation, Offset, OriginTag, PageId, PartitionId};
 use tidewire_core::record::Block;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::pages::{Page, PageGroup};
 
 /// Whole groups of one origin.
@@ -17,7 +18,7 @@ pub(crate) struct OpenPage {
     /// The origin of the groups.
     pub(crate) origin: OriginTag,
     groups: Vec<PageGroup>,
-    ranges: BTreeMap<PartitionId, (Offset, Offset)>,
+    ranges: SmallMap<PartitionId, (Offset, Offset)>,
     /// The log position after the last log group that this page completes.
     pub(crate) cursor_after: Cursor,
 }
@@ -82,7 +83,7 @@ impl PageBatch {
 
 impl OpenPage {
     fn new(origin: OriginTag, cursor_after: Cursor) -> Self {
-        Self { origin, groups: Vec::new(), ranges: BTreeMap::new(), cursor_after }
+        Self { origin, groups: Vec::new(), ranges: SmallMap::new(), cursor_after }
     }
 
     /// Returns whether a group starts before the end of this page's ranges, and so needs a new page. This happens when

@@ -24,6 +24,7 @@ const ROOMS: &[&[&str]] = &[
         "backoff",
         "ownership",
         "heap",
+        "small_map",
         "health",
     ],
     // A block carries a version vector, so the vectors stand above it.

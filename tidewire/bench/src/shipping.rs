@@ -4,7 +4,6 @@
 //! loop, which reads the same number of bytes from the same files, computes their checksum, and sends them over the
 //! same transport to the same receiver.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +18,7 @@ use tidewire_core::disk::{Disk, DiskFile, OpenMode, RealDisk};
 use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::id::ClusterId;
 use tidewire_core::record::checksum;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::wire::frame::Body;
 use tidewire_core::transport::wire::{self, Frame};
@@ -236,7 +236,7 @@ impl FarEnd {
 
 /// Serves one link.
 async fn take(mut link: Link, state: &Mutex<(String, Taken)>) -> Result<(), LinkError> {
-    let mut marks = BTreeMap::new();
+    let mut marks = SmallMap::new();
     while let Some(frame) = link.receiver.receive().await? {
         let answer = match frame.body {
             Some(Body::Hello(_)) => Body::Welcome(wire::Welcome {
@@ -265,7 +265,7 @@ async fn take(mut link: Link, state: &Mutex<(String, Taken)>) -> Result<(), Link
     Ok(())
 }
 
-fn acknowledgement(origin: u64, incarnation: u64, marks: &BTreeMap<u32, u64>) -> Body {
+fn acknowledgement(origin: u64, incarnation: u64, marks: &SmallMap<u32, u64>) -> Body {
     let mark = |(partition, next): (&u32, &u64)| wire::PartitionWatermark {
         partition: *partition,
         next: *next,

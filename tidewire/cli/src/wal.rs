@@ -1,6 +1,5 @@
 //! The `wal` commands: inspect and verify the log files of a stopped server, and truncate a damaged log.
 
-use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -16,6 +15,7 @@ use tidewire_core::cross_tree::{INTENTS_FILE, read_intents, redo_intents};
 use tidewire_core::disk::{DirLock, Disk, RealDisk, read_whole};
 use tidewire_core::error::Error;
 use tidewire_core::id::{Offset, PartitionId, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::check_value_files;
 use tidewire_core::wal::file::{Checkup, Damage, LogFiles, SegmentReport};
 use tidewire_site::node::NODE_LAYOUT;
@@ -356,7 +356,7 @@ fn inspect(log: &LogFiles, checkup: &Checkup, out: &mut dyn Write) -> Result<(),
 
 /// The offsets that the log holds of each origin's partitions, over all segments.
 fn ranges(checkup: &Checkup) -> Table {
-    let mut held: BTreeMap<(&str, PartitionId), (Offset, Offset, u64)> = BTreeMap::new();
+    let mut held: SmallMap<(&str, PartitionId), (Offset, Offset, u64)> = SmallMap::new();
     for range in checkup.segments.iter().flat_map(|segment| &segment.ranges) {
         let place = held.entry((&range.origin, range.partition)).or_insert((range.first, range.end, 0));
         *place = (place.0.min(range.first), place.1.max(range.end), place.2 + 1);

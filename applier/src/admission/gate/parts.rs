@@ -3,11 +3,12 @@
 //! A group leaves through [`Gate::take`] once it awaits no partner tree any more. Otherwise it is offered to its
 //! partners, and stays at the front of its queue until they have been applied together.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::id::{Hlc, OriginTag, TreeTag};
 use tidewire_core::limits::MAX_GROUP_FRAMES;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::ReadyGroup;
 
 use super::{Gate, Item, Queue};
@@ -19,7 +20,7 @@ const WINDOW: usize = 256;
 
 /// Returns each tree other than `own` that the batches in a group write to, with the HLC of the last such batch.
 pub(super) fn partners_of(group: &ReadyGroup, own: TreeTag) -> Vec<(TreeTag, Hlc)> {
-    let mut partners = BTreeMap::new();
+    let mut partners = SmallMap::new();
     let blocks = group.blocks.iter().filter(|(block, _)| !block.is_known_plain());
     for (hlc, trees) in blocks.flat_map(|(block, _)| block.parts()) {
         partners.extend(trees.filter(|tree| *tree != own).map(|tree| (tree, hlc)));

@@ -15,6 +15,7 @@ use tidewire_core::error::{Error, SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Lsn, OriginTag};
 use tidewire_core::sink::SinkContext;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::{Tasks, Threads};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -198,8 +199,8 @@ impl Watcher<'_> {
         held: &HeldOffsets,
         may_read: &mut bool,
         repair: &mut Repair,
-    ) -> BTreeMap<i32, Range<i64>> {
-        let (mut reader, mut unreadable) = (None, BTreeMap::new());
+    ) -> SmallMap<i32, Range<i64>> {
+        let (mut reader, mut unreadable) = (None, SmallMap::new());
         for (partition, held) in held {
             let unchecked = topic.with_offsets(|offsets| offsets.unchecked(*partition, held));
             let Some(unchecked) = unchecked.filter(|unchecked| !unchecked.is_empty()) else { continue };
@@ -319,12 +320,12 @@ impl Watcher<'_> {
         &self,
         topic: &TopicTracker,
         sent: &[Suspect],
-        unreadable: &BTreeMap<i32, Range<i64>>,
+        unreadable: &SmallMap<i32, Range<i64>>,
         repair: &mut Repair,
         partitions: usize,
     ) {
         let partitions = topic.partitions().max(u32::try_from(partitions).unwrap_or(1));
-        let mut by_partition: BTreeMap<i32, Vec<Suspect>> = BTreeMap::new();
+        let mut by_partition: SmallMap<i32, Vec<Suspect>> = SmallMap::new();
         for suspect in sent {
             by_partition.entry(partition_of(&suspect.key, partitions)).or_default().push(suspect.clone());
         }

@@ -5,14 +5,13 @@
 //! mark therefore stays until it has been found once more. Messages between two marks of one client need none, because
 //! a broker that has the first refuses the second if a sequence number is missing.
 
-use std::collections::BTreeMap;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use bytes::{Buf, BufMut};
 use prost::encoding::{decode_varint, encode_varint};
 use tidewire_core::error::SinkError;
 use tidewire_core::id::Version;
+use tidewire_core::small_map::SmallMap;
 
 /// Stored marks of higher partitions are ignored, because no topic has so many.
 const MOST_PARTITIONS: i32 = 1 << 20;
@@ -78,7 +77,7 @@ pub(crate) fn checksum(version: Version) -> u16 {
 
 /// The marks of a topic: one to three for each partition, by ascending offset.
 #[derive(Debug, Default)]
-pub(crate) struct Marks(BTreeMap<i32, Vec<Mark>>);
+pub(crate) struct Marks(SmallMap<i32, Vec<Mark>>);
 
 impl Marks {
     /// Adds a message that has just been delivered.

@@ -5,7 +5,6 @@
 //! neighbors to its reports, and its peers hold back the reports that only show progress and that nobody is waiting for.
 //! A site that attaches nothing, such as an older version, gets all reports at once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +12,7 @@ use bytes::Bytes;
 
 use super::report::SiteReport;
 use crate::id::{ClusterId, OriginTag};
+use crate::small_map::SmallMap;
 
 /// The name of the attachment. Each neighbor takes its tag in little-endian order, and one byte that is 1 if it
 /// acknowledges.
@@ -23,7 +23,7 @@ const MAX_DELAY_SECONDS: usize = 10;
 /// The sites with which one site has an open link.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Neighbors(BTreeMap<OriginTag, bool>);
+pub struct Neighbors(SmallMap<OriginTag, bool>);
 
 impl Neighbors {
     /// Adds a link. `acknowledges` says whether it is a working connection on which `site` acknowledges this site's pages.

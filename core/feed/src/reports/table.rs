@@ -11,6 +11,7 @@ use crate::causal::VersionVector;
 use crate::id::{ClusterId, Hlc, OriginTag};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::Interest;
+use crate::small_map::SmallMap;
 
 /// The stable frontier of one origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,9 +52,9 @@ pub(super) struct ReportTable {
     /// The sites that have written to the tree.
     origins: BTreeSet<ClusterId>,
     /// The sites that have been heard of, in this run or an earlier one.
-    pub(super) entries: BTreeMap<ClusterId, SiteEntry>,
+    pub(super) entries: SmallMap<ClusterId, SiteEntry>,
     /// Whether each peer exchanges reports, according to its last handshake.
-    pub(super) capable: BTreeMap<ClusterId, bool>,
+    pub(super) capable: SmallMap<ClusterId, bool>,
 }
 
 impl ReportTable {
@@ -62,8 +63,8 @@ impl ReportTable {
             me,
             policy: None,
             origins: BTreeSet::new(),
-            entries: BTreeMap::new(),
-            capable: BTreeMap::new(),
+            entries: SmallMap::new(),
+            capable: SmallMap::new(),
         }
     }
 

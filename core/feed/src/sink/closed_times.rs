@@ -4,11 +4,10 @@
 //! and none of them repeats an earlier delivery. That needs no log position, so it also holds for snapshot rows, on
 //! another owner and after a restore.
 
-use std::collections::BTreeMap;
-
 use crate::causal::VersionVector;
 use crate::id::{Hlc, OriginTag, Version};
 use crate::limits::MAX_KNOWN_CLUSTERS;
+use crate::small_map::SmallMap;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct OriginTimes {
@@ -23,7 +22,7 @@ struct OriginTimes {
 pub(super) struct ClosedTimes {
     /// The time that all sites of one mark had passed.
     pub(super) until: Hlc,
-    origins: BTreeMap<OriginTag, OriginTimes>,
+    origins: SmallMap<OriginTag, OriginTimes>,
 }
 
 impl ClosedTimes {

@@ -1,7 +1,7 @@
 //! [`SinkRisks`]: the losses that a sink cannot rule out. All sites that have the sink store them, so that the reports
 //! outlast restarts and takeovers.
 
-use std::collections::BTreeMap;
+use crate::small_map::SmallMap;
 
 /// Starts the kind of a record that is only a notice.
 pub(super) const NOTICE: &str = "notice:";
@@ -23,7 +23,7 @@ impl RiskRecord {
 
 /// One record for each kind of risk that the sink has had.
 #[derive(Debug, Default)]
-pub(super) struct SinkRisks(BTreeMap<String, RiskRecord>);
+pub(super) struct SinkRisks(SmallMap<String, RiskRecord>);
 
 impl SinkRisks {
     /// Returns the cause and the remedy of each current risk.

@@ -1,6 +1,5 @@
 //! [`CuttableTransport`]: cuts, heals and delays the links of another transport per peer, for demonstrations and tests.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +12,7 @@ use super::link::Link;
 use super::seam::{DialTarget, Listener, Transport};
 use crate::error::LinkError;
 use crate::id::ClusterId;
+use crate::small_map::SmallMap;
 
 /// The faults of the links with one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(super) struct LinkFault {
 }
 
 /// The faults of all peers; a peer without an entry has none.
-pub(super) type Faults = BTreeMap<ClusterId, LinkFault>;
+pub(super) type Faults = SmallMap<ClusterId, LinkFault>;
 
 /// A wrapper that injects network faults into a transport. Cheap to clone, and clones share their faults.
 ///

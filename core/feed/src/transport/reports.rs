@@ -1,6 +1,5 @@
 //! [`ReportLink`]: connects one end of a link to the [`ReportBoard`] of its tree, and encodes the `Reports` frame.
 
-use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +15,7 @@ use crate::latest::Follower;
 use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, MAX_KNOWN_CLUSTERS, MAX_NAME_BYTES};
 use crate::record::Interest;
 use crate::reports::{ProgressNeeds, ReportBoard, SiteCopy, SiteReport};
+use crate::small_map::SmallMap;
 
 /// The shortest time between two rounds of reports on a link.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -33,7 +33,7 @@ pub struct ReportLink {
     /// The board's number for this session, on the end that receives acknowledgements.
     welcomed: Option<u64>,
     /// For each site, the newest report that has crossed the link in either direction.
-    shared: BTreeMap<ClusterId, Arc<SiteReport>>,
+    shared: SmallMap<ClusterId, Arc<SiteReport>>,
     /// When this site's own report was last sent, and the peer's report at that time.
     own_sent: Option<(Instant, Arc<SiteReport>)>,
     /// When this site's own report is due, if it was held back.
@@ -55,7 +55,7 @@ impl ReportLink {
             session,
             exchanges,
             welcomed: None,
-            shared: BTreeMap::new(),
+            shared: SmallMap::new(),
             own_sent: None,
             own_due_at: None,
             changes,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::id::{Hlc, Incarnation, Offset, OriginTag, PartitionId};
+use crate::small_map::SmallMap;
 
 /// The covered offsets of one partition of an origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,7 +71,7 @@ impl OriginMarks {
 
 /// The watermarks of every origin that this site knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Watermarks(BTreeMap<OriginTag, OriginMarks>);
+pub struct Watermarks(SmallMap<OriginTag, OriginMarks>);
 
 impl Watermarks {
     /// Returns the watermarks of `origin`.

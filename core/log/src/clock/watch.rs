@@ -1,6 +1,5 @@
 //! [`ClockWatch`], which collects evidence about the wall clock and estimates the time while it is distrusted.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use tokio::sync::futures::Notified;
 
 use super::judgement::{Doubt, Estimate, Evidence, FAR, judge};
 use crate::id::ClusterId;
+use crate::small_map::SmallMap;
 
 /// A sample of the machine's wall clock and monotonic clock, in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,7 +31,7 @@ struct Known {
     supported: bool,
     accepted: u64,
     /// The time that each peer reported, with the local monotonic time of the report.
-    peers: BTreeMap<ClusterId, (u64, u64)>,
+    peers: SmallMap<ClusterId, (u64, u64)>,
     has_peers: bool,
     standby_agrees: bool,
     /// Not all peers are known yet.

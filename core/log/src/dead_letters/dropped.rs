@@ -10,13 +10,14 @@
 //! Once the list is [full](MOST_BYTES), the older writes of an origin are also merged into spans. Deleted keys can then
 //! survive on a receiver that missed the delete, but no data is lost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::id::{Hlc, OriginTag, Version};
 use crate::limits::MAX_KEY_BYTES;
 use crate::record::Fields;
+use crate::small_map::SmallMap;
 
 /// The maximum size of the individually listed writes, chosen so that a list fits in one message.
 const MOST_BYTES: usize = 256 * 1024;
@@ -118,7 +119,7 @@ impl DroppedWrites {
     /// Shrinks the list to its limits, by repeatedly turning the older half of the largest origin's writes into a span.
     pub fn shrink(&mut self) {
         while self.writes.iter().map(|(_, key)| WRITE_BYTES + key.len()).sum::<usize>() > MOST_BYTES {
-            let mut counts = BTreeMap::<OriginTag, usize>::new();
+            let mut counts = SmallMap::<OriginTag, usize>::new();
             self.writes.iter().for_each(|(version, _)| *counts.entry(version.origin).or_default() += 1);
             let Some((origin, count)) = counts.into_iter().max_by_key(|(_, count)| *count) else { return };
             let of_origin = self.writes.iter().filter(|(version, _)| version.origin == origin);
@@ -129,7 +130,7 @@ impl DroppedWrites {
             older.iter().for_each(|write| _ = self.writes.remove(write));
         }
         if self.spans.len() > MOST_SPANS {
-            let mut whole = BTreeMap::<OriginTag, (Hlc, Hlc)>::new();
+            let mut whole = SmallMap::<OriginTag, (Hlc, Hlc)>::new();
             for (origin, first, last) in &self.spans {
                 let span = whole.entry(*origin).or_insert((*first, *last));
                 *span = (span.0.min(*first), span.1.max(*last));

@@ -11,6 +11,7 @@ use super::letter::{Fate, Letter, Stretch};
 use crate::causal::{VersionVector, Watermarks};
 use crate::id::{Dot, Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::record::{Block, RecordView};
+use crate::small_map::SmallMap;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct ParkedGroup {
@@ -22,8 +23,8 @@ struct ParkedGroup {
 /// The parked records of a tree, by origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parked {
-    left_out: BTreeMap<OriginTag, Vec<Stretch>>,
-    held: BTreeMap<OriginTag, Vec<ParkedGroup>>,
+    left_out: SmallMap<OriginTag, Vec<Stretch>>,
+    held: SmallMap<OriginTag, Vec<ParkedGroup>>,
     /// The end of each dropped stretch, by its start.
     dropped: BTreeMap<(OriginTag, PartitionId, Offset), Offset>,
 }

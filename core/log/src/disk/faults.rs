@@ -1,6 +1,6 @@
 //! [`DiskFaults`]: the faults that a [`FaultyDisk`](super::FaultyDisk) injects.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -8,6 +8,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::io::Errno;
 
 use crate::random::Random;
+use crate::small_map::SmallMap;
 
 /// The operations that can be made to fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,11 +40,11 @@ type Meanwhile = Box<dyn FnOnce() + Send>;
 
 struct DiskPlan {
     random: Random,
-    counts: BTreeMap<DiskOperation, u64>,
+    counts: SmallMap<DiskOperation, u64>,
     scripted: BTreeSet<(DiskOperation, u64)>,
-    meanwhile: BTreeMap<(DiskOperation, u64), Meanwhile>,
+    meanwhile: SmallMap<(DiskOperation, u64), Meanwhile>,
     always: BTreeSet<DiskOperation>,
-    chances: BTreeMap<DiskOperation, f64>,
+    chances: SmallMap<DiskOperation, f64>,
     full: bool,
     hung: bool,
 }
@@ -53,11 +54,11 @@ impl DiskFaults {
     pub fn from_seed(seed: u64) -> Self {
         let plan = DiskPlan {
             random: Random::from_seed(seed),
-            counts: BTreeMap::new(),
+            counts: SmallMap::new(),
             scripted: BTreeSet::new(),
-            meanwhile: BTreeMap::new(),
+            meanwhile: SmallMap::new(),
             always: BTreeSet::new(),
-            chances: BTreeMap::new(),
+            chances: SmallMap::new(),
             full: false,
             hung: false,
         };

@@ -16,6 +16,7 @@ use super::mutation::{Kind, Mutation};
 use super::view;
 use crate::id::{Hlc, Incarnation, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_PARTITIONS;
+use crate::small_map::SmallMap;
 
 /// The covered offsets of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +30,7 @@ struct Range {
 /// Ranges of one origin's offsets that a receiver should cover without receiving their records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Coverage {
-    ranges: BTreeMap<PartitionId, Range>,
+    ranges: SmallMap<PartitionId, Range>,
     /// The HLC of the last record in them.
     last: Hlc,
 }
@@ -82,7 +83,7 @@ impl Coverage {
     /// # Panics
     /// Panics if the coverage is empty.
     pub fn cover(&self, origin: OriginTag, incarnation: Incarnation) -> Block {
-        let (partition, range) = self.ranges.first_key_value().expect("there is something to cover");
+        let (partition, range) = self.ranges.iter().next().expect("there is something to cover");
         let mark = Mutation { kind: Kind::Mark, ..Mutation::set(Bytes::new(), Bytes::new()) };
         let mut record = Vec::new();
         view::encode(&mut record, &view::RecordView { partition: *partition, hlc: self.last, ..mark.view() });
@@ -149,7 +150,7 @@ struct Parts<'a> {
 }
 
 impl Parts<'_> {
-    fn seal(self, ranges: &BTreeMap<PartitionId, Range>, incarnation: Incarnation) -> Block {
+    fn seal(self, ranges: &SmallMap<PartitionId, Range>, incarnation: Incarnation) -> Block {
         let first = self.records.first().map_or(Hlc::ZERO, |(_, _, hlc, _)| *hlc);
         let bytes: usize = self.records.iter().map(|(_, _, _, bytes)| bytes.len() + 8).sum();
         let mut block =

@@ -13,6 +13,7 @@ use tidewire_core::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use tidewire_core::id::{Incarnation, Lsn, TreeName};
 use tidewire_core::limits::Limits;
 use tidewire_core::record::Group;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::wal::file::{FileStorage, OpenedLog};
 use tidewire_core::wal::{Completion, FoundLog, LogIdentity, WalStorage};
@@ -114,7 +115,7 @@ pub(super) enum Effect {
 /// The files of a data directory.
 pub(super) struct Directory {
     pub(super) dir: LocalDir,
-    pub(super) logs: BTreeMap<TreeName, OpenLog>,
+    pub(super) logs: SmallMap<TreeName, OpenLog>,
     /// The latest intents, if the file does not have them. Only a start reads the file, so a batch need not write it.
     pub(super) unsaved_intents: Option<Bytes>,
     /// The files that must exist, in the form of [`expectation`](super::listing::expectation).
@@ -130,7 +131,7 @@ impl Directory {
     pub(super) fn new(dir: LocalDir) -> Self {
         Self {
             dir,
-            logs: BTreeMap::new(),
+            logs: SmallMap::new(),
             unsaved_intents: None,
             expected: BTreeSet::new(),
             listed_snapshots: BTreeSet::new(),

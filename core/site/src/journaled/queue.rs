@@ -1,11 +1,12 @@
 //! [`EntryQueue`]: the entries between their submission and the local files, in journal order.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{GroupSequence, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::wal::{Completion, LentThread};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -74,9 +75,9 @@ pub(super) struct EntryQueue {
     bytes: u64,
     /// The trees whose parts of a batch have not arrived, and until when the intents wait for them.
     batch: Option<(Vec<TreeName>, Instant)>,
-    pub(super) writers: BTreeMap<TreeName, LogWriter>,
+    pub(super) writers: SmallMap<TreeName, LogWriter>,
     /// The number of each tree's latest removal.
-    pub(super) removals: BTreeMap<TreeName, u64>,
+    pub(super) removals: SmallMap<TreeName, u64>,
     /// Why groups are rejected, if they are.
     pub(super) refusal: Option<String>,
 }
@@ -92,8 +93,8 @@ impl EntryQueue {
             next_number: 0,
             bytes: 0,
             batch: None,
-            writers: BTreeMap::new(),
-            removals: BTreeMap::new(),
+            writers: SmallMap::new(),
+            removals: SmallMap::new(),
             refusal: None,
         }
     }

@@ -11,6 +11,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Lsn, OriginTag, PartitionId, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Kind, RecordView};
+use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 use crate::tree::store::State;
 
@@ -157,7 +158,7 @@ impl Tree {
 
 /// Checks that all records of a dead letter can be applied now; the error is the reason.
 pub(super) fn check_letter(letter: &Letter, max_record_bytes: usize, partitions: u16) -> Result<(), String> {
-    let (mut rest, mut counts) = (&letter.bytes[..], BTreeMap::<PartitionId, u64>::new());
+    let (mut rest, mut counts) = (&letter.bytes[..], SmallMap::<PartitionId, u64>::new());
     while !rest.is_empty() {
         let (record, length) = RecordView::parse(rest).map_err(|error| error.to_string())?;
         record.check().map_err(|error| error.to_string())?;
@@ -175,7 +176,7 @@ pub(super) fn check_letter(letter: &Letter, max_record_bytes: usize, partitions:
         *counts.entry(record.partition).or_default() += 1;
         rest = &rest[length..];
     }
-    let expected: BTreeMap<PartitionId, u64> = letter
+    let expected: SmallMap<PartitionId, u64> = letter
         .stretches
         .iter()
         .map(|Stretch { partition, count, .. }| (*partition, u64::from(*count)))

@@ -4,7 +4,7 @@
 //! writes that use it, and therefore waits for every site, even one that only the peer of a peer knows. Each site that
 //! supports it says so in its reports, and lists the sites that it is waiting for.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use tokio::time::{Instant, sleep_until};
@@ -13,6 +13,7 @@ use super::features::CONNECT_GRACE;
 use crate::contract::Feature;
 use crate::id::ClusterId;
 use crate::latest::{Follower, Latest};
+use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 
 const ATTACHMENT: &str = "deadlines";
@@ -136,7 +137,7 @@ impl Tree {
     fn awaited_sites(&self, recalls: bool) -> Vec<AwaitedSite> {
         let (board, features) = (&self.0.reports, &self.0.features);
         // A peer behind a one-way mailbox receives the tree, although it never reports.
-        let mut sites: BTreeMap<_, _> =
+        let mut sites: SmallMap<_, _> =
             self.0.streams.receivers().into_iter().map(|site| (site, None)).collect();
         sites.extend(board.sites().into_iter().map(|view| (view.site, view.report)));
         let (known, mut awaited) = (sites.keys().map(ClusterId::as_str).collect(), Vec::new());

@@ -4,7 +4,7 @@
 //! A feature is stored before the first record or row that needs it is accepted, so that an older program refuses the
 //! data directory and shippers know which peers to refuse.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, TreeTag};
 use crate::latest::{Follower, Latest};
 use crate::record::{ReadyGroup, RecordView};
+use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 
 /// For this long after a tree is opened, a first use waits for peers that have not answered yet instead of failing.
@@ -27,7 +28,7 @@ const STANDBY_GRACE: Duration = Duration::from_secs(15);
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 type StoreFeatures = Box<dyn Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
-type PeerSupport = BTreeMap<ClusterId, BTreeSet<String>>;
+type PeerSupport = SmallMap<ClusterId, BTreeSet<String>>;
 type FindTreeName = Box<dyn Fn(TreeTag) -> Option<String> + Send + Sync>;
 
 /// How an open tree stores its features, and which peers support them.
@@ -39,9 +40,9 @@ pub(in crate::tree) struct Features {
     /// Finds the other trees of the site.
     find_tree_name: OnceLock<FindTreeName>,
     /// The names that it has found.
-    tree_names: Mutex<BTreeMap<TreeTag, String>>,
+    tree_names: Mutex<SmallMap<TreeTag, String>>,
     /// The features of each peer that has answered since the tree was opened.
-    peers: Mutex<BTreeMap<ClusterId, Vec<Feature>>>,
+    peers: Mutex<SmallMap<ClusterId, Vec<Feature>>>,
     /// The names of the features that each peer supported at its last answer, which may have been in an earlier run.
     support: Latest<PeerSupport>,
     /// The features that all nodes of this site support. `None` on a site without nodes.
@@ -97,7 +98,7 @@ impl Tree {
     /// Follows the names of the features that each peer supports. The site stores them, and passes them to
     /// [`set_peer_support`](Self::set_peer_support) after a restart.
     #[doc(hidden)]
-    pub fn follow_peer_support(&self) -> Follower<BTreeMap<ClusterId, BTreeSet<String>>> {
+    pub fn follow_peer_support(&self) -> Follower<SmallMap<ClusterId, BTreeSet<String>>> {
         self.0.features.support.follow()
     }
 

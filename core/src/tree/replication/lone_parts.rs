@@ -2,8 +2,6 @@
 //!
 //! The rest may still come. The site reports a part once it cannot, until an operator accepts the loss.
 
-use std::collections::BTreeMap;
-
 use parking_lot::Mutex;
 
 use crate::contract::LogView;
@@ -11,10 +9,11 @@ use crate::error::Error;
 use crate::id::{Hlc, Lsn, OriginTag, TreeTag};
 use crate::meta::MetaChange;
 use crate::record::Interest;
+use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 
 /// For each origin and tree, the HLC up to which that tree needs the origin's writes to complete the batches.
-type Needs = BTreeMap<(OriginTag, TreeTag), Hlc>;
+type Needs = SmallMap<(OriginTag, TreeTag), Hlc>;
 
 /// Returns the metadata key under which a tree's lone parts are stored.
 pub fn lone_parts_key(tree: &str) -> String {
@@ -105,9 +104,9 @@ impl Tree {
     /// # Errors
     /// Fails if the log cannot be read.
     #[doc(hidden)]
-    pub async fn last_own_batches(&self, from: Lsn) -> Result<BTreeMap<TreeTag, Hlc>, Error> {
+    pub async fn last_own_batches(&self, from: Lsn) -> Result<SmallMap<TreeTag, Hlc>, Error> {
         let (own, end) = (self.0.identity.origin(), self.0.applied.shown().next_lsn);
-        let (mut at, mut needed) = (from.max(self.0.storage.bounds().first), BTreeMap::<TreeTag, Hlc>::new());
+        let (mut at, mut needed) = (from.max(self.0.storage.bounds().first), SmallMap::<TreeTag, Hlc>::new());
         while at < end {
             let groups = self.0.applied.log.read(at, self.0.limits.read_bytes).await?;
             for framed in groups.iter().flat_map(|group| group.blocks()) {

@@ -21,6 +21,7 @@ use crate::record::Mutation;
 use crate::record::merged::{contributions, is_merged_key};
 use crate::reports::ReportBoard;
 use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage, StreamItems};
+use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 use crate::tree::store::Entry;
 use crate::tree::write::loss_notes::LossKind;
@@ -32,11 +33,11 @@ const ATTACHMENT: &str = "sinks";
 /// What this site reports about its sinks, and what the others do.
 #[derive(Default)]
 pub(crate) struct SinkReports {
-    own: Mutex<BTreeMap<SinkName, SinkReport>>,
+    own: Mutex<SmallMap<SinkName, SinkReport>>,
     /// The last attachment of each site, so that it is parsed only once.
-    heard: Mutex<BTreeMap<ClusterId, (Bytes, Vec<SinkReport>)>>,
+    heard: Mutex<SmallMap<ClusterId, (Bytes, Vec<SinkReport>)>>,
     /// The sinks to tell before a dead letter is dropped.
-    listeners: Mutex<BTreeMap<SinkName, DropListener>>,
+    listeners: Mutex<SmallMap<SinkName, DropListener>>,
 }
 
 fn encode<'a>(reports: impl Iterator<Item = &'a SinkReport>, with_progress: bool) -> Bytes {

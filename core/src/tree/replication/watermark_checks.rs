@@ -1,12 +1,11 @@
 //! Compares a receiver's watermarks with the local log, to detect that one of the two was restored from an older copy.
 
-use std::collections::BTreeMap;
-
 use crate::causal::{OriginMarks, Watermark};
 use crate::contract::Located;
 use crate::error::Error;
 use crate::id::{Hlc, Offset, OriginTag, PartitionId};
 use crate::record::{Block, Kind, PartitionRun, RecordView};
+use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 
 impl Tree {
@@ -77,7 +76,7 @@ impl Tree {
         }
         let mut at = self.0.storage.first_uncovered(origin, Some(&below));
         let end = self.0.applied.shown().next_lsn;
-        let mut found: BTreeMap<PartitionId, (Watermark, Hlc)> = BTreeMap::new();
+        let mut found: SmallMap<PartitionId, (Watermark, Hlc)> = SmallMap::new();
         while at < end && !wanted.is_empty() {
             let groups = self.0.applied.log.read(at, self.0.limits.read_bytes).await?;
             let blocks = groups.iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);

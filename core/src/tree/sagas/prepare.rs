@@ -1,7 +1,5 @@
 //! Adds a step to a saga.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
@@ -16,11 +14,12 @@ use crate::limits::{
 };
 use crate::record::Mutation;
 use crate::record::merged::{HiddenKey, ItemName, Part};
+use crate::small_map::SmallMap;
 use crate::tree::write::key_changes::KeyChanges;
 use crate::tree::{Batch, MergeOperation, Tree, TreeHome};
 
 /// The plans of one step, by the name of their tree.
-type Plans = BTreeMap<String, (Tree, Bytes)>;
+type Plans = SmallMap<String, (Tree, Bytes)>;
 
 impl Saga {
     /// Durably stores a step: a batch for each of one or more trees. Nothing becomes visible yet.

@@ -4,10 +4,11 @@
 //! and B's write reaches this site first. A's write then arrives, loses, and has not seen B's. That looks like a
 //! conflict unless the state remembers that B had seen it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use crate::causal::VersionVector;
 use crate::id::{Hlc, OriginTag, Version};
+use crate::small_map::SmallMap;
 
 /// The maximum number of steps, which take 16 bytes each. Without a step, a late write counts as a conflict.
 const MAX_STEPS: usize = 65_536;
@@ -23,7 +24,7 @@ struct Step {
 #[derive(Debug, Default)]
 pub(super) struct EarlyArrivals {
     /// Rising steps, by writer and by the origin whose writes it had seen.
-    steps: BTreeMap<(OriginTag, OriginTag), VecDeque<Step>>,
+    steps: SmallMap<(OriginTag, OriginTag), VecDeque<Step>>,
     count: usize,
 }
 

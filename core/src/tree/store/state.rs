@@ -27,7 +27,6 @@ mod totals;
 mod visible;
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -55,6 +54,7 @@ use crate::contract::stream_keys::{BEHIND_STREAMS, is_stream_data, is_stream_key
 use crate::dead_letters::Parked;
 use crate::id::{Lsn, OriginTag, Version};
 use crate::record::Interest;
+use crate::small_map::SmallMap;
 
 #[cfg(test)]
 thread_local! {
@@ -84,7 +84,7 @@ pub(crate) struct State {
     merged: Option<Box<MergedIndex>>,
     join_buffer: Vec<u8>,
     /// The writes that each origin is known to have seen. Filled only once there are merged values, and not stored.
-    dependencies: BTreeMap<OriginTag, VersionVector>,
+    dependencies: SmallMap<OriginTag, VersionVector>,
     ranges: RangeTombstones,
     superseded: Superseded,
     early_arrivals: EarlyArrivals,
@@ -122,7 +122,7 @@ impl State {
             totals: EntryTotals::default(),
             merged: None,
             join_buffer: Vec::new(),
-            dependencies: BTreeMap::new(),
+            dependencies: SmallMap::new(),
             ranges: RangeTombstones::default(),
             superseded: Superseded::default(),
             early_arrivals: EarlyArrivals::default(),

@@ -1,7 +1,7 @@
 //! Compares the state with a model that knows every write and picks the highest version, for any arrival order and with
 //! snapshots at any point.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
@@ -10,6 +10,7 @@ use super::state::image::{EntryImage, RangeImage};
 use crate::causal::VersionVector;
 use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, Mutation};
+use crate::small_map::SmallMap;
 
 const PARTITIONS: u16 = 4;
 const KEYS: u8 = 12;
@@ -44,7 +45,7 @@ fn arrivals() -> impl Strategy<Value = Vec<Write>> {
             .collect();
         writes.sort_by_key(|(place, write)| (*place, write.version));
         // What each origin sends stays in its order, in the places that the shuffle gave it.
-        let mut queues: BTreeMap<OriginTag, Vec<Write>> = BTreeMap::new();
+        let mut queues: SmallMap<OriginTag, Vec<Write>> = SmallMap::new();
         for (_, write) in &writes {
             queues.entry(write.version.origin).or_default().push(write.clone());
         }
@@ -56,7 +57,7 @@ fn arrivals() -> impl Strategy<Value = Vec<Write>> {
 
 /// Each write is a group of its own at the LSN of its place.
 fn groups(writes: &[Write]) -> Vec<Group> {
-    let mut offsets: BTreeMap<(OriginTag, PartitionId), Offset> = BTreeMap::new();
+    let mut offsets: SmallMap<(OriginTag, PartitionId), Offset> = SmallMap::new();
     let group = |(lsn, write): (u64, &Write)| {
         let Write { version, mutation } = write;
         let partition = PartitionId::of(&mutation.key, PARTITIONS);

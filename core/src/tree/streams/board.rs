@@ -1,6 +1,6 @@
 //! [`Streams`]: the in-memory state of the streams that are in use, and of the last few thousand unused ones.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -27,6 +27,7 @@ use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::latest::Latest;
 use crate::limits::StreamRule;
 use crate::record::{Group, Kind};
+use crate::small_map::SmallMap;
 use crate::tree::formats::consumer_keys::path_of_checkpoint;
 
 /// The number of slots that stay cached while unused, at about 1 KiB each. An HTTP append uses its stream only briefly,
@@ -160,7 +161,7 @@ pub(in crate::tree) struct Streams {
     has_other_sites: AtomicBool,
     /// The peers that have confirmed since the tree was opened that they have no writes of this site that are missing
     /// here, and whether each supports streams.
-    met: Mutex<BTreeMap<ClusterId, bool>>,
+    met: Mutex<SmallMap<ClusterId, bool>>,
     catch_up: OnceLock<CatchUpCheck>,
 }
 

@@ -1,6 +1,5 @@
 //! [`LossNotes`]: the losses that a tree has noticed, and that health reports until an operator accepts them.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use parking_lot::Mutex;
 use crate::error::Error;
 use crate::id::{Lsn, TreeName};
 use crate::meta::{MetaChange, MetaStore};
+use crate::small_map::SmallMap;
 
 /// What a note is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,10 +71,10 @@ const NAMES: [(LossKind, &str); 17] = [
 ];
 
 /// One line of text for the first loss of each kind.
-type Notes = BTreeMap<LossKind, String>;
+type Notes = SmallMap<LossKind, String>;
 
 /// The last loss of each kind that a replay has found, with its position in the log.
-pub(in crate::tree) type ReplayedLosses = BTreeMap<LossKind, (Lsn, String)>;
+pub(in crate::tree) type ReplayedLosses = SmallMap<LossKind, (Lsn, String)>;
 
 /// How much of a key or an unreadable line is shown.
 const SHOWN_CHARS: usize = 200;
@@ -109,7 +109,7 @@ impl std::fmt::Debug for LossNotes {
 
 impl LossNotes {
     /// Returns the description of the first loss of each kind.
-    pub fn all(&self) -> BTreeMap<LossKind, String> {
+    pub fn all(&self) -> SmallMap<LossKind, String> {
         self.current.lock().clone()
     }
 
@@ -117,7 +117,7 @@ impl LossNotes {
     ///
     /// # Errors
     /// Fails if the metadata cannot be written. The notes then stay.
-    pub async fn accept(&self, applied: Lsn) -> Result<BTreeMap<LossKind, String>, Error> {
+    pub async fn accept(&self, applied: Lsn) -> Result<SmallMap<LossKind, String>, Error> {
         let mut stored = self.stored.lock().await;
         let notes = {
             let current = self.current.lock();

@@ -1,6 +1,5 @@
 //! [`Site`]: a site with the trees `orders` and `stock`, whose peers are all reached through mailboxes.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +18,7 @@ use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
 use tidewire_core::reports::{PeerRole, ReportPolicy};
 use tidewire_core::sink::RetrySignal;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::DialTarget;
 use tidewire_core::tree::{Batch, Consistency, LogView, MergeMode, Tree, TreeConfig, TreeMetrics};
@@ -194,7 +194,7 @@ impl Site {
             server.enroll_tree(Applier::spawn_with_partners(tree, settings, &metrics, &partners).unwrap());
         }
         partners.introduce(None).await.unwrap();
-        let (senders, receivers) = (BTreeMap::new(), BTreeMap::new());
+        let (senders, receivers) = (SmallMap::new(), SmallMap::new());
         let mut run = Run { tasks, trees, coordinator, server, senders, receivers, held: Arc::default() };
         self.peers.iter().for_each(|peer| self.connect(&mut run, peer, &inlet, &metrics));
         run
@@ -329,9 +329,9 @@ pub(super) struct Run {
     pub(super) trees: Vec<Tree>,
     coordinator: Coordinator,
     pub(super) server: Server,
-    senders: BTreeMap<LinkKey, MailboxSender>,
-    receivers: BTreeMap<LinkKey, MailboxReceiver>,
-    held: Arc<Mutex<BTreeMap<LinkKey, Cursor>>>,
+    senders: SmallMap<LinkKey, MailboxSender>,
+    receivers: SmallMap<LinkKey, MailboxReceiver>,
+    held: Arc<Mutex<SmallMap<LinkKey, Cursor>>>,
 }
 
 impl Run {

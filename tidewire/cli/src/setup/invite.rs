@@ -3,7 +3,6 @@
 //! It changes nothing until every site has answered, because a missing one may have more trees or restricted peers.
 //! It then saves the profile, writes the folder and adds the peers. A second run skips the steps that are done.
 
-use std::collections::BTreeMap;
 use std::io::Write;
 
 use clap::Args;
@@ -13,6 +12,7 @@ use tidewire_cluster::config::Peer;
 use tidewire_cluster::retirement::RetirementStage;
 use tidewire_cluster::status::{HomeStatus, PeerSource};
 use tidewire_cluster::terminal::CommandFailure;
+use tidewire_core::small_map::SmallMap;
 
 use super::address::SiteAddress;
 use super::findings;
@@ -178,7 +178,7 @@ fn check_mesh(profile: &Profile, survey: &Survey) -> Result<(), CommandFailure> 
 
 /// Describes a retirement or a change of a home that has not reached every site.
 fn change_in_progress(survey: &Survey) -> Option<String> {
-    let mut homes = BTreeMap::new();
+    let mut homes = SmallMap::new();
     for SiteReport { site, detailed, .. } in &survey.reports {
         let announced = detailed
             .status

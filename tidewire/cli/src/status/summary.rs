@@ -1,11 +1,12 @@
 //! Shortens the status of a site with many trees to totals and the trees that need attention.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde::Deserialize;
 use serde_json::Value;
 use tidewire_cluster::status::{HealthProblem, PeerStatus, Status, TreeStatus};
+use tidewire_core::small_map::SmallMap;
 
 use super::has_open_batches;
 use crate::table::{bytes_for_people, counted};
@@ -21,7 +22,7 @@ const LISTED_PROBLEMS: usize = 3;
 pub(super) fn shorten(status: &mut Status, raw: &mut Value) -> String {
     let problems = Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default();
     shorten_reasons(&mut status.health.reasons, &problems);
-    let mut counts = BTreeMap::<&str, usize>::new();
+    let mut counts = SmallMap::<&str, usize>::new();
     for tree in problems.iter().filter_map(|problem| problem.subject.tree.as_deref()) {
         *counts.entry(tree).or_default() += 1;
     }
@@ -61,7 +62,7 @@ fn has_pending_work(tree: &TreeStatus) -> bool {
 
 /// Keeps the first reasons of each kind, so that a problem that every tree has does not bury the others.
 pub(super) fn shorten_reasons(reasons: &mut Vec<String>, problems: &[HealthProblem]) {
-    let (mut counts, mut hidden) = (BTreeMap::<_, usize>::new(), BTreeSet::new());
+    let (mut counts, mut hidden) = (SmallMap::<_, usize>::new(), BTreeSet::new());
     for problem in problems.iter().filter(|problem| problem.subject.tree.is_some()) {
         let count = counts.entry((&problem.kind, &problem.subject.peer)).or_default();
         *count += 1;

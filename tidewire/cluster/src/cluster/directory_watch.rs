@@ -3,7 +3,6 @@
 //! Writes to an open file succeed even after the file has lost its name, but the next start would not find them. A
 //! background task therefore compares the open files with their paths, which costs commits nothing.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -13,6 +12,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Lsn, TreeName};
 use tidewire_core::meta::RedbMeta;
 use tidewire_core::opaque::Opaque;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
 use super::handle::{Cluster, Inner, Meta};
@@ -110,7 +110,7 @@ impl Cluster {
     }
 
     /// Lists the open trees for check number `turn`. `ends` holds the end of each log at the previous check.
-    fn watched_trees(&self, turn: usize, ends: &mut BTreeMap<TreeName, Lsn>) -> Vec<WatchedTree> {
+    fn watched_trees(&self, turn: usize, ends: &mut SmallMap<TreeName, Lsn>) -> Vec<WatchedTree> {
         let before = std::mem::take(ends);
         let watched = self.trees().into_iter().enumerate().filter_map(|(index, tree)| {
             let (name, end) = (tree.identity().tree.clone(), tree.bounds().next);
@@ -124,7 +124,7 @@ impl Cluster {
 }
 
 async fn watch(inner: Weak<Opaque<Inner>>) {
-    let mut ends = BTreeMap::new();
+    let mut ends = SmallMap::new();
     for turn in (0..IDLE_CHECKS).cycle() {
         tokio::time::sleep(CHECK_EVERY).await;
         // Release the handle before waiting for the disk, so that dropping the last `Cluster` unlocks the directory.

@@ -18,6 +18,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::record::Interest;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
 use tidewire_core::wal::LogIdentity;
 
@@ -171,8 +172,8 @@ impl ShortenedLog {
 pub(super) struct LogEnds {
     /// The stored end of each log, or `None` if a loss is stored. The lock is held until a commit returns, so no end is
     /// stored for a deleted tree.
-    pub(super) stored: tokio::sync::Mutex<BTreeMap<TreeName, Option<Cursor>>>,
-    shortened: Mutex<BTreeMap<TreeName, ShortenedLog>>,
+    pub(super) stored: tokio::sync::Mutex<SmallMap<TreeName, Option<Cursor>>>,
+    shortened: Mutex<SmallMap<TreeName, ShortenedLog>>,
     pub(super) last_batches: Mutex<LastBatches>,
 }
 

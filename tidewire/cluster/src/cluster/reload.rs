@@ -1,6 +1,5 @@
 //! Applies a changed configuration while the cluster runs.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tokio::sync::MutexGuard;
 use tokio::time::timeout;
 
@@ -297,7 +297,7 @@ impl Cluster {
     async fn list_peers(&self, before: &[Peer], wanted: &[Peer], done: &mut Reloaded) -> Result<(), Error> {
         let links = &self.0.links;
         links.grant(wanted).await?;
-        let wanted: BTreeMap<&String, &Peer> = wanted.iter().map(|peer| (&peer.id, peer)).collect();
+        let wanted: SmallMap<&String, &Peer> = wanted.iter().map(|peer| (&peer.id, peer)).collect();
         for gone in before.iter().filter(|peer| !wanted.contains_key(&peer.id)) {
             let id = ClusterId::new(&gone.id)?;
             if links.listed(&id).is_some() {

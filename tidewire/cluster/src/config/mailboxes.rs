@@ -1,6 +1,5 @@
 //! Turns the `mailbox` setting of a peer into mailboxes and a secret.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use serde::de::DeserializeOwned;
 use tidewire_connectors::mailboxes::{DirMailbox, StoreMailbox};
 use tidewire_connectors::{InvalidSettings, text_file};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::small_map::SmallMap;
 use tidewire_mailbox::{Mailbox, Secret};
 use tidewire_site::store::validate_name;
 
@@ -32,9 +32,9 @@ const ADDRESS: &str = "address";
 pub(super) struct CustomMailboxes {
     types: Vec<PluginType<Arc<dyn Mailbox>>>,
     /// The mailboxes of the type `provided`, by address.
-    given: BTreeMap<String, Arc<dyn Mailbox>>,
+    given: SmallMap<String, Arc<dyn Mailbox>>,
     /// The secrets that replace `secret_file`, by peer.
-    secrets: BTreeMap<String, Vec<u8>>,
+    secrets: SmallMap<String, Vec<u8>>,
 }
 
 #[derive(Deserialize)]

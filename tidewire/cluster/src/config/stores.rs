@@ -1,11 +1,11 @@
 //! Turns the name of a store into a client, using `[stores.NAME]` or a store that the program provides.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use tidewire_connectors::stores::{self, StoreConfig};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::small_map::SmallMap;
 use tidewire_site::store::{NamedStore, Store};
 
 use super::plugins::{BuildResult, PluginType, hint, problem, quoted, settings};
@@ -19,7 +19,7 @@ const BUILT_IN: [&str; 5] = ["s3", "azure", "gcs", "postgres", "dir"];
 pub(super) struct CustomStores {
     types: Vec<PluginType<Arc<dyn Store>>>,
     /// Stores that the program has already created, by name.
-    given: BTreeMap<String, Arc<dyn Store>>,
+    given: SmallMap<String, Arc<dyn Store>>,
 }
 
 /// A valid `[stores.NAME]` section.

@@ -1,11 +1,11 @@
 //! Reads and validates the token files that the configuration names.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
 use tidewire_connectors::text_file;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::small_map::SmallMap;
 
 use super::access::AccessToken;
 use crate::config::{ClusterConfig, Role, TokenConfig};
@@ -75,7 +75,7 @@ fn read_secrets(key: &str, file: &Path, problems: &mut Vec<String>) -> Option<Ve
 
 /// Removes each secret that several tokens have, because its role is ambiguous.
 fn drop_shared_secrets(tokens: &mut [AccessToken], problems: &mut Vec<String>) {
-    let (mut owners, mut shared) = (BTreeMap::new(), Vec::new());
+    let (mut owners, mut shared) = (SmallMap::new(), Vec::new());
     for (index, token) in tokens.iter().enumerate() {
         for secret in &token.secrets {
             if let Some(other) = owners.insert(secret, index).filter(|other| *other != index) {

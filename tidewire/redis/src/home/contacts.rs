@@ -1,11 +1,11 @@
 //! [`HomeContacts`]: what the connections of a site share while they look for homes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, TreeHome};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -17,9 +17,9 @@ const FAILURE_KEPT: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub(crate) struct HomeContacts {
-    dials: Mutex<BTreeMap<ClusterId, Arc<Semaphore>>>,
+    dials: Mutex<SmallMap<ClusterId, Arc<Semaphore>>>,
     /// By database: the home that a client has last waited for in vain, when, and why.
-    failures: Mutex<BTreeMap<usize, (ClusterId, Instant, String)>>,
+    failures: Mutex<SmallMap<usize, (ClusterId, Instant, String)>>,
 }
 
 impl HomeContacts {

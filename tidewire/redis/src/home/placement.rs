@@ -1,11 +1,11 @@
 //! [`Placement`]: decides whether a connection's commands run on this site, and when they no longer can.
 
-use std::collections::BTreeMap;
 use std::task::Context;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tidewire_core::id::Incarnation;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, TreeHome};
 
 use crate::commands::{Access, Command, glob};
@@ -77,7 +77,7 @@ pub(crate) struct Placement {
     /// Why the home was not reached. The rest of a pipeline gets this reply without waiting again.
     pub(crate) failure: Option<CommandError>,
     /// For each database that the connection has used here, a future that completes once when its home leaves.
-    used: BTreeMap<usize, (Incarnation, BoxFuture<'static, ()>)>,
+    used: SmallMap<usize, (Incarnation, BoxFuture<'static, ()>)>,
 }
 
 impl Placement {

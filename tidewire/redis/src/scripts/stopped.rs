@@ -1,12 +1,12 @@
 //! [`StoppedScripts`]: reports scripts that have exceeded a limit, because job frameworks hide such errors in failed jobs.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_cluster::config::Role;
 use tidewire_cluster::status::{HealthProblem, ProblemSubject, problem_kinds};
+use tidewire_core::small_map::SmallMap;
 use tokio::time::Instant;
 
 use super::cache::Script;
@@ -19,7 +19,7 @@ const ADVICE: &str = "make the script do less at once. In BullMQ, repeat `queue.
 
 /// The latest stopped script of each database.
 #[derive(Default)]
-pub(crate) struct StoppedScripts(Mutex<BTreeMap<usize, (Instant, HealthProblem)>>);
+pub(crate) struct StoppedScripts(Mutex<SmallMap<usize, (Instant, HealthProblem)>>);
 
 impl StoppedScripts {
     pub(super) fn note(&self, client: &Client, script: &Script, reason: impl Display) {

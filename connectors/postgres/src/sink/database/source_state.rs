@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tidewire_connectors_base::internal::is_consistent;
 use tidewire_core::error::SinkError;
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::SourceRecord;
 use tidewire_source::SourceObserver;
 
@@ -24,7 +25,7 @@ struct SiteState {
 
 #[derive(Clone)]
 pub(super) struct SourceState {
-    sites: BTreeMap<ClusterId, SiteState>,
+    sites: SmallMap<ClusterId, SiteState>,
     pub(super) observer: SourceObserver,
 }
 
@@ -38,7 +39,7 @@ fn site_of(name: &[u8]) -> Result<ClusterId, SinkError> {
 
 impl SourceState {
     pub(super) fn new(here: &ClusterId, stored: &BTreeMap<String, StoredSite>) -> Result<Self, SinkError> {
-        let mut state = Self { sites: BTreeMap::new(), observer: SourceObserver::new(here.clone()) };
+        let mut state = Self { sites: SmallMap::new(), observer: SourceObserver::new(here.clone()) };
         for (name, StoredSite { record_base64, version, applied }) in stored {
             let record =
                 record_base64.as_ref().map(|text| Bytes::from(STANDARD.decode(text).unwrap_or_default()));

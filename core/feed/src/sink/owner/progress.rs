@@ -11,6 +11,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, Version};
 use crate::limits::{MAX_KNOWN_CLUSTERS, MAX_PARTITIONS};
 use crate::record::{Group, Interest};
+use crate::small_map::SmallMap;
 
 /// The most unsettled spans that are listed. With more, the progress counts as incomplete.
 pub(super) const MAX_UNSETTLED: usize = 1_000;
@@ -79,7 +80,7 @@ pub struct SinkProgress {
     /// Whether the watermarks are not exact, for example while snapshot rows are delivered. A successor then delivers
     /// the whole tree.
     pub(super) is_incomplete: bool,
-    pub(super) origins: BTreeMap<OriginTag, Passed>,
+    pub(super) origins: SmallMap<OriginTag, Passed>,
     /// Writes below the watermarks that a successor must deliver, such as dead letters.
     pub(super) unsettled: BTreeSet<Span>,
     /// The unsettled writes that were delivered, with the keys that a successor must still correct. These are range
@@ -92,7 +93,7 @@ pub struct SinkProgress {
 impl SinkProgress {
     /// Creates the progress of a sink that has passed nothing.
     pub(super) fn new(author: SinkOwner, series: u64) -> Self {
-        let (origins, unsettled, left_out) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+        let (origins, unsettled, left_out) = (SmallMap::new(), BTreeSet::new(), BTreeMap::new());
         Self {
             author,
             series,

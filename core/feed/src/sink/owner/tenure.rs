@@ -1,6 +1,6 @@
 //! [`SinkTenure`]: the time during which this site owns a sink, as the pump and the sink see it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,6 +19,7 @@ use crate::cursors::consumer_of;
 use crate::error::{Error, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
 use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber, TreeTag};
+use crate::small_map::SmallMap;
 
 /// The ownership under which a run delivers, in [`SinkContext::tenure`](crate::sink::SinkContext::tenure).
 ///
@@ -30,7 +31,7 @@ pub struct SinkTenure {
     inherited: Option<Inherited>,
     ledger: Mutex<ProgressLedger>,
     /// The incarnation of each origin's log.
-    incarnations: Mutex<BTreeMap<OriginTag, Incarnation>>,
+    incarnations: Mutex<SmallMap<OriginTag, Incarnation>>,
 }
 
 impl std::fmt::Debug for SinkTenure {

@@ -1,6 +1,5 @@
 //! [`MemNetwork`]: the network that the sites of one simulation share, and its fault controls.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -14,6 +13,7 @@ use super::transport::MemTransport;
 use crate::error::{LinkError, LinkErrorKind};
 use crate::id::ClusterId;
 use crate::random::Random;
+use crate::small_map::SmallMap;
 use crate::transport::link::Link;
 
 /// Bytes that may be on the way in one direction of a link; a single larger frame passes alone.
@@ -27,8 +27,8 @@ pub(super) struct NetworkState {
     pub(super) random: Random,
     window: usize,
     default_wire: Wire,
-    wires: BTreeMap<(ClusterId, ClusterId), Wire>,
-    pub(super) listeners: BTreeMap<ClusterId, (u64, mpsc::Sender<Link>)>,
+    wires: SmallMap<(ClusterId, ClusterId), Wire>,
+    pub(super) listeners: SmallMap<ClusterId, (u64, mpsc::Sender<Link>)>,
     pipes: Vec<Weak<Pipe>>,
     pub(super) next_number: u64,
 }
@@ -52,8 +52,8 @@ impl MemNetwork {
             random: random.fork(),
             window: WINDOW_BYTES,
             default_wire: Wire::default(),
-            wires: BTreeMap::new(),
-            listeners: BTreeMap::new(),
+            wires: SmallMap::new(),
+            listeners: SmallMap::new(),
             pipes: Vec::new(),
             next_number: 0,
         };

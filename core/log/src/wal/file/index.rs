@@ -1,6 +1,5 @@
 //! [`SegmentIndex`], the in-memory index of the groups and partitions in one segment.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -12,6 +11,7 @@ use crate::disk::DiskFile;
 use crate::id::{GroupSequence, Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::{FramedBlock, Group, Kind};
+use crate::small_map::SmallMap;
 
 /// A group whose place is remembered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub(super) struct Extent {
     pub(super) slot: u32,
 }
 
-pub(super) type Extents = BTreeMap<(OriginTag, PartitionId), Extent>;
+pub(super) type Extents = SmallMap<(OriginTag, PartitionId), Extent>;
 
 /// The contents of a segment: kept while it is written, and stored in its footer.
 #[derive(Clone, Debug, PartialEq, Eq)]

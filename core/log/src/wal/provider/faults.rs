@@ -1,6 +1,5 @@
 //! [`WalFaults`]: the faults that a [`FaultyStorage`](crate::wal::FaultyStorage) injects.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use super::completion::Completion;
 use crate::error::StorageErrorKind;
 use crate::random::Random;
 use crate::record::Group;
+use crate::small_map::SmallMap;
 
 /// A kind of call to a log provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,10 +52,10 @@ pub(super) enum Hanging {
 
 #[derive(Default)]
 struct WalPlan {
-    counts: BTreeMap<WalCall, u64>,
-    scripted: BTreeMap<(WalCall, u64), WalFault>,
-    always: BTreeMap<WalCall, WalFault>,
-    chances: BTreeMap<WalCall, f64>,
+    counts: SmallMap<WalCall, u64>,
+    scripted: SmallMap<(WalCall, u64), WalFault>,
+    always: SmallMap<WalCall, WalFault>,
+    chances: SmallMap<WalCall, f64>,
     latency: (Duration, Duration),
     hanging: Vec<Hanging>,
     /// Raised by every release.

@@ -1,6 +1,5 @@
 //! [`MemSource`], which keeps logs in memory, so that tests of code built on a tree need no disk for them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -10,6 +9,7 @@ use super::identity::LogIdentity;
 use super::memory::MemStorage;
 use crate::error::StorageError;
 use crate::id::{Lsn, TreeName};
+use crate::small_map::SmallMap;
 use crate::wal::{FoundLog, LogSource, LogStart, Visitor, WalStorage};
 
 /// An in-memory [`LogSource`] for any number of trees.
@@ -19,7 +19,7 @@ use crate::wal::{FoundLog, LogSource, LogStart, Visitor, WalStorage};
 #[derive(Clone)]
 pub struct MemSource {
     in_flight: usize,
-    logs: Arc<Mutex<BTreeMap<TreeName, (LogIdentity, MemStorage)>>>,
+    logs: Arc<Mutex<SmallMap<TreeName, (LogIdentity, MemStorage)>>>,
 }
 
 impl std::fmt::Debug for MemSource {

@@ -12,6 +12,7 @@ use crate::causal::OriginMarks;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{ClusterId, GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::record::Group;
+use crate::small_map::SmallMap;
 use crate::wal::read::filter::Filter;
 use crate::wal::read::selection::{PartitionExtent, PartitionKey, Selection};
 
@@ -25,7 +26,7 @@ struct MemGroups {
     first: Lsn,
     next: Lsn,
     origins: BTreeMap<OriginTag, (ClusterId, Incarnation)>,
-    trimmed_ends: BTreeMap<(OriginTag, PartitionId), Offset>,
+    trimmed_ends: SmallMap<(OriginTag, PartitionId), Offset>,
     trimmed: (u64, u64),
     /// Who may write: the one who took the log over last.
     owner: u64,

@@ -1,9 +1,8 @@
 //! Decides which sites evict, and whether a source or a sink on any site forbids it.
 
-use std::collections::BTreeMap;
-
 use crate::id::ClusterId;
 use crate::reports::SiteReport;
+use crate::small_map::SmallMap;
 use crate::tree::{Tree, TreeHome};
 
 /// The name of the attachment to a site's report.
@@ -55,7 +54,7 @@ impl EvictionTerms {
 }
 
 /// Returns the sites that evict, with their terms. A home evicts alone.
-pub(super) fn evicting_sites(tree: &Tree) -> BTreeMap<ClusterId, EvictionTerms> {
+pub(super) fn evicting_sites(tree: &Tree) -> SmallMap<ClusterId, EvictionTerms> {
     let received = tree.0.reports.received();
     let others = received.iter().map(|it| (it.report.site.clone(), EvictionTerms::of(&it.report)));
     let own = (tree.0.identity.cluster.clone(), tree.0.evictor.terms.get());

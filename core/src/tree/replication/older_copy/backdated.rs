@@ -10,6 +10,7 @@ use crate::error::Error;
 use crate::id::{Hlc, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Block, Interest};
+use crate::small_map::SmallMap;
 use crate::tree::Tree;
 use crate::tree::store::Entry;
 
@@ -59,7 +60,7 @@ impl Tree {
         interest: &Interest,
     ) -> Result<BTreeSet<PartitionId>, Error> {
         // For each partition in which the peer lacks writes, the timestamp of the last one that it has.
-        let mut behind = BTreeMap::new();
+        let mut behind = SmallMap::new();
         for (partition, here) in self.own_marks().iter() {
             let theirs = held.map(|marks| marks.get(partition)).unwrap_or_default();
             let is_known = theirs.hlc != Hlc::ZERO || theirs.next == Offset::ZERO;

@@ -1,7 +1,8 @@
 //! [`SeedBook`]: the seed state of an open tree, which consists of the stored record and some in-memory state.
 
+use crate::small_map::SmallMap;
 use crate::tree::SeedWish;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -39,9 +40,9 @@ pub(crate) struct SeedBook {
     /// The offsets that were covered when the interest was widened. The sender of a seed must cover them too.
     owed: Mutex<Watermarks>,
     /// The partitions in which each sender is behind, and when that was first noticed.
-    lacks: Mutex<BTreeMap<String, Vec<(Owed, u64)>>>,
+    lacks: Mutex<SmallMap<String, Vec<(Owed, u64)>>>,
     /// The senders that lack trimmed writes of this site, and whether an operator has accepted their seed anyway.
-    pub(super) stranded: Mutex<BTreeMap<String, bool>>,
+    pub(super) stranded: Mutex<SmallMap<String, bool>>,
     /// Held while the record is changed on the local disk.
     storing: Mutex<()>,
     /// Held while the record is changed through the mirror.

@@ -1,13 +1,12 @@
 //! [`Floors`]: for each origin, the offsets below which the log may lack records because they arrived in a seed.
 
-use std::collections::BTreeMap;
-
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::id::{Offset, OriginTag, PartitionId};
+use crate::small_map::SmallMap;
 
 /// For each origin and partition, the mark below which records may be missing in the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::tree) struct Floors(BTreeMap<(OriginTag, PartitionId), Watermark>);
+pub(in crate::tree) struct Floors(SmallMap<(OriginTag, PartitionId), Watermark>);
 
 impl Floors {
     /// Returns the floors of a site that covers `mine` and imports a seed that covers `theirs`.

@@ -1,10 +1,9 @@
 //! [`Barrier`]: decides when this site has everything that the others wrote before they received one of its writes.
 
-use std::collections::BTreeMap;
-
 use crate::causal::VersionVector;
 use crate::id::{ClusterId, Version};
 use crate::reports::SiteView;
+use crate::small_map::SmallMap;
 
 /// The wait for all sites to confirm one write of this site. Does no I/O.
 #[derive(Debug)]
@@ -12,12 +11,12 @@ pub(super) struct Barrier {
     write: Version,
     /// For each site that has the write, the newest writes that it had when it first said so. Later reports are ignored,
     /// because this site would never catch up with those of a busy one.
-    confirmed: BTreeMap<ClusterId, VersionVector>,
+    confirmed: SmallMap<ClusterId, VersionVector>,
 }
 
 impl Barrier {
     pub(super) fn new(write: Version) -> Self {
-        Self { write, confirmed: BTreeMap::new() }
+        Self { write, confirmed: SmallMap::new() }
     }
 
     /// Returns whether the barrier is passed, given the other sites and the writes that this site has.
@@ -67,7 +66,7 @@ mod tests {
                 as_of: Hlc::ZERO,
                 copy: copy.clone(),
                 newest: up_to(&other, wrote),
-                attachments: BTreeMap::new(),
+                attachments: std::collections::BTreeMap::new(),
             };
             SiteView { site: other.clone(), copy: Some(copy), report: Some(Arc::new(report)), linked: true }
         };

@@ -6,7 +6,7 @@
 //! seed from it. Until then, the site also closes no new timestamps, so that no peer takes the missing writes for
 //! deleted or impossible.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -15,6 +15,7 @@ use tidewire_core::cursors::Consumer;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::meta::MetaChange;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
@@ -27,7 +28,7 @@ use crate::cluster::peers::links::{Links, PEER};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The trees that were seeded, with the time at which their peers were contacted again.
-type SeededTrees = BTreeMap<TreeName, Option<Instant>>;
+type SeededTrees = SmallMap<TreeName, Option<Instant>>;
 
 /// The value of [`RESTORED`] once the site has started. Every restore writes another value.
 const STARTED: &str = "started";

@@ -8,7 +8,7 @@
 //! A peer that cannot be reached only causes a notice, because that is the normal state of a sealed site. The notice is
 //! stored, and the same two commands end it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::MetaChange;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
@@ -33,10 +34,10 @@ const UNCHECKED: &str = "unchecked_seals/";
 #[derive(Debug)]
 pub(super) struct OldSeals {
     /// The number of this site's own records in each tree at the start.
-    records: BTreeMap<TreeName, u64>,
+    records: SmallMap<TreeName, u64>,
     sites: BTreeSet<ClusterId>,
     /// Why the seal of a site may be outdated. This is kept if the site becomes unreachable again.
-    doubts: BTreeMap<ClusterId, String>,
+    doubts: SmallMap<ClusterId, String>,
     /// The sites that the last check could not ask.
     unasked: BTreeSet<ClusterId>,
     /// Whether the sites have been asked since the last wait for anything else.
@@ -50,7 +51,7 @@ impl OldSeals {
         Self {
             records: cluster.trees().iter().map(records).collect(),
             sites: excluded_sites(cluster),
-            doubts: BTreeMap::new(),
+            doubts: SmallMap::new(),
             unasked: BTreeSet::new(),
             is_checked: false,
         }
@@ -193,7 +194,7 @@ enum SealAnswer {
 }
 
 /// Asks whether `site` has writes of this site that the backup lacks.
-async fn ask(cluster: &Cluster, site: &ClusterId, records: &BTreeMap<TreeName, u64>) -> SealAnswer {
+async fn ask(cluster: &Cluster, site: &ClusterId, records: &SmallMap<TreeName, u64>) -> SealAnswer {
     let mut answer = SealAnswer::Unknown;
     for tree in cluster.trees() {
         let name = &tree.identity().tree;

@@ -5,10 +5,10 @@
 //! So the request is repeated. Usually it does not help, and each attempt copies the whole tree and makes its readers
 //! start over.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tokio::time::Instant;
 
 const FIRST_DELAY: Duration = Duration::from_secs(15);
@@ -18,9 +18,9 @@ const LONGEST_DELAY: Duration = Duration::from_mins(10);
 #[derive(Default)]
 pub(super) struct SeedRetries {
     /// For each tree, the time of its last retry and the delay until the next one.
-    delays: BTreeMap<TreeName, (Instant, Duration)>,
+    delays: SmallMap<TreeName, (Instant, Duration)>,
     /// When each peer was last asked, and how many of its own writes the tree had then.
-    requests: BTreeMap<(TreeName, ClusterId), (Instant, u64)>,
+    requests: SmallMap<(TreeName, ClusterId), (Instant, u64)>,
 }
 
 impl SeedRetries {

@@ -1,6 +1,5 @@
 //! [`CertificateWatch`]: collects the reports on all certificates in use, and reads their files again.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -10,6 +9,7 @@ use tidewire_connectors::tls::{CertificateReport, ChainRole, DefectKind, Expiry,
 use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::metrics::Labels;
 use tidewire_core::opaque::Opaque;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::BackgroundLoop;
 
 use super::sink_files::{Reread, WatchedSinkFiles};
@@ -32,7 +32,7 @@ pub(in crate::cluster) struct CertificateWatch {
     pub(in crate::cluster) https: Mutex<Option<Arc<dyn Renewable>>>,
     /// The certificate of the Redis port.
     pub(in crate::cluster) redis: Mutex<Option<Arc<dyn Renewable>>>,
-    sinks: Mutex<BTreeMap<SinkKey, WatchedSinkFiles>>,
+    sinks: Mutex<SmallMap<SinkKey, WatchedSinkFiles>>,
     /// Polling starts with the first sink that has files, so that other sites have no timer for it.
     is_polling: AtomicBool,
     /// The labels of the gauges at the last scrape.
@@ -184,7 +184,7 @@ impl Cluster {
     pub(in crate::cluster) fn show_certificates(&self) {
         let now_ms = self.0.links.wall.now_millis();
         let mut gauges =
-            BTreeMap::from_iter(self.0.links.certificate_seconds_left().map(|left| (Vec::new(), left)));
+            SmallMap::from_iter(self.0.links.certificate_seconds_left().map(|left| (Vec::new(), left)));
         for (usage, report) in self.certificate_reports() {
             let first = report.expiries.iter().map(|expiry| seconds_left(expiry.expires_ms, now_ms)).min();
             gauges.extend(first.map(|left| (usage.labels(), left)));

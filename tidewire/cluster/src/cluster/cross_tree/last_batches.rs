@@ -3,10 +3,11 @@
 //! The surviving part names the other trees, and each is checked when it opens. Until then, the check is stored with the
 //! end of the log that has the part.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Hlc, Lsn, TreeName, TreeTag};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
 use crate::cluster::handle::Cluster;
@@ -16,11 +17,11 @@ use crate::cluster::log_ends::parse_pair;
 #[derive(Default)]
 pub(in crate::cluster) struct LastBatches {
     /// The newest local write of each tree when it was first opened, before it could write anything.
-    newest_writes: BTreeMap<TreeTag, Hlc>,
+    newest_writes: SmallMap<TreeTag, Hlc>,
     /// The trees whose logs have been read.
     searched: BTreeSet<TreeTag>,
     /// For each tree that has yet to be checked, the trees that have a batch with it, and the HLC of the last one.
-    expected: BTreeMap<TreeTag, Vec<(TreeTag, Hlc)>>,
+    expected: SmallMap<TreeTag, Vec<(TreeTag, Hlc)>>,
 }
 
 impl LastBatches {

@@ -1,11 +1,12 @@
 //! Describes what batches across trees are waiting for, for the status and for health.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tidewire_applier::RefusalCause;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Hlc, OriginTag, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
 
@@ -81,7 +82,7 @@ impl Cluster {
     /// Tells each applier which peers do not have its tree. Such a peer never connects, so only the shippers find out.
     pub(in crate::cluster) fn note_peers_without_trees(&self) {
         let state = self.0.links.state.lock();
-        let mut peers = BTreeMap::<&TreeName, BTreeSet<OriginTag>>::new();
+        let mut peers = SmallMap::<&TreeName, BTreeSet<OriginTag>>::new();
         for ((peer, tree), shipper) in &state.shippers {
             if let Some(ShipError::Refused { kind, detail, .. }) = shipper.failure()
                 && kind == "unknown_tree"
@@ -97,8 +98,8 @@ impl Cluster {
 
     /// Returns the trees that lack writes of `origin` which may complete batches that a seed has brought. Each has the HLC
     /// up to which it needs them.
-    pub(in crate::cluster) fn trees_behind_seeds(&self, origin: OriginTag) -> BTreeMap<TreeName, Hlc> {
-        let (trees, mut behind) = (self.trees(), BTreeMap::<TreeName, Hlc>::new());
+    pub(in crate::cluster) fn trees_behind_seeds(&self, origin: OriginTag) -> SmallMap<TreeName, Hlc> {
+        let (trees, mut behind) = (self.trees(), SmallMap::<TreeName, Hlc>::new());
         for seeded in &trees {
             let Some(needed) = seeded.seeded_ahead().map(|ahead| ahead.get(origin)) else { continue };
             let mut sharing = seeded.partners();

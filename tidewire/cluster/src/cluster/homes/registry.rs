@@ -1,6 +1,5 @@
 //! [`TreeHomes`]: the keeper of each open tree, and the tasks that run them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +7,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::Latest;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, TreeHome};
 use tokio::time::sleep;
 
@@ -27,7 +27,7 @@ pub(in crate::cluster) fn home_key(tree: &str) -> String {
 
 /// The homes of a site's trees.
 pub(in crate::cluster) struct TreeHomes {
-    keepers: Mutex<BTreeMap<String, Arc<HomeKeeper>>>,
+    keepers: Mutex<SmallMap<String, Arc<HomeKeeper>>>,
     /// Signalled when the settings change.
     changed: Latest<()>,
 }

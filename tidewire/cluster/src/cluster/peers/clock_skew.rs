@@ -1,9 +1,10 @@
 //! Decides whether the local clock is the likely cause when links are refused for clock skew. Does no I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_applier::RefusalCause;
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 
 use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
 
@@ -15,7 +16,7 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Heal
     let problem = |description: String| {
         HealthProblem::new(problem_kinds::CLOCK_SKEWED, ProblemSubject::site(), description)
     };
-    let (mut refuse, mut refused, mut talk) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut refuse, mut refused, mut talk) = (SmallMap::new(), BTreeSet::new(), BTreeSet::new());
     for link in links {
         let reason = link.reason.as_deref();
         match (link.state, reason.and_then(|reason| Some((whose(reason)?, reason)))) {

@@ -6,7 +6,7 @@
 //!
 //! While a new site lacks data, it creates no streams or consumers, because they could compete with existing ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use tidewire_applier::{Applier, RefusalCause};
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::MetaChange;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
 use tokio::time::Instant;
@@ -39,7 +40,7 @@ pub(in crate::cluster) struct FirstCatchUp(Mutex<Option<CatchUpState>>);
 struct CatchUpState {
     /// The peers in the marker. The site is unready while there are none.
     given_up: BTreeSet<ClusterId>,
-    timers: BTreeMap<(ClusterId, TreeName), LinkTimers>,
+    timers: SmallMap<(ClusterId, TreeName), LinkTimers>,
 }
 
 struct LinkTimers {
@@ -69,7 +70,7 @@ impl Cluster {
         let Some(marker) = self.0.meta.store().get(CATCHING_UP).await? else { return Ok(()) };
         let names = String::from_utf8_lossy(&marker);
         let given_up = names.split_whitespace().filter_map(|name| ClusterId::new(name).ok()).collect();
-        *self.0.first_catch_up.0.lock() = Some(CatchUpState { given_up, timers: BTreeMap::new() });
+        *self.0.first_catch_up.0.lock() = Some(CatchUpState { given_up, timers: SmallMap::new() });
         self.mark_appliers();
         Ok(())
     }
@@ -208,13 +209,13 @@ impl Cluster {
     }
 
     /// Returns the peers that the site has not caught up with, each with its most pressing tree.
-    fn awaited_peers(&self) -> BTreeMap<ClusterId, HealthProblem> {
-        let mut awaited: BTreeMap<ClusterId, HealthProblem> = BTreeMap::new();
+    fn awaited_peers(&self) -> SmallMap<ClusterId, HealthProblem> {
+        let mut awaited: SmallMap<ClusterId, HealthProblem> = SmallMap::new();
         if self.0.first_catch_up.0.lock().is_none() {
             return awaited;
         }
         let (incoming, links, now) = (self.0.links.incoming_trees(), self.0.links.status(), Instant::now());
-        let links: BTreeMap<_, _> = links
+        let links: SmallMap<_, _> = links
             .iter()
             .map(|link| ((link.id.as_str(), link.tree.as_str(), link.direction == Direction::Send), link))
             .collect();

@@ -1,7 +1,6 @@
 //! [`FlowControl`] holds the rate limits and latency probes for each peer. [`PeerFreshness`] tracks how far
 //! this site lags behind each peer.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -9,6 +8,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_shipper::{RateLimit, Settings};
 
@@ -17,9 +17,9 @@ use crate::config::{Peer, TreeConfig};
 
 /// The configuration of the flow on links.
 pub(in crate::cluster) struct FlowControl {
-    latency_probes: Mutex<BTreeMap<String, Duration>>,
+    latency_probes: Mutex<SmallMap<String, Duration>>,
     /// One limit for each peer, over the links of all trees.
-    rates: Mutex<BTreeMap<ClusterId, RateLimit>>,
+    rates: Mutex<SmallMap<ClusterId, RateLimit>>,
 }
 
 impl FlowControl {

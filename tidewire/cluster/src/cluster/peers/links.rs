@@ -1,6 +1,5 @@
 //! [`Links`]: runs the sending and receiving sides of replication for all trees and peers.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,6 +17,7 @@ use tidewire_core::meta::MetaStore;
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::sink::RetrySignal;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Transport};
 use tidewire_core::tree::Tree;
@@ -68,12 +68,12 @@ struct PendingShipper {
 #[derive(Default)]
 pub(in crate::cluster) struct LinksState {
     pub(in crate::cluster) roll: PeerRegistry,
-    pub(in crate::cluster) trees: BTreeMap<TreeName, ReplicatedTree>,
-    pub(in crate::cluster) shippers: BTreeMap<(ClusterId, TreeName), ShipperHandle>,
+    pub(in crate::cluster) trees: SmallMap<TreeName, ReplicatedTree>,
+    pub(in crate::cluster) shippers: SmallMap<(ClusterId, TreeName), ShipperHandle>,
     /// The links that this site last described in its reports, by tree.
     pub(super) reported_links: super::site_links::LinkLists,
     /// The names that prove each peer, as they are now.
-    pub(super) proofs: BTreeMap<ClusterId, Arc<Latest<CertificateNames>>>,
+    pub(super) proofs: SmallMap<ClusterId, Arc<Latest<CertificateNames>>>,
     /// Whether the registry contains every peer from before this start.
     pub(super) complete: bool,
     /// The names of all peers, for the answers to a Hello.
@@ -429,7 +429,7 @@ impl Links {
 
 /// Registers the consumers of these links in one transaction per tree, because each transaction costs a sync.
 async fn register(missing: &[PendingShipper]) -> Result<(), Error> {
-    let mut trees: BTreeMap<&TreeName, (&Registry, Vec<String>)> = BTreeMap::new();
+    let mut trees: SmallMap<&TreeName, (&Registry, Vec<String>)> = SmallMap::new();
     for PendingShipper { peer, enrolled, .. } in missing {
         let of_tree = trees.entry(&enrolled.tree.identity().tree);
         of_tree.or_insert_with(|| (enrolled.cursors.as_ref(), Vec::new())).1.push(consumer(peer));

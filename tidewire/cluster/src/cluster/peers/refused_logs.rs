@@ -8,7 +8,6 @@
 //! The refusal is stored, because the peer may be down after a restart. It ends when that peer accepts the log or is no
 //! longer sent the tree.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::meta::MetaChange;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
@@ -33,7 +33,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// The refusal of each tree that has one.
 #[derive(Default)]
-pub(super) struct RefusedLogs(Mutex<BTreeMap<TreeName, RefusedLog>>);
+pub(super) struct RefusedLogs(Mutex<SmallMap<TreeName, RefusedLog>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct RefusedLog {
@@ -73,7 +73,7 @@ enum PeerAnswer {
 struct LogStanding {
     incarnation: Incarnation,
     /// The peers that the tree is sent to.
-    answers: BTreeMap<ClusterId, PeerAnswer>,
+    answers: SmallMap<ClusterId, PeerAnswer>,
     can_be_seeded: bool,
 }
 
@@ -317,7 +317,7 @@ impl Cluster {
     pub(in crate::cluster) fn watch_refused_logs(&self) {
         let inner = Arc::downgrade(&self.0);
         let rounds = async move {
-            let mut unstored = BTreeMap::new();
+            let mut unstored = SmallMap::new();
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let changes = cluster.0.links.changes.follow();
@@ -338,7 +338,7 @@ impl Cluster {
     }
 
     /// Applies the current answers, and adds the changes to `unstored`. Returns whether any log is refused.
-    fn update_refused_logs(&self, unstored: &mut BTreeMap<TreeName, MetaChange>) -> bool {
+    fn update_refused_logs(&self, unstored: &mut SmallMap<TreeName, MetaChange>) -> bool {
         let (links, is_restoring, mut is_refused) = (&self.0.links, self.catching_up().is_some(), false);
         for enrolled in links.enrolled() {
             let (tree, name) = (&enrolled.tree, &enrolled.tree.identity().tree);

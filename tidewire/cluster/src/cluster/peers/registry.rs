@@ -4,13 +4,14 @@
 //! by an admin command and stored in the metadata. Whether a peer is paused or sealed is stored for both
 //! kinds. A change takes effect only after it has been stored.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Members;
 
 use crate::config::Peer;
@@ -55,7 +56,7 @@ impl PeerEntry {
 
 /// All known clusters, by name.
 #[derive(Clone, Debug, Default)]
-pub(in crate::cluster) struct PeerRegistry(BTreeMap<ClusterId, PeerEntry>);
+pub(in crate::cluster) struct PeerRegistry(SmallMap<ClusterId, PeerEntry>);
 
 impl PeerRegistry {
     /// Loads the stored peers.
@@ -63,7 +64,7 @@ impl PeerRegistry {
     /// # Errors
     /// When the metadata cannot be read.
     pub(in crate::cluster) async fn read(meta: &dyn MetaStore) -> Result<Self, Error> {
-        let mut roll = BTreeMap::new();
+        let mut roll = SmallMap::new();
         for (key, value) in meta.list(PREFIX).await? {
             let read =
                 std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<StoredPeer>(text).ok());

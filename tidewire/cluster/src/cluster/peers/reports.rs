@@ -13,6 +13,7 @@ use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::reports::{PeerRole, ReportPolicy};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
 use super::links::Links;
@@ -128,7 +129,7 @@ pub(super) fn keep_reporting(
     shown
 }
 
-async fn store_support(meta: &dyn MetaStore, tree: &Tree, mut stored: BTreeMap<ClusterId, BTreeSet<String>>) {
+async fn store_support(meta: &dyn MetaStore, tree: &Tree, mut stored: SmallMap<ClusterId, BTreeSet<String>>) {
     let (prefix, mut changes) = (prefix(tree), tree.follow_peer_support());
     loop {
         let support = changes.get_and_mark_seen();

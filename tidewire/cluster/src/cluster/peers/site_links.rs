@@ -4,10 +4,11 @@
 //! A working link is reported without its lag, and a reason is not updated if only its figures change. An attachment
 //! therefore changes rarely, and idle sites stay silent.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::id::{ClusterId, Version};
 use tidewire_core::reports::{Neighbors, Presence, SiteReport};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{LinkReport, LinkReports};
 use tidewire_core::tree::Tree;
 
@@ -29,10 +30,10 @@ const CLOSED: [PeerState; 4] =
     [PeerState::Connecting, PeerState::Paused, PeerState::Refused, PeerState::FellOff];
 
 /// The links that each site has described, by the name of the site or tree.
-pub(in crate::cluster) type LinkLists = BTreeMap<String, Vec<LinkReport>>;
+pub(in crate::cluster) type LinkLists = SmallMap<String, Vec<LinkReport>>;
 
 /// This site's own links, by the name of their tree.
-pub(in crate::cluster) type LinksByTree<'a> = BTreeMap<&'a str, Vec<&'a PeerStatus>>;
+pub(in crate::cluster) type LinksByTree<'a> = SmallMap<&'a str, Vec<&'a PeerStatus>>;
 
 pub(in crate::cluster) fn links_by_tree(links: &[PeerStatus]) -> LinksByTree<'_> {
     let mut by_tree = LinksByTree::new();
@@ -190,7 +191,7 @@ fn valid_links(site: &str, links: Vec<LinkReport>) -> Vec<LinkReport> {
 /// A site that has died leaves a last report in which all its links work. So an end that `own` can still reach takes
 /// precedence, then an end that reports a problem, and then the sender, which usually knows the cause.
 fn combine(own: &str, lists: &LinkLists) -> Vec<SiteLink> {
-    let (reachable, mut links) = (reachable_from(own, lists), BTreeMap::<(&str, &str), SiteLink>::new());
+    let (reachable, mut links) = (reachable_from(own, lists), SmallMap::<(&str, &str), SiteLink>::new());
     let rank = |link: &SiteLink| (link.stale, link.state == WORKING, link.reported_by != link.from);
     for (site, link) in
         lists.iter().flat_map(|(site, list)| list.iter().map(move |link| (site.as_str(), link)))

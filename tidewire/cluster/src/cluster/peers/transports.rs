@@ -8,7 +8,6 @@ mod frame_checks;
 mod supervised;
 mod transport_health;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,6 +17,7 @@ use tidewire_connectors::accept::lasting_failure;
 use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::{Listener, PeerIdentity, Transport, extend_timeout};
 use tokio::sync::mpsc;
 
@@ -38,9 +38,9 @@ pub(in crate::cluster) struct Transports {
     /// The default transport, if there is one.
     own: Option<Arc<SupervisedTransport>>,
     /// Those that the configuration names, by name.
-    named: Mutex<BTreeMap<String, Arc<SupervisedTransport>>>,
+    named: Mutex<SmallMap<String, Arc<SupervisedTransport>>>,
     /// The dialers of the peers that have `other_urls`, by ID.
-    peer_urls: Mutex<BTreeMap<String, PeerUrls>>,
+    peer_urls: Mutex<SmallMap<String, PeerUrls>>,
     /// Whether the program has transports that could be named.
     can_join: bool,
     /// Whether the default transport only listens if a peer may need it.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_core::id::{ClusterId, Hlc};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 
 use super::notice::Notice;
@@ -58,7 +59,7 @@ pub(super) struct Inquiry {
 pub(super) struct Bulletin {
     /// The notices that the site has accepted. It refuses links from the sites that they retire.
     pub(super) notices: Vec<Notice>,
-    pub(super) standings: BTreeMap<ClusterId, Standing>,
+    pub(super) standings: SmallMap<ClusterId, Standing>,
     pub(super) inquiry: Option<Inquiry>,
     /// The inquiries that `standings` answers.
     pub(super) answered: BTreeSet<u64>,

@@ -1,11 +1,12 @@
 //! The commands that retire and readmit sites. They check their arguments, issue a notice and watch its progress.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::Inquiry;
@@ -43,7 +44,7 @@ const LINK_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 type WorkingLink = (ClusterId, ClusterId);
 
 /// The heir of each lost site.
-type Heirs = BTreeMap<ClusterId, ClusterId>;
+type Heirs = SmallMap<ClusterId, ClusterId>;
 
 /// Publishes an inquiry until it is dropped.
 struct OpenInquiry<'a>(&'a Retirements);

@@ -3,7 +3,7 @@
 //! The task works in rounds. Each round derives everything from the stored notices and the latest reports, so a crash
 //! or a failed step only means that a later round does the work. The task sleeps without a timer while nothing is due.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use tidewire_applier::LevellingRequest;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::latest::{Follower, Latest};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep};
 
@@ -45,13 +46,13 @@ pub(super) struct SharedState {
     /// The inquiry of a command that is running here.
     pub(super) inquiry: Option<Inquiry>,
     /// The notices about this site with which retired sites answered the last probe.
-    pub(super) probed: BTreeMap<ClusterId, Notice>,
+    pub(super) probed: SmallMap<ClusterId, Notice>,
     /// Why the handover fails, by lost site and tree.
-    pub(super) problems: BTreeMap<(ClusterId, TreeName), String>,
+    pub(super) problems: SmallMap<(ClusterId, TreeName), String>,
     /// The surveys of the last round.
     pub(super) surveys: Arc<Vec<TreeSurvey>>,
     /// The position of each retirement, and when it was reached.
-    positions: BTreeMap<ClusterId, (u64, Instant)>,
+    positions: SmallMap<ClusterId, (u64, Instant)>,
     /// What the last round found.
     health_problems: Vec<HealthProblem>,
 }
@@ -60,7 +61,7 @@ pub(super) struct SharedState {
 #[derive(Default)]
 pub(super) struct RoundState {
     /// The writes that are being fetched, by lost site and by the log of the tree.
-    requests: BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
+    requests: SmallMap<(ClusterId, Incarnation), LevellingRequest>,
     /// Whether the last round had anything to say in its bulletins.
     has_bulletins: bool,
 }
@@ -150,7 +151,7 @@ impl Cluster {
     /// Makes links, writes and metrics agree with the notices. At a start, this must run before peers are admitted.
     pub(in crate::cluster) async fn enforce_retirements(&self) {
         let table = self.0.retirements.table();
-        let (mut hidden, mut refusals) = (Vec::new(), BTreeMap::new());
+        let (mut hidden, mut refusals) = (Vec::new(), SmallMap::new());
         for NoticeRecord { notice, stage, .. } in
             table.retirements().filter(|record| record.notice.site != *self.id())
         {
@@ -262,7 +263,7 @@ impl Cluster {
         }
         // An answer to an inquiry describes links, whose changes cause no report.
         let mut is_unfinished = surveys.iter().any(|survey| !survey.own.bulletin.answered.is_empty());
-        let mut requests = BTreeMap::new();
+        let mut requests = SmallMap::new();
         for record in table.records() {
             if !record.notice.retires {
                 self.readmit(record).await?;
@@ -322,8 +323,8 @@ impl Cluster {
         &self,
         inbox: &Inbox,
         progress: &Progress,
-        before: &mut BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
-        now: &mut BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
+        before: &mut SmallMap<(ClusterId, Incarnation), LevellingRequest>,
+        now: &mut SmallMap<(ClusterId, Incarnation), LevellingRequest>,
     ) {
         for (tree, level) in inbox.trees.iter().zip(&progress.levels).filter(|(_, level)| level.fetches) {
             let key = (progress.lost.clone(), tree.enrolled.tree.identity().incarnation);

@@ -1,10 +1,11 @@
 //! Compares what the survivors have of a lost site, and decides the next step of its retirement. Does no I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::record::Interest;
+use tidewire_core::small_map::SmallMap;
 
 use super::bulletin::{Bulletin, Standing};
 use super::notice::Notice;
@@ -23,7 +24,7 @@ pub(super) struct Survivor {
     /// Empty if the site has not reported.
     pub(super) bulletin: Bulletin,
     /// For a peer that sends no reports: how many writes of each lost site it had at its last handshake.
-    pub(super) older_version: Option<BTreeMap<ClusterId, u64>>,
+    pub(super) older_version: Option<SmallMap<ClusterId, u64>>,
 }
 
 /// The survivors of one tree.
@@ -63,11 +64,11 @@ pub(super) struct Level {
     /// Whether the lost site has anything to do with the tree. If not, no survivor is waited for.
     pub(super) is_involved: bool,
     /// The standings that count, including this site's.
-    pub(super) standings: BTreeMap<ClusterId, Standing>,
+    pub(super) standings: SmallMap<ClusterId, Standing>,
     /// The sites among them that hold all keys of this one, and so can forward their writes to it.
     pub(super) sources: BTreeSet<ClusterId>,
     /// The peers of an older version, with the number of writes that each has.
-    pub(super) older_peers: BTreeMap<ClusterId, u64>,
+    pub(super) older_peers: SmallMap<ClusterId, u64>,
     pub(super) obstacles: Vec<Obstacle>,
     /// Whether this site lacks writes.
     pub(super) is_behind: bool,
@@ -80,7 +81,7 @@ pub(super) struct Level {
 impl TreeSurvey {
     /// Compares the survivors' writes of `lost`.
     pub(super) fn level(&self, lost: &ClusterId, evidence: Evidence<'_>) -> Level {
-        let (mut counted, mut older_peers, mut obstacles) = (Vec::new(), BTreeMap::new(), Vec::new());
+        let (mut counted, mut older_peers, mut obstacles) = (Vec::new(), SmallMap::new(), Vec::new());
         for survivor in [&self.own].into_iter().chain(&self.others) {
             let site = survivor.site.clone();
             if let Some(writes) = survivor.older_version.as_ref().and_then(|held| held.get(lost)) {
@@ -155,7 +156,7 @@ fn best_source(
     taker: &Survivor,
     standing: &Standing,
     counted: &[(&Survivor, &Standing)],
-    older_peers: &BTreeMap<ClusterId, u64>,
+    older_peers: &SmallMap<ClusterId, u64>,
 ) -> Option<(ClusterId, u64, GapCause)> {
     let reporting = counted.iter().map(|(source, theirs)| {
         let holds_keys = source.interest.includes(&taker.interest);

@@ -4,13 +4,13 @@
 //! retired site that is still among its peers from time to time, and reads the refusal if there is one. A restored
 //! site uses a [`Probe`] too, to ask its sealed peers which writes they have.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_applier::ASK_INCARNATION;
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::extend_timeout;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Transport};
 use tidewire_core::tree::Tree;
@@ -172,7 +172,7 @@ impl Cluster {
         probe.ask_incarnation().await.is_some()
     }
 
-    fn note_answers(&self, answers: BTreeMap<ClusterId, Notice>) {
+    fn note_answers(&self, answers: SmallMap<ClusterId, Notice>) {
         let before = std::mem::replace(&mut self.0.retirements.state.lock().probed, answers.clone());
         if before != answers {
             self.0.retirements.changed.set(());

@@ -1,8 +1,9 @@
 //! [`Progress`]: the state of one retirement across all trees, and its description for reports and health.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::id::{ClusterId, Hlc, TreeTag};
+use tidewire_core::small_map::SmallMap;
 
 use super::levelling::{Evidence, Level, TreeSurvey};
 use super::notice::Notice;
@@ -12,7 +13,7 @@ use crate::retirement::RetirementStage;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// Problems by their text, which sorts them and merges those that several trees have in common.
-type ProblemsByText = BTreeMap<String, HealthProblem>;
+type ProblemsByText = SmallMap<String, HealthProblem>;
 
 fn with_text(problem: HealthProblem) -> (String, HealthProblem) {
     (problem.to_string(), problem)
@@ -59,8 +60,8 @@ impl Progress {
     ///
     /// A survivor's reports on its trees arrive separately. If they describe different moments, one may show a part
     /// while another does not count the other part yet. Such a survivor is left out, unless `accepts_outdated` is set.
-    pub(super) fn shown_parts(&self, accepts_outdated: bool) -> BTreeMap<TreeTag, Hlc> {
-        let mut moments = BTreeMap::<&ClusterId, BTreeSet<u64>>::new();
+    pub(super) fn shown_parts(&self, accepts_outdated: bool) -> SmallMap<TreeTag, Hlc> {
+        let mut moments = SmallMap::<&ClusterId, BTreeSet<u64>>::new();
         for (site, standing) in self.levels.iter().flat_map(|level| &level.standings) {
             moments.entry(site).or_default().insert(standing.all_trees);
         }

@@ -1,11 +1,12 @@
 //! Reads the reports, settings and trees of this site, as the input for the decisions about retirements.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
 use tidewire_core::reports::ReceivedReport;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::{ApplyTarget, LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperHandle};
@@ -22,7 +23,7 @@ use crate::status::Member;
 /// The bulletins that one tree has received.
 pub(super) struct TreeBulletins {
     pub(super) enrolled: ReplicatedTree,
-    received: BTreeMap<ClusterId, (Bulletin, BTreeSet<ClusterId>)>,
+    received: SmallMap<ClusterId, (Bulletin, BTreeSet<ClusterId>)>,
 }
 
 /// What the other sites have said, read once so that all decisions of a round agree.
@@ -105,25 +106,25 @@ struct OwnStatement<'a> {
     /// The sites that any site has inquired about, and that this site has a working link to.
     linked: BTreeSet<ClusterId>,
     /// How far the writes of each site that is retired or inquired about are applied.
-    applied: BTreeMap<ClusterId, AppliedWrites>,
+    applied: SmallMap<ClusterId, AppliedWrites>,
 }
 
 /// How far the trees of this site have applied the writes of one other site.
 struct AppliedWrites {
-    by_tree: BTreeMap<TreeName, Hlc>,
+    by_tree: SmallMap<TreeName, Hlc>,
     /// See [`Standing::all_trees`].
     sum: u64,
     /// See [`Standing::needed_up_to`].
-    needed: BTreeMap<TreeName, Hlc>,
+    needed: SmallMap<TreeName, Hlc>,
 }
 
 impl AppliedWrites {
     fn read(cluster: &Cluster, inbox: &Inbox, site: &ClusterId) -> Self {
         // With the seal, an operator has given up the missing writes.
         let needed =
-            if inbox.is_sealed(site) { BTreeMap::new() } else { cluster.trees_behind_seeds(site.tag()) };
+            if inbox.is_sealed(site) { SmallMap::new() } else { cluster.trees_behind_seeds(site.tag()) };
         let trees = inbox.trees.iter().map(|tree| &tree.enrolled.tree);
-        let by_tree: BTreeMap<TreeName, Hlc> =
+        let by_tree: SmallMap<TreeName, Hlc> =
             trees.map(|tree| (tree.identity().tree.clone(), tree.applied_up_to(site.tag()))).collect();
         Self { sum: by_tree.values().map(|hlc| hlc.get()).fold(0, u64::wrapping_add), by_tree, needed }
     }

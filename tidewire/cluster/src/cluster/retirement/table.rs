@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::small_map::SmallMap;
 
 use super::estate::Estate;
 use super::notice::Notice;
@@ -45,7 +46,7 @@ pub(super) struct SortedNotices {
 
 /// The accepted notices, by the site that they are about.
 #[derive(Clone, Debug, Default)]
-pub(super) struct NoticeTable(BTreeMap<ClusterId, NoticeRecord>);
+pub(super) struct NoticeTable(SmallMap<ClusterId, NoticeRecord>);
 
 impl NoticeTable {
     pub(super) fn get(&self, site: &ClusterId) -> Option<&NoticeRecord> {

@@ -16,6 +16,7 @@ use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::sink::{Findings, Sink, last_delivery_key, stored_promise_key};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
 use super::marks::ReportPace;
@@ -63,25 +64,25 @@ pub(super) struct SinkGaps {
     /// Held while findings are stored, so that those of a removed sink do not come back.
     pub(super) storing_findings: tokio::sync::Mutex<()>,
     /// Why the last attempt to store or share the findings of a sink failed.
-    pub(super) unsaved_findings: Mutex<BTreeMap<SinkKey, String>>,
-    pub(super) report_paces: Mutex<BTreeMap<TreeName, ReportPace>>,
+    pub(super) unsaved_findings: Mutex<SmallMap<SinkKey, String>>,
+    pub(super) report_paces: Mutex<SmallMap<TreeName, ReportPace>>,
 }
 
 #[derive(Default)]
 struct Gaps {
     /// The current prefixes of each sink that lacks keys.
-    lacking_keys: BTreeMap<SinkKey, Vec<String>>,
+    lacking_keys: SmallMap<SinkKey, Vec<String>>,
     lacking_deletes: BTreeSet<SinkKey>,
     /// The entries of `lacking_deletes` that are not stored yet.
     unstored_deletes: BTreeSet<SinkKey>,
     /// The sinks whose search for gaps has failed and must be repeated.
-    unchecked: BTreeMap<SinkKey, Selection>,
+    unchecked: SmallMap<SinkKey, Selection>,
     /// The start of a key whose row is shared by two values, as printable text.
-    shared_rows: BTreeMap<SinkKey, String>,
+    shared_rows: SmallMap<SinkKey, String>,
     /// Whether each sink is append-only, which means that it cannot list the keys of its destination.
-    append_only: BTreeMap<SinkKey, bool>,
+    append_only: SmallMap<SinkKey, bool>,
     /// The position of each append-only sink at the previous check.
-    positions: BTreeMap<SinkKey, (SinkInstance, Lsn)>,
+    positions: SmallMap<SinkKey, (SinkInstance, Lsn)>,
 }
 
 impl SinkGaps {

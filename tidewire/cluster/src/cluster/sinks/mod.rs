@@ -15,7 +15,6 @@ mod takeover;
 mod trace;
 mod unstarted;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,6 +32,7 @@ use tidewire_core::sink::{
     SinkSettings, SinkSharing, SinkState, failover_refusal, restored_key, stored_doubts_key,
     stored_owner_key, stored_stoppage_key,
 };
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
@@ -93,13 +93,13 @@ pub(super) struct Sinks {
     leases: Leases,
     wall: Arc<dyn WallClock>,
     metrics: SinkMetrics,
-    running: Mutex<BTreeMap<SinkKey, SinkHandle>>,
+    running: Mutex<SmallMap<SinkKey, SinkHandle>>,
     /// Whether each running sink starts a run even if its tree is idle.
-    runs_while_idle: Mutex<BTreeMap<SinkKey, bool>>,
+    runs_while_idle: Mutex<SmallMap<SinkKey, bool>>,
     /// The stored sinks that could not be started.
-    unstarted: Mutex<BTreeMap<SinkKey, UnstartedSink>>,
+    unstarted: Mutex<SmallMap<SinkKey, UnstartedSink>>,
     /// Since when a site that a sink depends on has been out of reach, by tree and site.
-    unreachable: Mutex<BTreeMap<(TreeName, String), Instant>>,
+    unreachable: Mutex<SmallMap<(TreeName, String), Instant>>,
     gaps: SinkGaps,
     memory: Arc<MemoryBound>,
     /// One addition, removal or change at a time.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::sink::{SinkHandle, SinkOwner, SinkRole, SinkState};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
@@ -104,7 +105,7 @@ impl Cluster {
     pub(in crate::cluster) fn sinks_without_sites(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
         let running: Vec<_> = self.0.sinks.running.lock().clone().into_iter().collect();
         let before = self.0.sinks.unreachable.lock().clone();
-        let (mut unreachable, mut problems) = (BTreeMap::new(), Vec::new());
+        let (mut unreachable, mut problems) = (SmallMap::new(), Vec::new());
         for ((tree_name, name), handle) in running {
             let ownership = handle.ownership();
             let is_shared = ownership.is_some() || handle.min_replicas() > 1;

@@ -1,12 +1,13 @@
 //! Lists the sinks that a site owns, and moves them to this site, by command or because their owner was retired.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::sink::{OwnerStatus, SinkHandle, SinkHost, SinkOwner, SinkRole, SinkState};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::timeout;
 
@@ -93,8 +94,8 @@ struct KnownSink {
 
 impl Sinks {
     /// Returns the sinks of a tree that `site` owns, each with the other sites that have it.
-    fn owned_in(&self, tree: &Tree, site: &str) -> BTreeMap<SinkName, KnownSink> {
-        let (identity, mut sinks) = (tree.identity(), BTreeMap::new());
+    fn owned_in(&self, tree: &Tree, site: &str) -> SmallMap<SinkName, KnownSink> {
+        let (identity, mut sinks) = (tree.identity(), SmallMap::new());
         let mut note = |name: SinkName, owner: SinkOwner, has_it: Option<ClusterId>| {
             let known = sinks
                 .entry(name)

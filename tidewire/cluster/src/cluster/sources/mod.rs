@@ -9,13 +9,13 @@ mod configured_tests;
 mod metrics;
 mod takeover;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::Limits;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_source::{SourceHandle, SourceHost, SourceState, SourceTable};
 
@@ -30,8 +30,8 @@ type SourceKey = (String, String);
 /// The sources of a cluster.
 #[derive(Default)]
 pub(super) struct Sources {
-    hosts: Mutex<BTreeMap<TreeName, SourceHost>>,
-    running: Mutex<BTreeMap<SourceKey, SourceHandle>>,
+    hosts: Mutex<SmallMap<TreeName, SourceHost>>,
+    running: Mutex<SmallMap<SourceKey, SourceHandle>>,
     /// Held while a source is added, stopped, paused or resumed, so that its stored state matches the running one.
     changing: tokio::sync::Mutex<()>,
     pub(super) metrics: metrics::SourceMetrics,

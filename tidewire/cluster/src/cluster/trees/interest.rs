@@ -1,6 +1,5 @@
 //! Changes a tree's interest, the key prefixes that it stores, unless that would remove the only copy of a key.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use tidewire_core::id::{OriginTag, TreeName};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, TreeConfig};
 use tokio::time::{Instant, sleep};
 
@@ -28,7 +28,7 @@ const CHECK_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration
 
 /// The trees that still have their previous prefixes too, because the new interest may remove the only copy of a key.
 #[derive(Default)]
-pub(in crate::cluster) struct PendingInterests(Mutex<BTreeMap<TreeName, PendingInterest>>);
+pub(in crate::cluster) struct PendingInterests(Mutex<SmallMap<TreeName, PendingInterest>>);
 
 struct PendingInterest {
     settings: config::TreeConfig,
@@ -54,7 +54,7 @@ impl PendingInterests {
 
 impl Links {
     /// Returns the keys of a tree that each peer's `read_prefixes` allow.
-    fn keys_readable_by_peers(&self, tree: &TreeName) -> BTreeMap<OriginTag, Interest> {
+    fn keys_readable_by_peers(&self, tree: &TreeName) -> SmallMap<OriginTag, Interest> {
         let state = self.state.lock();
         state.roll.peers().map(|(id, peer)| (id.tag(), peer.readable_keys(tree))).collect()
     }

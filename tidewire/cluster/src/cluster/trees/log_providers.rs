@@ -12,6 +12,7 @@ use tidewire_core::disk::write_atomically;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::wal::LogSource;
 use tidewire_core::wal::file::FileSource;
 
@@ -26,7 +27,7 @@ pub const PROVIDER_FILE: &str = "LOG_PROVIDER";
 /// The providers that are in use, and those that trees were created with.
 pub(in crate::cluster) struct LogProviders {
     /// One instance of each provider, which all its trees share.
-    started: Mutex<BTreeMap<String, Arc<dyn LogSource>>>,
+    started: Mutex<SmallMap<String, Arc<dyn LogSource>>>,
     /// The provider's name for each tree whose log is not stored in files.
     pinned: Mutex<BTreeMap<String, String>>,
 }

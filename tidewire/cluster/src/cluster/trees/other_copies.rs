@@ -13,6 +13,7 @@ use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::record::Interest;
 use tidewire_core::reports::{PeerRole, SiteCopy, SiteView};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
@@ -122,7 +123,7 @@ pub(super) struct CopySearch {
     /// When the change was requested. Later writes are still in a log, so a busy tree need not wait for them to arrive.
     requested: Hlc,
     /// Since when each connected site has sent no report.
-    unreported: BTreeMap<ClusterId, Instant>,
+    unreported: SmallMap<ClusterId, Instant>,
     /// The key after which the last attempt found a missing one, so that the next attempt fails quickly.
     resume_after: Option<Vec<u8>>,
     /// Whether an attempt has found keys or streams that the change removes.
@@ -137,7 +138,7 @@ impl CopySearch {
             counts_silent_peers: false,
             silent_peers: 0,
             requested: now,
-            unreported: BTreeMap::new(),
+            unreported: SmallMap::new(),
             resume_after: None,
             removes_data: false,
         }
@@ -148,7 +149,7 @@ impl CopySearch {
         &mut self,
         tree: &Tree,
         peers: &BTreeMap<ClusterId, PeerRole>,
-        readable: &BTreeMap<OriginTag, Interest>,
+        readable: &SmallMap<OriginTag, Interest>,
     ) -> Result<(), MissingCopy> {
         if self.wanted.includes(&tree.interest()) {
             return Ok(());

@@ -12,6 +12,7 @@ use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::LogBounds;
 use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{SnapshotTriggers, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
@@ -45,7 +46,7 @@ pub(in crate::cluster) struct TreeRegistry {
     /// Those of them that may contain sagas.
     pub(super) damaged_with_sagas: BTreeSet<String>,
     /// The files of each open tree as it sees them.
-    pub(in crate::cluster) disks: BTreeMap<String, Arc<FencedDisk>>,
+    pub(in crate::cluster) disks: SmallMap<String, Arc<FencedDisk>>,
 }
 
 impl TreeRegistry {

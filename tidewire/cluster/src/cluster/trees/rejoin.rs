@@ -4,7 +4,7 @@
 //! incarnation they know, and creates an empty log with it. That is the same as restoring a backup from before the first
 //! write, and `backup::catch_up` does the rest: it blocks writes until the peers have sent everything back.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -14,6 +14,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
@@ -31,7 +32,7 @@ const RETRY: Duration = Duration::from_secs(1);
 pub(in crate::cluster) struct Rejoin {
     is_confirmed: bool,
     /// The incarnation for each tree whose log has yet to be created.
-    incarnations: Mutex<BTreeMap<String, Incarnation>>,
+    incarnations: Mutex<SmallMap<String, Incarnation>>,
 }
 
 /// Why a peer does not say which incarnation it knows.

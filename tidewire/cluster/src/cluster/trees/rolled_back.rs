@@ -11,6 +11,7 @@ use tidewire_core::error::Error;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{SeedNumber, TreeName};
 use tidewire_core::meta::MetaChange;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, LogView, Tree};
 use tokio::time::Instant;
 
@@ -75,7 +76,7 @@ impl Cluster {
     pub(in crate::cluster) fn watch_rolled_back_items(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(STEP_EVERY));
         self.0.tasks.spawn_until_stopped("search for rolled-back items", async move {
-            let mut searches = BTreeMap::<TreeName, Search>::new();
+            let mut searches = SmallMap::<TreeName, Search>::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 searches.retain(|name, _| cluster.find_tree(name.as_str()).is_some());
                 let mut problem = None;

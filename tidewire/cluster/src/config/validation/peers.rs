@@ -1,11 +1,12 @@
 //! Checks a peer, whether it comes from the file or from an admin command, and finds its certificate names.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::record::Interest;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::CertificateNames;
 
 use crate::config::declaration::DeclaredSection;
@@ -117,9 +118,9 @@ impl Peer {
 /// `certificate` is set.
 pub(crate) fn certificate_names<'a>(
     peers: impl Iterator<Item = &'a Peer> + Clone,
-) -> BTreeMap<ClusterId, CertificateNames> {
+) -> SmallMap<ClusterId, CertificateNames> {
     let host = |peer: &Peer| peer.own_url().and_then(|url| url_host(url).ok()).map(str::to_lowercase);
-    let mut hosts = BTreeMap::new();
+    let mut hosts = SmallMap::new();
     for host in peers.clone().filter_map(host) {
         *hosts.entry(host).or_insert(0) += 1;
     }
@@ -151,7 +152,7 @@ impl fmt::Display for AmbiguousPeers {
 
 /// Returns all pairs of peers that share a certificate name.
 pub(crate) fn mistakable<'a>(peers: impl Iterator<Item = &'a Peer> + Clone) -> Vec<AmbiguousPeers> {
-    let (names, mut seen) = (certificate_names(peers), BTreeMap::new());
+    let (names, mut seen) = (certificate_names(peers), SmallMap::new());
     let mut pairs = Vec::new();
     for (id, names) in &names {
         for name in names.iter() {

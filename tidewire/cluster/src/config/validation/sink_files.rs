@@ -1,10 +1,10 @@
 //! [`SinkFiles`]: checks that no two sinks write the same file, and that none overwrites the stored data.
 
-use std::collections::BTreeMap;
 use std::fs::metadata;
 use std::path::Path;
 
 use tidewire_core::cross_tree::INTENTS_FILE;
+use tidewire_core::small_map::SmallMap;
 
 use super::file_identity::{FileIdentity, inside};
 
@@ -14,14 +14,14 @@ const OWN: [&str; 5] = ["VERSION", "LOCK", INTENTS_FILE, "meta.redb", "trees"];
 /// The files that sinks have claimed, each with the name of its sink.
 pub(super) struct SinkFiles<'a> {
     data_dir: &'a Path,
-    taken: BTreeMap<FileIdentity, &'a str>,
+    taken: SmallMap<FileIdentity, &'a str>,
     /// The sinks on standard output, which share it.
     on_stdout: Vec<&'a str>,
 }
 
 impl<'a> SinkFiles<'a> {
     pub(super) fn new(data_dir: &'a Path) -> Self {
-        Self { data_dir, taken: BTreeMap::new(), on_stdout: Vec::new() }
+        Self { data_dir, taken: SmallMap::new(), on_stdout: Vec::new() }
     }
 
     /// Claims a file for a sink, and returns an error message on a conflict. `-` is standard output.

@@ -1,6 +1,5 @@
 //! [`Suspicion`]: times the silence of a sink's owner, and decides when it is this standby's turn. Does no I/O.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -8,6 +7,7 @@ use tokio::time::Instant;
 use crate::id::{ClusterId, Hlc};
 use crate::sink::owner::ownership::{OwnerRecord, SinkOwner};
 use crate::sink::owner::progress::SinkProgress;
+use crate::small_map::SmallMap;
 
 /// The shortest and the longest pause between two reads of the destination's record.
 const READ_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
@@ -44,7 +44,7 @@ struct FirstRead {
 pub(super) struct Suspicion {
     failover_after: Duration,
     /// The last signs of each site, and when they were first seen.
-    last_heard: BTreeMap<ClusterId, ([Hlc; 3], Instant)>,
+    last_heard: SmallMap<ClusterId, ([Hlc; 3], Instant)>,
     silence: Option<Silence>,
     first_read: Option<FirstRead>,
     next_read: Option<Instant>,
@@ -56,7 +56,7 @@ impl Suspicion {
     pub(super) fn new(failover_after: Duration) -> Self {
         Self {
             failover_after,
-            last_heard: BTreeMap::new(),
+            last_heard: SmallMap::new(),
             silence: None,
             first_read: None,
             next_read: None,

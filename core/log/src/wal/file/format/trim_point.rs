@@ -3,7 +3,6 @@
 //! It distinguishes a trimmed log from a damaged one: missing records before it were trimmed, and missing records after
 //! it are lost.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::segment_header::{SegmentHeader, SegmentNumber};
@@ -12,6 +11,7 @@ use crate::disk::{Disk, read_whole, write_atomically};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::record::Fields;
+use crate::small_map::SmallMap;
 use crate::wal::file::index::Extents;
 
 const MAGIC: &[u8; 4] = b"TWT1";
@@ -26,7 +26,7 @@ pub(crate) struct TrimPoint {
     pub(crate) first_lsn: Lsn,
     pub(crate) first_group: GroupSequence,
     /// Where the offsets end that were trimmed, for each origin and partition.
-    pub(crate) ends: BTreeMap<(OriginTag, PartitionId), Offset>,
+    pub(crate) ends: SmallMap<(OriginTag, PartitionId), Offset>,
 }
 
 impl TrimPoint {
@@ -125,7 +125,7 @@ impl TrimPoint {
             segment: SegmentNumber(fields.u64().ok()?),
             first_lsn: Lsn::new(fields.u64().ok()?),
             first_group: GroupSequence::new(fields.u64().ok()?),
-            ends: BTreeMap::new(),
+            ends: SmallMap::new(),
         };
         let count = fields.u32().ok()?;
         for _ in 0..count {

@@ -4,8 +4,6 @@
 //! newer than the value, old enough to have been reaped, and missing here. If there can be no such write, the value was
 //! lost.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 
 use crate::contract::stream_keys::is_stream_key;
@@ -15,6 +13,7 @@ use crate::error::Error;
 use crate::id::{Hlc, Version};
 use crate::record::merged::{HiddenKey, Part, is_merged_key};
 use crate::sink::SinkHost;
+use crate::small_map::SmallMap;
 use crate::tree::Tree;
 use crate::tree::commit::rival_writes::find_rival_entry;
 use crate::tree::consumers::find_rival_progress;
@@ -84,13 +83,13 @@ fn joined_key(stored: &Bytes) -> Bytes {
 pub(in crate::tree::replication::seed) struct SeedReview {
     tree: Tree,
     /// The number of lost or returned values, and the key of the first.
-    losses: BTreeMap<LossKind, (u64, Bytes)>,
+    losses: SmallMap<LossKind, (u64, Bytes)>,
     recovered: DroppedWrites,
 }
 
 impl SeedReview {
     pub(in crate::tree::replication::seed) fn new(tree: &Tree) -> Self {
-        Self { tree: tree.clone(), losses: BTreeMap::new(), recovered: DroppedWrites::default() }
+        Self { tree: tree.clone(), losses: SmallMap::new(), recovered: DroppedWrites::default() }
     }
 
     pub(in crate::tree::replication::seed) fn examine(&mut self, rules: &MergeRules, keys: &[JoinedKey]) {

@@ -1,11 +1,11 @@
 //! Remembers since when each log has been retained for another site. A site that is stopped between deliveries of its
 //! mail may never run long enough to report that otherwise.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::error::Error;
 use tidewire_core::meta::MetaChange;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, UnstableWrites};
 
 use crate::cluster::peers::links::Links;
@@ -38,9 +38,9 @@ impl Wait {
 /// The waits, by their metadata keys.
 #[derive(Clone, Default)]
 pub(super) struct HeldLogs {
-    current: BTreeMap<String, Wait>,
+    current: SmallMap<String, Wait>,
     /// Those in the metadata store, once it has been read.
-    stored: Option<BTreeMap<String, Wait>>,
+    stored: Option<SmallMap<String, Wait>>,
 }
 
 fn key_of(tree: &Tree, writes: &UnstableWrites) -> String {
@@ -66,11 +66,11 @@ impl Links {
             (known.current, stored)
         } else {
             let entries = self.meta.list(PREFIX).await?.into_iter();
-            let stored: BTreeMap<String, Wait> =
+            let stored: SmallMap<String, Wait> =
                 entries.filter_map(|(key, value)| Some((key, Wait::decode(&value)?))).collect();
             (stored.clone(), stored)
         };
-        let (now_ms, mut current) = (self.wall.now_millis(), BTreeMap::new());
+        let (now_ms, mut current) = (self.wall.now_millis(), SmallMap::new());
         for (tree, writes) in held {
             let key = key_of(tree, writes);
             let continued = earlier.get(&key).copied().filter(|wait| wait.continues(writes));

@@ -1,10 +1,11 @@
 //! The metrics of mailbox links, which are copied from the senders and receivers when they are rendered.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use tidewire_core::health::ProblemKind;
 use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::small_map::SmallMap;
 
 use super::LinkKey;
 use crate::cluster::peers::links::Links;
@@ -105,7 +106,7 @@ impl Links {
                 LinkSample { counts, last_heard_ms: since(key, status.last_heard_ms), is_blocked },
             )
         });
-        let samples: BTreeMap<Labels, LinkSample> = sending.chain(receiving).collect();
+        let samples: SmallMap<Labels, LinkSample> = sending.chain(receiving).collect();
         for ended in state.shown.iter().filter(|labels| !samples.contains_key(*labels)) {
             counters.iter().for_each(|family| _ = family.remove(ended));
             silence.remove(ended);

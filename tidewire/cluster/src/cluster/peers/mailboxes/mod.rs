@@ -11,7 +11,6 @@ mod metrics;
 mod status;
 mod stranded;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -19,6 +18,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::random::Random;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::Listener;
 use tidewire_core::tree::Tree;
 use tidewire_mailbox::{
@@ -49,15 +49,15 @@ struct MailboxesState {
     config: Option<ClusterConfig>,
     /// Passes links to the receiving side, once that runs.
     inlet: Option<LinkInlet>,
-    opened: BTreeMap<ClusterId, OpenMailboxes>,
-    senders: BTreeMap<LinkKey, MailboxSender>,
-    receivers: BTreeMap<LinkKey, MailboxReceiver>,
+    opened: SmallMap<ClusterId, OpenMailboxes>,
+    senders: SmallMap<LinkKey, MailboxSender>,
+    receivers: SmallMap<LinkKey, MailboxReceiver>,
     /// The senders that have written everything during the shutdown.
     drained: Vec<LinkKey>,
     /// The trees of each peer whose bundles nothing reads, as of the last search.
-    unread: BTreeMap<ClusterId, Vec<TreeName>>,
+    unread: SmallMap<ClusterId, Vec<TreeName>>,
     /// Why the last search of a peer's inbox was incomplete.
-    unsearched: BTreeMap<ClusterId, String>,
+    unsearched: SmallMap<ClusterId, String>,
     held_logs: held_logs::HeldLogs,
     shown: metrics::ShownSeries,
     shown_peers: metrics::ShownSeries,
@@ -178,7 +178,7 @@ impl Mailboxes {
     pub(super) async fn stop_receivers(&self, matches: impl Fn(&ClusterId, &TreeName) -> bool) {
         let stopping: Vec<MailboxReceiver> = {
             let mut state = self.state.lock();
-            let stopping = state.receivers.extract_if(.., |(peer, tree), _| matches(peer, tree));
+            let stopping = state.receivers.extract(|(peer, tree)| matches(peer, tree)).into_iter();
             stopping.map(|(_, receiver)| receiver).collect()
         };
         futures::future::join_all(stopping.iter().map(MailboxReceiver::stop)).await;

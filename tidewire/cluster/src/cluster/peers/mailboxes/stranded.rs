@@ -1,10 +1,10 @@
 //! Reports the writes that have arrived in a mailbox and will not be applied: bundles that nothing reads, and late ones.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_mailbox::{TreeReading, UnreadMail};
 use tokio::time::Instant;
@@ -20,7 +20,7 @@ const SEARCH_EVERY: Duration = Duration::from_secs(10);
 const POLLS_PER_SEARCH: u32 = 20;
 
 /// The search of each peer's inbox, and when it is next due.
-type Searches = BTreeMap<ClusterId, (UnreadMail, Instant)>;
+type Searches = SmallMap<ClusterId, (UnreadMail, Instant)>;
 
 impl Cluster {
     /// Starts the task that searches the inboxes for bundles that nothing reads. It also passes the times in
@@ -78,7 +78,7 @@ impl Cluster {
 
 impl Links {
     /// Returns the peers that write to a mailbox of this site, including sealed ones.
-    fn peers_with_inbox(&self) -> BTreeMap<ClusterId, Peer> {
+    fn peers_with_inbox(&self) -> SmallMap<ClusterId, Peer> {
         let state = self.state.lock();
         let has_inbox = |peer: &Peer| peer.mailbox.as_ref().is_some_and(|mailbox| mailbox.receive.is_some());
         let peers = state.roll.peers().filter(|(_, peer)| has_inbox(peer));

@@ -1,6 +1,6 @@
 //! [`Exchange`]: publishes this site's request, answers those of all sites, and collects the answers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::reports::ReceivedReport;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
@@ -31,14 +32,14 @@ pub(in crate::cluster::retirement) struct Exchange {
     /// Keeps the work on several trees from resuming a site more than once.
     pub(super) resuming: tokio::sync::Mutex<()>,
     own: Mutex<Option<Request>>,
-    pub(super) trees: Mutex<BTreeMap<TreeName, TreeWork>>,
+    pub(super) trees: Mutex<SmallMap<TreeName, TreeWork>>,
 }
 
 /// The work on one tree.
 #[derive(Default)]
 pub(super) struct TreeWork {
     /// The latest request of each site, with the answer once it is ready.
-    requests: BTreeMap<ClusterId, (Request, Option<Findings>)>,
+    requests: SmallMap<ClusterId, (Request, Option<Findings>)>,
     /// Whether steps are being taken.
     is_running: bool,
     /// The outcome of the steps that no `Check` has collected yet.
@@ -155,8 +156,8 @@ impl Cluster {
     }
 
     /// Returns the open requests about a tree, each with whether its site is authorized.
-    fn requests_about(&self, tree: &Tree) -> BTreeMap<ClusterId, (Request, bool)> {
-        let mut requests = BTreeMap::new();
+    fn requests_about(&self, tree: &Tree) -> SmallMap<ClusterId, (Request, bool)> {
+        let mut requests = SmallMap::new();
         for ReceivedReport { report, via } in tree.reports().received() {
             let Some(request) = decode::<Request>(&report, REQUEST_ATTACHMENT) else { continue };
             let roles = self.0.links.peer_roles(&tree.identity().tree);

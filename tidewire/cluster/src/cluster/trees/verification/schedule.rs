@@ -3,7 +3,7 @@
 //! A tree without that setting is compared once after an event that can leave sites different in rare cases: a reseed,
 //! the return of a sealed site, or the loss of the metadata. The request is stored until every peer agrees.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::MetaChange;
 use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
@@ -82,7 +83,7 @@ impl Schedule {
 /// The scheduled comparisons of a site. The results are kept in memory.
 #[derive(Default)]
 pub(in crate::cluster) struct ScheduledComparisons {
-    schedules: Mutex<BTreeMap<TreeAndPeer, Schedule>>,
+    schedules: Mutex<SmallMap<TreeAndPeer, Schedule>>,
     /// The trees with a stored request.
     requested: Mutex<BTreeSet<String>>,
     /// Held while a request is stored or removed.
@@ -111,9 +112,9 @@ impl ScheduledComparisons {
     }
 
     /// Adds, changes and removes schedules so that they match `intervals`.
-    fn update(&self, intervals: BTreeMap<TreeAndPeer, Duration>, metrics: &Metrics) {
+    fn update(&self, intervals: SmallMap<TreeAndPeer, Duration>, metrics: &Metrics) {
         let mut schedules = self.schedules.lock();
-        for (pair, _) in schedules.extract_if(.., |pair, _| !intervals.contains_key(pair)) {
+        for (pair, _) in schedules.extract(|pair| !intervals.contains_key(pair)) {
             for (name, help) in GAUGES {
                 metrics.gauges(name, help).remove(&labels(&pair));
             }
@@ -275,10 +276,10 @@ impl Cluster {
     fn update_schedules(&self) {
         let (config, requested) = (self.0.config(), self.0.comparisons.requested.lock().clone());
         let is_due = |name: &&String| self.find_tree(name).is_some_and(|tree| tree.seed_wish().is_none());
-        let mut wanted: BTreeMap<&String, Duration> =
+        let mut wanted: SmallMap<&String, Duration> =
             requested.iter().filter(is_due).map(|name| (name, REQUESTED_INTERVAL)).collect();
         wanted.extend(config.trees.iter().filter_map(|tree| Some((&tree.name, tree.verify_every?.get()))));
-        let mut intervals = BTreeMap::new();
+        let mut intervals = SmallMap::new();
         for (name, interval) in wanted.into_iter().filter(|(_, interval)| !interval.is_zero()) {
             let Some(tree) = self.find_tree(name) else { continue };
             let (name, state) = (&tree.identity().tree, self.0.links.state.lock());
