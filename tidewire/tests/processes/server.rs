@@ -19,12 +19,16 @@ pub(super) fn free_port() -> u16 {
     free_ports(1)
 }
 
-/// The first of `count` consecutive free ports.
+/// The first of `count` consecutive free ports. They are below those of `scripts/kafka` and `scripts/stores`.
 pub(super) fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    let first = u16::try_from(std::process::id() % 150).expect("small") * 100;
+    // Nextest runs each test in its own process, and gives those that run at the same time different slots.
+    let slot = std::env::var("NEXTEST_TEST_GLOBAL_SLOT").ok().and_then(|slot| slot.parse::<u16>().ok());
+    let (start, length) = slot.map_or((10_000, 10_000), |slot| (10_000 + slot % 40 * 250, 250));
+    let first = u16::try_from(std::process::id() % 100).expect("small") * 100;
     (0..2_000)
-        .map(|_| 10_000 + (first + NEXT.fetch_add(count, Ordering::Relaxed)) % 20_000)
+        .map(|_| start + first.wrapping_add(NEXT.fetch_add(count, Ordering::Relaxed)) % length)
+        .filter(|port| port + count <= start + length)
         .find(|port| (*port..port + count).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()))
         .expect("one of so many ports is free")
 }

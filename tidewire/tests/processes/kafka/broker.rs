@@ -1,16 +1,28 @@
-//! [`Broker`]: the real broker that `scripts/kafka run` has started, killed and restarted through that script.
+//! [`Broker`]: the real broker that `scripts/kafka run` has started, or one that a test starts itself in order to kill it.
 
 use std::process::{Command, Stdio};
 
-/// The broker of this run.
+use tempfile::TempDir;
+
 pub(in crate::processes) struct Broker {
     pub(in crate::processes) address: String,
     /// Where it keeps everything.
     pub(super) dir: String,
     script: String,
+    /// The directory of a broker that no other test uses.
+    private: Option<TempDir>,
+}
+
+impl Drop for Broker {
+    fn drop(&mut self) {
+        if self.private.is_some() {
+            self.kill();
+        }
+    }
 }
 
 impl Broker {
+    /// The broker that all tests share.
     pub(in crate::processes) fn given() -> Self {
         let var = |name: &str| {
             std::env::var(name)
@@ -21,19 +33,24 @@ impl Broker {
             address: var("TIDEWIRE_KAFKA"),
             dir: var("TIDEWIRE_KAFKA_DIR"),
             script: var("TIDEWIRE_KAFKA_SCRIPT"),
+            private: None,
         }
     }
 
-    /// Starts a broker in `dir` that no other test uses. The caller has to [`kill`](Self::kill) it.
-    pub(super) fn start(dir: &std::path::Path) -> Self {
+    /// Starts a broker that no other test uses.
+    pub(super) fn start() -> Self {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kafka").to_owned();
-        let broker = Self { address: String::new(), dir: dir.display().to_string(), script };
+        let private = tempfile::tempdir().expect("a directory");
+        let dir = private.path().display().to_string();
+        let mut broker = Self { address: String::new(), dir, script, private: Some(private) };
         let printed = broker.script(&["start", &broker.dir]);
-        Self { address: printed.split(' ').next().expect("an address").to_owned(), ..broker }
+        broker.address = printed.split(' ').next().expect("an address").to_owned();
+        broker
     }
 
     /// SIGKILL.
     pub(super) fn kill(&self) {
+        assert!(self.private.is_some(), "other tests are using this broker");
         self.script(&["stop", &self.dir, "-9"]);
     }
 

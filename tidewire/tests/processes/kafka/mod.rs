@@ -150,7 +150,7 @@ fn fresh(messages: &[Message]) -> Vec<&Message> {
 #[test]
 #[ignore = "needs Kafka: scripts/test services"]
 fn needs_kafka_kills_of_the_server_and_the_broker_lose_and_reorder_nothing() {
-    let broker = Broker::given();
+    let broker = Broker::start();
     let name = format!("claims-{}", std::process::id());
     let mut server = Server::new("eu-west");
     let sink = format!(

@@ -94,7 +94,7 @@ fn write_meanwhile(server: &mut Server, troubles: &mut Troubles<'_>, count: usiz
 #[test]
 #[ignore = "needs Kafka: scripts/test services"]
 fn needs_kafka_each_change_arrives_once_whatever_fails() {
-    let (broker, random) = (Broker::given(), random("troubles"));
+    let (broker, random) = (Broker::start(), random("troubles"));
     let relay = Relay::to(&broker.dir);
     let name = format!("once-{}", std::process::id());
     let mut server = Server::new("eu-west");

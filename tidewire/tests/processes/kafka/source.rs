@@ -102,26 +102,13 @@ fn read_histories(broker: &Broker, topic: &str, count: usize) -> Histories {
 }
 
 /// A broker that is killed when the test ends.
-struct OwnBroker(Broker);
-
-impl Drop for OwnBroker {
-    fn drop(&mut self) {
-        self.0.kill();
-    }
-}
-
 /// One site reads a topic and replicates to another, which delivers to a second topic.
 #[test]
 #[ignore = "needs Kafka: scripts/test services"]
 fn needs_kafka_each_message_passes_from_topic_to_topic_once() {
     let kills = sized(5, 100);
     // Only the long run kills the broker, so only that one needs its own.
-    let dir = tempfile::tempdir().expect("a directory");
-    let own = (kills > 5).then(|| OwnBroker(Broker::start(dir.path())));
-    let broker = match &own {
-        Some(own) => &own.0,
-        None => &Broker::given(),
-    };
+    let broker = &if kills > 5 { Broker::start() } else { Broker::given() };
     let input = InputTopic::create(broker, "chain");
     let output = format!("{}-output", input.name);
     create(&broker.address, &output, PARTITIONS);
