@@ -68,8 +68,7 @@ fn a_worker_that_is_asked_to_stop_ends_its_item_and_gives_back_the_lease() {
     };
     let first = working(&[], "read -r item; sleep 4; echo $item");
     state("leased");
-    let stopped = Command::new("kill").args(["-TERM", &first.id().to_string()]).status();
-    assert!(stopped.expect("kill is there").success());
+    kill_process(Pid::from_child(&first), Signal::TERM).expect("a child of ours");
     let first = first.wait_with_output().expect("a child of ours");
     assert_eq!((first.status.code(), &*first.stdout), (Some(143), &b"one\n"[..]));
     state("waking");
@@ -79,7 +78,7 @@ fn a_worker_that_is_asked_to_stop_ends_its_item_and_gives_back_the_lease() {
     assert_eq!(server.tidewire(&["consumers", "remove", "w"]).0, Some(0));
     let idle = working(&["--from", "now"], "cat");
     state("idle");
-    assert!(Command::new("kill").args(["-TERM", &idle.id().to_string()]).status().expect("there").success());
+    kill_process(Pid::from_child(&idle), Signal::TERM).expect("a child of ours");
     assert_eq!(idle.wait_with_output().expect("a child of ours").status.code(), Some(143));
 }
 

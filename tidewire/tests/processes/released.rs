@@ -2,7 +2,7 @@
 //!
 //! A folder of `tests/released` is named after a version. It has the folders of two servers, `eu.tar.gz` and `us.tar.gz`,
 //! and in `data.json` what both showed before they stopped. Before a version is released, its own folder is written by
-//! `TIDEWIRE_RELEASE=NAME cargo test -p tidewire --test all released::`, and committed.
+//! `TIDEWIRE_RELEASE=NAME cargo test -p tidewire --test all released:: -- --ignored`, and committed.
 //!
 //! The servers run at the time of the recording ([`clock`]), so nothing in the data expires.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files beside real processes")]
@@ -31,6 +31,7 @@ fn released() -> PathBuf {
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn what_released_versions_left_opens_as_it_was_and_goes_on() {
     let folders =
         std::fs::read_dir(released()).expect("it is there").map(|entry| entry.expect("an entry").path());
@@ -40,6 +41,7 @@ fn what_released_versions_left_opens_as_it_was_and_goes_on() {
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
     let scratch = tempfile::tempdir().expect("a directory");
     let folder = match std::env::var("TIDEWIRE_RELEASE") {
@@ -69,6 +71,7 @@ fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn the_values_of_released_versions_move_to_disk_and_back() {
     for entry in std::fs::read_dir(released()).expect("it is there") {
         let folder = entry.expect("an entry").path();

@@ -116,66 +116,79 @@ fn check(scenario: &str, since: &str, write: fn(&Workspace) -> Value, resume: fn
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_merged_values_and_key_streams_resume() {
     check("merged", VERSION_0_3, merged::write, merged::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_sagas_can_be_committed_and_aborted() {
     check("sagas", VERSION_0_3, sagas::write, sagas::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_batches_across_trees_are_recovered_from_their_intents() {
     check("intents", VERSION_0_3, intents::write, intents::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_retirements_and_their_heirs_stay_in_effect() {
     check("retirement", VERSION_0_3, retirement::write, retirement::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_mailbox_messages_are_read() {
     check("mailboxes", VERSION_0_3, mailboxes::write, mailboxes::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_sources_resume_at_their_positions() {
     check("sources", VERSION_0_3, sources::write, sources::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_sites_in_a_store_are_taken_over() {
     check("store", VERSION_0_3, store::write, store::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_values_on_disk_are_read_and_restored() {
     check("disk_values", VERSION_0_4, disk_values::write, disk_values::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_homes_redis_streams_and_long_members_resume() {
     check("homes", VERSION_0_4, homes::write, homes::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_races_with_deadlines_keep_their_results() {
     check("deadlines", VERSION_0_4, deadlines::write, deadlines::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_sinks_of_stream_items_resume() {
     check("outbox", VERSION_0_4, outbox::write, outbox::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_webhook_subscriptions_keep_their_work() {
     check("webhooks", VERSION_0_4, webhooks::write, webhooks::resume);
 }
 
 #[test]
+#[ignore = "needs faketime: scripts/test"]
 fn released_reports_of_losses_stay_until_they_are_accepted() {
     check("losses", VERSION_0_4, losses::write, losses::resume);
 }
