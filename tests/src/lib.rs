@@ -52,7 +52,9 @@ pub use watch::Watch;
 pub use workload::{Acknowledged, Acknowledgement, Mix, Unanswered, Workload};
 pub use world::{Plan, World};
 
-/// The seeds of a random test: `TIDEWIRE_SEED` names the first, `TIDEWIRE_SEEDS` how many; else one, or `count` from 0.
+/// The seeds of a random test: `TIDEWIRE_SEED` names the first, `TIDEWIRE_SEEDS` how many; else one.
+/// `scripts/test` optimizes the simulation, and so sets `TIDEWIRE_ALL_SEEDS`, which gives `count` seeds from 0.
+///
 /// Each is printed before it is used: the last one that a failing test shows is the one to see again.
 pub fn seeds(count: u64) -> impl Iterator<Item = u64> {
     asked(count).inspect(|seed| show(*seed))
@@ -107,7 +109,10 @@ fn asked(count: u64) -> Range<u64> {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     match number("TIDEWIRE_SEED") {
         Some(seed) => seed..seed + number("TIDEWIRE_SEEDS").unwrap_or(1),
-        None => 0..number("TIDEWIRE_SEEDS").unwrap_or(count),
+        None if std::env::var_os("TIDEWIRE_ALL_SEEDS").is_some() => {
+            0..number("TIDEWIRE_SEEDS").unwrap_or(count)
+        }
+        None => 0..number("TIDEWIRE_SEEDS").unwrap_or(1),
     }
 }
 

@@ -13,6 +13,7 @@ mod health;
 mod metrics;
 mod order;
 mod packages;
+mod profiles;
 mod proto;
 mod releases;
 mod rules;
