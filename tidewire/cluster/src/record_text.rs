@@ -5,6 +5,7 @@ use tidewire_core::record::Kind;
 use tidewire_core::tree::Tree;
 
 /// Formats a version as `HLC@ORIGIN`. Each row of a scan has one, so it avoids `format!`.
+#[inline]
 pub fn version_text(tree: &Tree, version: Version) -> String {
     [version.hlc.get().to_string(), tree.origin_name(version.origin)].join("@")
 }

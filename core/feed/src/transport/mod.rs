@@ -21,6 +21,8 @@ mod cuttable_tests;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod encoding;
+#[doc(hidden)]
+pub mod frame_checksum;
 mod identity;
 mod link;
 pub mod marks;

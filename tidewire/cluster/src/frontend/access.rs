@@ -42,6 +42,7 @@ pub enum Caller<'a> {
 ///
 /// # Errors
 /// `Unauthorized` if the secret is unknown.
+#[inline] // It runs for each request, and this crate may not be optimized.
 pub fn authenticate<'a>(
     presented: &[u8],
     tokens: &'a [AccessToken],
@@ -133,6 +134,7 @@ impl Caller<'_> {
 }
 
 /// Compares in a time that depends on the lengths only.
+#[inline]
 fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     let differ = a.iter().zip(b).fold(0, |differ, (a, b)| std::hint::black_box(differ | (a ^ b)));
     a.len() == b.len() && differ == 0

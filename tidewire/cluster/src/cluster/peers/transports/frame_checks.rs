@@ -7,8 +7,7 @@
 //! The first frame in each direction says in two separate places that its sender uses checksums. A frame that has only
 //! one of them is damaged, so damage does not make a site look like an older release. `docs/internals/format.md` has the details.
 
-use bytes::Bytes;
-use tidewire_core::record::checksum;
+use tidewire_core::transport::frame_checksum::frame_checksum;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 
 /// The capability that offers checksums. In a Hello it is followed by the number of the link.
@@ -173,31 +172,6 @@ impl FrameChecks {
 /// Combines a frame's checksum with its position. The result has 32 bits and is never 0.
 fn stamp(sum: u32, position: u64) -> u64 {
     (position.wrapping_mul(POSITION_FACTOR).wrapping_add(sum.into()) & SESSION_BITS).max(1)
-}
-
-/// Returns the checksum of a frame, which it leaves unchanged. Bulk data is read in place instead of being encoded.
-fn frame_checksum(seed: u64, frame: &mut Frame) -> u32 {
-    let bulk: Vec<Bytes> = bulk_fields(frame).into_iter().map(std::mem::take).collect();
-    let mut head = Vec::with_capacity(frame.byte_len() + 8 * bulk.len());
-    frame.append_to(&mut head);
-    head.extend(bulk.iter().flat_map(|bytes| (bytes.len() as u64).to_le_bytes()));
-    let parts: Vec<&[u8]> = std::iter::once(&head[..]).chain(bulk.iter().map(|bytes| &bytes[..])).collect();
-    let sum = checksum(seed, &parts);
-    for (field, bytes) in bulk_fields(frame).into_iter().zip(bulk) {
-        *field = bytes;
-    }
-    sum
-}
-
-fn bulk_fields(frame: &mut Frame) -> Vec<&mut Bytes> {
-    match &mut frame.body {
-        Some(Body::Page(wire::Page { groups, packed, .. })) => {
-            groups.iter_mut().flat_map(|group| &mut group.blocks).chain([packed]).collect()
-        }
-        Some(Body::SnapshotChunk(chunk)) => vec![&mut chunk.bytes],
-        Some(Body::AppendRequest(request)) => vec![&mut request.part],
-        _ => Vec::new(),
-    }
 }
 
 /// Returns the Hello of a caller's first frame.
