@@ -22,10 +22,13 @@ pub(super) fn free_port() -> u16 {
 /// The first of `count` consecutive free ports. They are below those of `scripts/kafka` and `scripts/stores`.
 pub(super) fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Nextest runs each test in its own process, and gives those that run at the same time different slots.
-    let slot = std::env::var("NEXTEST_TEST_GLOBAL_SLOT").ok().and_then(|slot| slot.parse::<u16>().ok());
-    let (start, length) = slot.map_or((10_000, 10_000), |slot| (10_000 + slot % 40 * 250, 250));
-    let first = u16::try_from(std::process::id() % 100).expect("small") * 100;
+    // Nextest runs each test in its own process, and gives those that run at the same time different slots. Its process ID
+    // makes it unlikely that two runs use the same range.
+    let slot = std::env::var("NEXTEST_TEST_GLOBAL_SLOT").ok().and_then(|slot| slot.parse::<u32>().ok());
+    let slot =
+        slot.map(|slot| u16::try_from((slot + std::os::unix::process::parent_id()) % 40).expect("small"));
+    let (start, length) = slot.map_or((10_000, 10_000), |slot| (10_000 + slot * 250, 250));
+    let first = u16::try_from(std::process::id() % 99).expect("small") * 101;
     (0..2_000)
         .map(|_| start + first.wrapping_add(NEXT.fetch_add(count, Ordering::Relaxed)) % length)
         .filter(|port| port + count <= start + length)

@@ -101,7 +101,6 @@ fn read_histories(broker: &Broker, topic: &str, count: usize) -> Histories {
     histories
 }
 
-/// A broker that is killed when the test ends.
 /// One site reads a topic and replicates to another, which delivers to a second topic.
 #[test]
 #[ignore = "needs Kafka: scripts/test services"]
