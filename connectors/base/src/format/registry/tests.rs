@@ -286,6 +286,15 @@ fn violations_beyond_the_structure_are_rejected_only_on_request() {
 }
 
 #[test]
+fn a_pattern_can_look_around() {
+    let schema = json!({"pattern": "^(?!test-).*(?<!-old)$"});
+    assert!(strictly(&schema, r#""order-17""#).is_ok());
+    for value in [r#""test-17""#, r#""order-old""#] {
+        assert!(strictly(&schema, value).unwrap_err().contains("violates pattern"), "{value}");
+    }
+}
+
+#[test]
 fn the_deadline_of_a_collection_is_a_tombstone_with_a_schema_file() {
     use tidewire_core::tree::{MergedChange, ValueType};
 
