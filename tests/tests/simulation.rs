@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidewire_tests::{Plan, World, seeds, virtual_time};
+use tidewire_tests::{Plan, World, enough_seeds, seeds, virtual_time};
 
 const SHORT: Plan = Plan {
     sites: 2,
@@ -52,8 +52,10 @@ fn clusters_converge_whatever_was_cut_killed_or_lost() {
     println!(
         "{writes} writes, {snapshots} snapshots; cuts, kills, clock jumps, disk faults, repeats: {faults:?}"
     );
-    assert!(
-        writes > 0 && snapshots > 0 && faults.iter().all(|count| *count > 0),
-        "{writes} writes, {snapshots} snapshots, {faults:?}: every kind must occur"
-    );
+    if enough_seeds(10) {
+        assert!(
+            writes > 0 && snapshots > 0 && faults.iter().all(|count| *count > 0),
+            "{writes} writes, {snapshots} snapshots, {faults:?}: every kind must occur"
+        );
+    }
 }

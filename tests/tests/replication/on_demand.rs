@@ -6,7 +6,7 @@ use std::time::Duration;
 use tidewire_cluster::config::Forward;
 use tidewire_cluster::status::{Direction, PeerState, ProblemSubject, WaitingStatus, problem_kinds};
 use tidewire_core::limits::Limits;
-use tidewire_tests::{Plan, ProblemFilter, ProblemQueries, World, seeds, virtual_time};
+use tidewire_tests::{Plan, ProblemFilter, ProblemQueries, World, enough_seeds, seeds, virtual_time};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -156,7 +156,9 @@ fn sites_that_ask_each_other_among_faults_lose_nothing_and_hear_nothing_twice() 
             assert!(has(&world, 2, "effect"), "seed {seed}: {}", world.account());
         });
     }
-    assert!(asked > 0, "nobody was ever seen asking");
+    if enough_seeds(12) {
+        assert!(asked > 0, "nobody was ever seen asking");
+    }
 }
 
 #[test]

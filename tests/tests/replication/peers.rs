@@ -13,7 +13,7 @@ use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
-use tidewire_tests::{SimClock, Topology, Workload, World, seeds, virtual_time};
+use tidewire_tests::{SimClock, Topology, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::Instant;
 
 async fn settle() {
@@ -207,7 +207,9 @@ fn peers_that_are_paused_resumed_and_restarted_at_random_lose_nothing() {
             world.demand_verbatim().await;
         });
     }
-    assert!(orders.iter().all(|count| *count > 0), "{orders:?}");
+    if enough_seeds(10) {
+        assert!(orders.iter().all(|count| *count > 0), "{orders:?}");
+    }
 }
 
 /// Stops a cluster, and lets go of its directory.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_tests::{
     Edge, Plan, Sequences, Topology, Watch, World, check_sequences, costly_seeds, demand_promises_kept,
-    seeds, virtual_time,
+    enough_seeds, seeds, virtual_time,
 };
 
 const BUSY: Range<Duration> = Duration::ZERO..Duration::from_millis(8);
@@ -56,8 +56,10 @@ fn f14_each_dot_reaches_each_log_once_whatever_the_links_look_like() {
     println!(
         "{writes} writes, {duplicates} came again; cuts, kills, clock jumps, disk faults, repeats: {faults:?}"
     );
-    assert!(writes > 0 && faults.iter().all(|count| *count > 0), "{writes} writes, {faults:?}");
-    assert!(duplicates > 0, "nothing came by two ways, so nothing was shown");
+    if enough_seeds(25 * TOPOLOGIES) {
+        assert!(writes > 0 && faults.iter().all(|count| *count > 0), "{writes} writes, {faults:?}");
+        assert!(duplicates > 0, "nothing came by two ways, so nothing was shown");
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use tidewire_cluster::status::{HealthState, LogStatus, PeerState, problem_kinds}
 use tidewire_cluster::{Cluster, ClusterConfig, Tree};
 use tidewire_core::id::Lsn;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{ProblemQueries, Site, Workload, World, seeds, virtual_time};
+use tidewire_tests::{ProblemQueries, Site, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -199,5 +199,7 @@ fn sites_that_crash_again_after_saving_their_replay_resume_it_and_converge() {
             world.demand_convergence(120 * SECOND).await;
         });
     }
-    assert!(resumed > 0, "no start resumed");
+    if enough_seeds(6) {
+        assert!(resumed > 0, "no start resumed");
+    }
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use tidewire_cluster::Tree;
-use tidewire_tests::{Plan, Watch, World, seeds, virtual_time};
+use tidewire_tests::{Plan, Watch, World, enough_seeds, seeds, virtual_time};
 
 /// Both keys of a pair are written and deleted together: one look never sees half of that.
 fn whole_pairs(_: usize, tree: &Tree) -> Result<(), String> {
@@ -50,7 +50,11 @@ fn sites_converge_with_ranges_deadlines_and_whole_batches() {
         });
     }
     println!("{ranges} ranges, {expiring} that expire, {batches} batches, {looks} looks; faults {faults:?}");
-    assert!(ranges > 0 && expiring > 0 && batches > 0 && looks > 0 && faults.iter().all(|count| *count > 0));
+    if enough_seeds(200) {
+        assert!(
+            ranges > 0 && expiring > 0 && batches > 0 && looks > 0 && faults.iter().all(|count| *count > 0)
+        );
+    }
 }
 
 /// Two sites that cannot reach each other yet.

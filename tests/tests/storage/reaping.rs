@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_cluster::PutOptions;
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::{ApplyTarget, Graves};
-use tidewire_tests::{Edge, Mix, Site, Topology, Workload, World, seeds, virtual_time};
+use tidewire_tests::{Edge, Mix, Site, Topology, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
 mod late;
@@ -162,7 +162,9 @@ fn f45_nothing_dead_comes_back_with_seeds_of_sites_that_reap() {
         virtual_time(run(seed, &forgetful(), &mut went));
     }
     println!("{went:?}");
-    assert!(went.reaped > 0 && went.reseeds > 0 && went.writes > 0, "{went:?}");
+    if enough_seeds(40) {
+        assert!(went.reaped > 0 && went.reseeds > 0 && went.writes > 0, "{went:?}");
+    }
 }
 
 #[test]

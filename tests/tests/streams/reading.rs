@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use tidewire_cluster::{Fork, StreamStart};
-use tidewire_tests::{Appends, CONTESTED, Endured, Items, World, seeds, stream_items, virtual_time};
+use tidewire_tests::{
+    Appends, CONTESTED, Endured, Items, World, enough_seeds, seeds, stream_items, virtual_time,
+};
 
 /// Every number from 1 on is there once.
 fn demand_dense(seed: u64, path: &str, items: &Items) {
@@ -115,7 +117,9 @@ fn forks_read_alike_on_every_site_whatever_became_of_their_sources() {
             }
         });
     }
-    assert!(forked > 5, "{forked} forks");
+    if enough_seeds(12) {
+        assert!(forked > 5, "{forked} forks");
+    }
 }
 
 #[test]

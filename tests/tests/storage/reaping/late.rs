@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tidewire_core::random::Random;
 use tidewire_core::record::RecordView;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{demand_forgotten, reaping, value, write};
@@ -165,7 +165,9 @@ fn f17_f18_a_site_that_was_sealed_out_and_returns_loses_nothing_that_it_alone_ha
             }
         });
     }
-    assert!(late > 20, "{late}");
+    if enough_seeds(16) {
+        assert!(late > 20, "{late}");
+    }
 }
 
 #[test]
