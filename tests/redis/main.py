@@ -42,6 +42,7 @@ def parse_options():
 
 
 def run_one(part, options):
+    servers.keep_share_of_ports(list(MODULES).index(part), len(MODULES))
     began, passed = time.monotonic(), False
     print(f"=== {part}")
     try:

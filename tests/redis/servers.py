@@ -15,12 +15,18 @@ from resp import HOST, Connection
 
 ROOT = Path(__file__).resolve().parents[2]
 DATABASES = ("sessions", "cache")
+# Below the range that Linux uses for outgoing connections.
+_ports = list(range(12000, 32000))
 _given_ports = set()
 
 
+def keep_share_of_ports(index, count):
+    """A port stays free until its server starts, so processes that run side by side must not choose from the same ports."""
+    _ports[:] = _ports[index::count]
+
+
 def free_port():
-    """Picks a port below the range that Linux uses for outgoing connections."""
-    for port in random.SystemRandom().sample(range(12000, 32000), 200):
+    for port in random.SystemRandom().sample(_ports, 200):
         with socket.socket() as probe, suppress(OSError):
             probe.bind((HOST, port))
             if port not in _given_ports:
