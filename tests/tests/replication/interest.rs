@@ -103,7 +103,7 @@ fn every_site_ends_with_exactly_the_reference_of_the_keys_that_it_holds() {
             assert!(refused < 50, "seed {seed}: {refused} gaps");
         });
     }
-    if enough_seeds(40) {
+    if enough_seeds(10) {
         assert!(faults.iter().all(|count| *count > 0), "{faults:?}");
     }
 }

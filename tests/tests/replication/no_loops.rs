@@ -43,7 +43,7 @@ fn every_write_is_applied_once_and_nothing_goes_round() {
             world.demand_stillness().await;
         });
     }
-    if enough_seeds(12) {
+    if enough_seeds(10) {
         assert!(repeated > 0, "nothing came twice, so nothing was shown");
     }
 }

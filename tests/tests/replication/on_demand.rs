@@ -156,7 +156,7 @@ fn sites_that_ask_each_other_among_faults_lose_nothing_and_hear_nothing_twice() 
             assert!(has(&world, 2, "effect"), "seed {seed}: {}", world.account());
         });
     }
-    if enough_seeds(12) {
+    if enough_seeds(10) {
         assert!(asked > 0, "nobody was ever seen asking");
     }
 }

@@ -56,7 +56,7 @@ fn f14_each_dot_reaches_each_log_once_whatever_the_links_look_like() {
     println!(
         "{writes} writes, {duplicates} came again; cuts, kills, clock jumps, disk faults, repeats: {faults:?}"
     );
-    if enough_seeds(25 * TOPOLOGIES) {
+    if enough_seeds(10) {
         assert!(writes > 0 && faults.iter().all(|count| *count > 0), "{writes} writes, {faults:?}");
         assert!(duplicates > 0, "nothing came by two ways, so nothing was shown");
     }

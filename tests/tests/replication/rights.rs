@@ -219,7 +219,7 @@ fn coverage_has_one_meaning_over_rights_relays_seeds_and_dropped_letters() {
             world.demand_winners(&acknowledged, &unanswered);
         });
     }
-    if enough_seeds(6 * 10) {
+    if enough_seeds(10) {
         assert!(large > 0, "no large record was written, so nothing was shown");
     }
 }

@@ -108,7 +108,7 @@ fn f61_a_destination_ends_with_what_the_tree_holds_and_the_versions_of_a_key_ris
             }
         });
     }
-    if enough_seeds(12) {
+    if enough_seeds(10) {
         assert!(again > 0, "no sink delivered anything twice, so no fault met one");
         assert!(conflicts > 0, "no write lost on arrival");
     }

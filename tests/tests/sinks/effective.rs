@@ -107,7 +107,7 @@ fn f61_changes_of_one_hot_key_end_with_what_the_tree_holds_and_versions_rise() {
         });
     }
     println!("{logged} records in the logs, {told} of them were effective where they lie");
-    if enough_seeds(40) {
+    if enough_seeds(10) {
         assert!(told < logged, "nothing lost on arrival, so nothing was shown");
     }
 }

@@ -55,7 +55,7 @@ fn f11_no_collector_takes_what_a_peer_or_a_restart_still_needs() {
         });
     }
     println!("{collected} passes, {trimmed} logs trimmed at the end");
-    if enough_seeds(40) {
+    if enough_seeds(10) {
         assert!(trimmed > 0 && collected > 0, "{collected} passes, {trimmed} logs trimmed");
     }
 }

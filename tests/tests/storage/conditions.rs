@@ -43,7 +43,7 @@ fn a_condition_sees_every_write_that_has_its_place_before_it() {
             world.demand_convergence(Duration::from_secs(60)).await;
         });
     }
-    if enough_seeds(20) {
+    if enough_seeds(10) {
         assert!(first > 0 && second > 0, "{first} came first, {second} second");
     }
 }

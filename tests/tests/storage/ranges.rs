@@ -50,7 +50,7 @@ fn sites_converge_with_ranges_deadlines_and_whole_batches() {
         });
     }
     println!("{ranges} ranges, {expiring} that expire, {batches} batches, {looks} looks; faults {faults:?}");
-    if enough_seeds(200) {
+    if enough_seeds(10) {
         assert!(
             ranges > 0 && expiring > 0 && batches > 0 && looks > 0 && faults.iter().all(|count| *count > 0)
         );

@@ -162,7 +162,7 @@ fn f45_nothing_dead_comes_back_with_seeds_of_sites_that_reap() {
         virtual_time(run(seed, &forgetful(), &mut went));
     }
     println!("{went:?}");
-    if enough_seeds(40) {
+    if enough_seeds(10) {
         assert!(went.reaped > 0 && went.reseeds > 0 && went.writes > 0, "{went:?}");
     }
 }

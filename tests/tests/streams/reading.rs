@@ -117,7 +117,7 @@ fn forks_read_alike_on_every_site_whatever_became_of_their_sources() {
             }
         });
     }
-    if enough_seeds(12) {
+    if enough_seeds(10) {
         assert!(forked > 5, "{forked} forks");
     }
 }

@@ -165,7 +165,7 @@ fn f17_f18_a_site_that_was_sealed_out_and_returns_loses_nothing_that_it_alone_ha
             }
         });
     }
-    if enough_seeds(16) {
+    if enough_seeds(10) {
         assert!(late > 20, "{late}");
     }
 }
