@@ -71,7 +71,7 @@ mod server;
 
 #[doc(inline)]
 pub use tidewire_cluster::{
-    Append, Appended, Batch, BatchPart, Bytes, CancellationToken, Change, Changes, Claimed, Cluster,
+    Append, Appended, Batch, BatchPart, BoxError, Bytes, CancellationToken, Change, Changes, Claimed, Cluster,
     ClusterBuilder, ClusterConfig, ClusterId, Collection, Committed, CommittedBatch, Condition, Conflict,
     ConflictEvent, Conflicts, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream,
     ContributionCounts, CrossTree, Cursor, Decided, DeletedKeys, Delivery, Difference, Digest, Dot,

@@ -142,6 +142,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     // A program needs one dependency, whatever it does. The others here are for released programs.
     ("examples", &["tidewire", "tidewire-core", "tidewire-connectors", "tidewire-released"]),
+    ("tests/embedding", &["tidewire"]),
     ("examples/plugin", &["tidewire"]),
     ("examples/nats", &["tidewire"]),
     (

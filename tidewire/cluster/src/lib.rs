@@ -50,7 +50,7 @@ pub use config::{ClusterConfig, Peer};
 pub use tidewire_core::causal::VersionVector;
 pub use tidewire_core::cross_tree::{CommittedBatch, FailedPart};
 pub use tidewire_core::cursors::ReaderInfo;
-pub use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
+pub use tidewire_core::error::{BoxError, Error, ErrorDetail, ErrorKind};
 pub use tidewire_core::feed::{Cursor, KeyRange};
 pub use tidewire_core::id::{ClusterId, Dot, Hlc, ReaderName, TreeTag, Version};
 pub use tidewire_core::limits::{LimitOverrides, Limits, MemoryBound, StreamRule};

@@ -13,6 +13,9 @@ pub use components::{
     StorageErrorKind,
 };
 
+/// Any error. Handlers and destinations return it, so that `?` works on the errors of every crate.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
 /// A situation that callers recognize through an `is_` method, and that is more specific than the error's kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Condition {
