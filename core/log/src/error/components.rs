@@ -125,6 +125,13 @@ component_error!(
     }
 );
 
+/// Lets a sink use `?` on the library's errors. The result is `Transient`, so the sink retries and skips nothing.
+impl From<Error> for SinkError {
+    fn from(error: Error) -> Self {
+        Self { kind: SinkErrorKind::Transient, condition: None, context: error.context, source: error.source }
+    }
+}
+
 impl SinkError {
     fn of(condition: Condition, kind: SinkErrorKind, message: String) -> Self {
         Self { condition: Some(condition), ..Self::new(kind, message) }

@@ -26,6 +26,7 @@ enum Condition {
     LogWentBack,
     MemoryFull,
     NotHome,
+    Timeout,
     /// The record that a sink blames for a rejection.
     Suspect(crate::id::Lsn),
 }
@@ -279,7 +280,21 @@ impl Error {
         Self { condition: Some(Condition::ShuttingDown), ..self }
     }
 
-    /// Returns `true` if this error is [`Error::shutting_down`].
+    /// Makes [`Error::is_timeout`] true for this error.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn caused_by_timeout(self) -> Self {
+        Self { condition: self.condition.or(Some(Condition::Timeout)), ..self }
+    }
+
+    /// Returns `true` if a wait ran out of time. What it waited for may still happen.
+    ///
+    /// The [kind](Self::kind) of such an error depends on the method, and is often `Conflict`.
+    pub fn is_timeout(&self) -> bool {
+        self.condition == Some(Condition::Timeout)
+    }
+
+    /// Returns `true` if the site is shutting down or has shut down.
     pub fn is_shutting_down(&self) -> bool {
         self.condition == Some(Condition::ShuttingDown)
     }

@@ -1,5 +1,6 @@
 //! [`ClusterBuilder`], which opens a [`Cluster`] with custom components.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use dashmap::DashMap;
@@ -41,7 +42,7 @@ use super::sinks::Sinks;
 use super::site::{NodeTuner, Tenure};
 use super::trees::log_providers::LogProviders;
 use super::trees::rejoin::Rejoin;
-use crate::config::{ClusterConfig, Types};
+use crate::config::{ClusterConfig, Peer, Types};
 
 /// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
 ///
@@ -122,6 +123,24 @@ impl ClusterBuilder {
         }
     }
 
+    /// Sets the address on which this site accepts links from its peers (`listen.replication`).
+    ///
+    /// With port 0, the site takes any free port, which [`Cluster::replication_address`] returns.
+    #[must_use]
+    pub fn listen(mut self, address: SocketAddr) -> Self {
+        self.config.listen.replication = address;
+        self
+    }
+
+    /// Adds a site with which this one replicates all trees that both have. That site must name this one as a peer too.
+    ///
+    /// For other settings than the defaults, add a [`Peer`] to [`ClusterConfig::peers`] instead.
+    #[must_use]
+    pub fn peer(mut self, id: impl Into<String>, url: impl Into<String>) -> Self {
+        self.config.peers.push(Peer::new(id, url));
+        self
+    }
+
     /// Keeps all data in memory and opens no sockets, for testing a program that embeds Tidewire.
     ///
     /// Requires the `testing` feature.
@@ -144,9 +163,8 @@ impl ClusterBuilder {
     pub fn in_memory(mut self) -> Self {
         use crate::plugin::testing::{MemDisk, MemMeta, MemNetwork};
         // An invalid id is reported by `open`.
-        if let Ok(id) = ClusterId::new(&self.config.cluster.id) {
-            self.transport
-                .get_or_insert_with(|| Arc::new(MemNetwork::new(&Random::from_seed(0)).endpoint(&id)));
+        if let (None, Ok(id)) = (&self.transport, ClusterId::new(&self.config.cluster.id)) {
+            self = self.transport(Arc::new(MemNetwork::new(&Random::from_seed(0)).endpoint(&id)));
         }
         self.disk(Arc::new(MemDisk::new())).meta(Arc::new(MemMeta::default()))
     }
@@ -172,10 +190,11 @@ impl ClusterBuilder {
         self
     }
 
-    /// Sets the transport that connects to other sites, replacing gRPC.
+    /// Sets the transport that connects to other sites, replacing gRPC. It gets the URLs of peers as they are.
     #[must_use]
     pub fn transport(mut self, transport: Arc<dyn Transport>) -> Self {
         self.transport = Some(transport);
+        self.types.replaces_grpc = true;
         self
     }
 
@@ -251,6 +270,7 @@ impl ClusterBuilder {
     #[doc(hidden)]
     pub fn types(mut self, types: Types) -> Self {
         self.types = types;
+        self.types.replaces_grpc = self.transport.is_some();
         self
     }
 

@@ -61,6 +61,8 @@ pub struct Types {
     log: Option<Arc<dyn LogSource>>,
     /// Log providers that the program passed in directly, for the trees that name them.
     named_logs: Vec<Arc<dyn LogSource>>,
+    /// Whether the program has replaced gRPC with a transport that has its own form of addresses.
+    pub(crate) replaces_grpc: bool,
     pub(super) stores: CustomStores,
     pub(super) mailboxes: super::mailboxes::CustomMailboxes,
 }

@@ -78,7 +78,7 @@ impl ClusterConfig {
         self.check_trees(&mut problems);
         self.check_streams(&mut problems);
         self.check_transports(types, &mut problems);
-        self.check_peers(&mut problems);
+        self.check_peers(types, &mut problems);
         self.check_mailboxes(types, &mut problems);
         self.check_sinks(types, &mut problems);
         self.check_sources(types, &mut problems);
@@ -236,7 +236,7 @@ impl ClusterConfig {
         }
     }
 
-    fn check_peers(&self, problems: &mut Problems<'_>) {
+    fn check_peers(&self, types: &Types, problems: &mut Problems<'_>) {
         let most = MAX_KNOWN_CLUSTERS - 1;
         if self.peers.len() > most {
             problems.push(Problem::new(
@@ -263,6 +263,9 @@ impl ClusterConfig {
             problems
                 .extend(peer.conflicts().into_iter().map(|(key, message)| Problem::new(at(key), message)));
             self.check_peer_trees(peer, &at, problems);
+            if types.replaces_grpc {
+                continue;
+            }
             let others = peer.own_other_urls().map(|url| ("other_urls", url));
             for (key, url) in peer.own_url().map(|url| ("url", url)).into_iter().chain(others) {
                 self.check_peer_url(peer, url, &at(key), problems);
