@@ -5,10 +5,10 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
-use tokio_util::sync::CancellationToken;
 
 use super::commit::state_applier::StateApplier;
 use super::consumers::Consumers;
+use super::lifecycle::closing::CloseState;
 use super::lifecycle::eviction::Evictor;
 use super::lifecycle::reaping::Reaper;
 use super::merged::MergeContext;
@@ -107,16 +107,23 @@ pub(super) struct TreeInner {
     pub(super) consumers: Arc<Consumers>,
     /// Named change readers. Set by the cluster after the tree opens.
     pub(super) readers: OnceLock<Weak<Readers>>,
+    /// Starts the sink of a destination. Set by the cluster after the tree opens.
+    pub(super) add_sink: OnceLock<super::typed::AddSink>,
     pub(super) letters: Option<Arc<TreeLetters>>,
     pub(super) tasks: Tasks,
-    /// Cancelled when the tree is deleted, which tells its readers that no more changes will come.
-    pub(super) deleted: CancellationToken,
+    pub(super) closed: CloseState,
 }
 
 /// A named, replicated set of keys and values, sorted by key.
 ///
 /// A `Tree` is a handle that is cheap to clone. All clones refer to the same tree. Applications get one from
 /// `Cluster::tree` in the `tidewire` crate.
+///
+/// # Closing
+///
+/// A tree closes when it is deleted, when its site is shut down or dropped, or when the Tokio runtime that opened it
+/// ends. Writes, readers and waits then fail with the cause. Reads of keys return the last state, except that
+/// [`fetch`](Self::fetch) and the other async reads return `NotFound` for a deleted tree.
 ///
 /// # Cancellation
 ///

@@ -7,7 +7,7 @@
 //! # Floors
 //!
 //! The folders are ordered, and each imports only from those before it: `formats`, `store`, `merged`, `write`, `read`,
-//! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`. From `merged` on, they
+//! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`, `typed`. From `merged` on, they
 //! may name [`Tree`]. `tests/tidy` checks the order.
 //!
 //! # Boxed futures
@@ -33,6 +33,7 @@ mod sources;
 mod store;
 mod streams;
 mod transfer;
+mod typed;
 mod values;
 mod write;
 
@@ -58,7 +59,7 @@ pub(crate) use commit::closed::ClosedTree;
 pub use commit::closed::DecidePart;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
-    Handling, Lease, Outcome, SkippedItem, Source, StuckStream,
+    Handling, ItemHandler, Lease, Outcome, SkippedItem, Source, StuckStream,
 };
 #[doc(hidden)]
 pub use consumers::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake};
@@ -72,6 +73,8 @@ pub use formats::read_position::ReadPosition;
 pub use handle::{Digest, Tree, TreeSize};
 #[doc(hidden)]
 pub use lifecycle::backup::{TreeBackup, discard_snapshots_past, settle_restored};
+#[doc(hidden)]
+pub use lifecycle::closing::{CloseCause, watch_runtime};
 #[doc(hidden)]
 pub use lifecycle::eviction::EvictionTerms;
 pub use lifecycle::open::TreeConfig;
@@ -127,6 +130,9 @@ pub use streams::{
 };
 #[doc(hidden)]
 pub use transfer::{CollectionExport, ElementRecord, StreamExport};
+#[doc(hidden)]
+pub use typed::AddSink;
+pub use typed::{Destination, DestinationSink, Feed, Step, Typed, Update};
 pub use values::ValueUsage;
 pub use write::batch::Batch;
 pub use write::conditions::Condition;

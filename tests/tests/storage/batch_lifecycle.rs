@@ -86,9 +86,9 @@ fn a_start_completes_a_batch_in_trees_that_the_program_opens_later() {
             let mut world = World::with_limits(seed, 1, &Limits { intents_bytes: 0, ..Limits::tiny() });
             world.start_all().await;
             let (cluster, trees) = (world.cluster(0), ["late", "later", "t"]);
-            for tree in trees {
-                cluster.tree(tree).await.expect("created");
-            }
+            // The trees are listed for this run only.
+            let added = ["late", "later"].map(TreeConfig::new);
+            world.sites[0].reload_with(|config| config.trees.extend(added)).await.expect("created");
             write(&cluster, &trees, "old").await.expect("committed");
             let crash_after = Duration::from_millis(world.random.below(5));
             let is_acknowledged =

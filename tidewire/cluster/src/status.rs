@@ -135,7 +135,8 @@ pub enum TreeSource {
     Listed,
     /// The tree was created at run time, and its settings are stored in the data directory.
     Kept,
-    /// The tree is neither listed nor stored. It is open until the next start, or has files but is not open.
+    /// The tree has no listed or stored settings. A program has opened it with the defaults, or it was removed from the
+    /// configuration.
     None,
 }
 

@@ -29,6 +29,8 @@ const MAX_WAITING: usize = 64;
 /// a few transactions.
 pub struct RedbMeta {
     requests: mpsc::Sender<Request>,
+    /// A place in the queue for the request to close. The thread cannot end while it is reserved.
+    last_request: Mutex<Option<mpsc::OwnedPermit<Request>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
     file: Arc<MetaFile>,
 }
@@ -61,7 +63,8 @@ impl RedbMeta {
     /// Starts the thread once the file could be opened.
     fn start_over(file: Arc<MetaFile>, mut open: Opener) -> Result<Self, MetaError> {
         let database = open()?;
-        let (requests, inbox) = mpsc::channel(MAX_WAITING);
+        let (requests, inbox) = mpsc::channel(MAX_WAITING + 1);
+        let last_request = Mutex::new(requests.clone().try_reserve_owned().ok());
         let worker = RedbWorker::new(database, open, file.clone(), inbox);
         let thread = std::thread::Builder::new()
             .name("tidewire-meta".to_owned())
@@ -69,7 +72,7 @@ impl RedbMeta {
             .map_err(|error| {
                 MetaError::new(MetaErrorKind::Io, "cannot start the metadata thread").with_source(error)
             })?;
-        Ok(Self { requests, thread: Mutex::new(Some(thread)), file })
+        Ok(Self { requests, last_request, thread: Mutex::new(Some(thread)), file })
     }
 
     /// Finishes all earlier requests, closes the file and stops the thread. Later requests fail.
@@ -77,12 +80,21 @@ impl RedbMeta {
     /// # Errors
     /// Fails if the thread has panicked.
     pub async fn close(&self) -> Result<(), MetaError> {
-        let (done, ended) = oneshot::channel();
-        if self.requests.send(Request::Close(done)).await.is_ok() {
+        self.last_request.lock().take();
+        let (done, ended) = oneshot::channel::<()>();
+        if self.requests.send(Request::Close(Box::new(done))).await.is_ok() {
             // Answered by dropping the sender, after the file is closed.
             let _ = ended.await;
         }
         self.join()
+    }
+
+    /// Starts to close the file without waiting, and drops `guard` once it is closed. Needs no runtime.
+    #[doc(hidden)]
+    pub fn close_in_background(&self, guard: impl Send + 'static) {
+        if let Some(place) = self.last_request.lock().take() {
+            place.send(Request::Close(Box::new(guard)));
+        }
     }
 
     fn join(&self) -> Result<(), MetaError> {
@@ -110,6 +122,7 @@ impl Drop for RedbMeta {
     fn drop(&mut self) {
         // The thread ends when there is no sender any more: this one goes before the join.
         self.requests = mpsc::channel(1).0;
+        self.last_request.get_mut().take();
         if let Err(error) = self.join() {
             tracing::error!(%error, "the metadata store did not close cleanly");
         }

@@ -31,7 +31,7 @@ pub(super) enum Request {
     List(String, Answer<Vec<(String, Bytes)>>),
     Commit(Vec<MetaChange>, Answer<()>),
     /// Dropped when the file is closed.
-    Close(oneshot::Sender<()>),
+    Close(Box<dyn Send>),
 }
 
 /// The owner of the file. It discards a database that has failed, because redb refuses to use it again.

@@ -269,6 +269,13 @@ impl Node {
         self.0.context.lost_objects.load(Ordering::Relaxed)
     }
 
+    /// Unlocks the directory of a node whose tasks have ended.
+    #[doc(hidden)]
+    pub async fn unlock(&self) -> Result<(), Error> {
+        let Some(directory) = self.0.directory.get() else { return Ok(()) };
+        directory.unlock().await
+    }
+
     /// Ends the current ownership as a crash would, and unlocks the node's directory. Also deletes its note, unless that
     /// says why the node has refused the store.
     ///

@@ -1,7 +1,7 @@
 //! [`RevocableDisk`], a view of a disk that can be taken away from its users, together with the files that they opened.
 //!
-//! Blocking work cannot be cancelled. Without this view, a slow write of a cluster that has resigned, or of a download
-//! that was dropped, could land in files that the node has rebuilt since.
+//! Blocking work cannot be cancelled. Without this view, a slow write of a cluster that has stopped, or of a download
+//! that was dropped, could land in files that have been rebuilt or opened again since.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -18,16 +18,16 @@ impl Gate {
     fn pass<T>(&self, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         let is_revoked = self.0.read();
         if *is_revoked {
-            return Err(io::Error::other("this node no longer owns the site"));
+            return Err(io::Error::other("the site has stopped here, and its data directory is closed"));
         }
         call()
     }
 }
 
 /// A view of a disk through which nothing can be changed after [`revoke`](Self::revoke).
-pub(super) struct RevocableDisk {
+pub struct RevocableDisk {
     inner: Arc<dyn Disk>,
-    /// The lock file that the node holds on behalf of the view's users.
+    /// The lock file that is held on behalf of the view's users.
     held_lock: PathBuf,
     gate: Gate,
 }
@@ -38,12 +38,13 @@ struct RevocableFile {
 }
 
 impl RevocableDisk {
-    pub(super) fn new(inner: Arc<dyn Disk>, held_lock: PathBuf) -> Self {
+    /// Wraps `inner`. The caller holds the lock at `held_lock`.
+    pub fn new(inner: Arc<dyn Disk>, held_lock: PathBuf) -> Self {
         Self { inner, held_lock, gate: Gate::default() }
     }
 
     /// Blocks until the changes in progress have finished, and makes all later ones fail.
-    pub(super) fn revoke(&self) {
+    pub fn revoke(&self) {
         *self.gate.0.write() = true;
     }
 
@@ -62,7 +63,9 @@ impl Disk for RevocableDisk {
     }
 
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
-        self.gate.pass(|| self.inner.open(path, mode)).map(|file| self.wrap(file))
+        let open = || self.inner.open(path, mode);
+        let opened = if mode == OpenMode::Read { open() } else { self.gate.pass(open) };
+        opened.map(|file| self.wrap(file))
     }
 
     fn open_to_append(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {

@@ -37,8 +37,7 @@ impl Tree {
     pub(crate) async fn close_log(&self) -> Result<ClosedTree, Error> {
         match self.0.writer.close().await {
             Ok(log) => Ok(ClosedTree { tree: self.clone(), log }),
-            Err(_) if self.0.deleted.is_cancelled() => Err(self.gone().await),
-            Err(error) => Err(error),
+            Err(error) => self.check_open_for_writes().and(Err(error)),
         }
     }
 

@@ -263,6 +263,7 @@ impl Tree {
 
     /// Checks that this site may write, either for a client or on its own behalf.
     pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
+        self.check_open_for_writes()?;
         self.0.seeds.check_writable()
     }
 

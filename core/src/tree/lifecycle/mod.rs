@@ -1,7 +1,7 @@
 //! Opening, recovering, backing up and deleting a tree, and its maintenance: trimming and tombstone removal.
 
 pub(super) mod backup;
-mod deletion;
+pub(super) mod closing;
 pub(super) mod eviction;
 pub(super) mod gc_metrics;
 mod index_upkeep;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
-use tokio_util::sync::CancellationToken;
 
+use super::closing::CloseState;
 use super::eviction::Evictor;
 use super::reaping::Reaper;
 use super::recovery::{RecoveredTree, TreeRecovery};
@@ -230,6 +230,7 @@ impl Tree {
             let tree = Self::assemble(config, recovered);
             checks.hand_over(&tree);
             tree.watch_writes();
+            tree.close_with_runtime();
             tree.0.values.start(format!("values of {}", tree.0.identity.tree), &tree.0.writer);
             tree.restore_instance_floors();
             tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
@@ -256,6 +257,7 @@ impl Tree {
             merging: merging.clone(),
             overlay: Mutex::default(),
             mixed_types: config.tree_metrics.mixed_types.get_or_create(&labels).clone(),
+            observer_time: config.tree_metrics.observer_time.get_or_create(&labels).clone(),
             streams: streams.clone(),
             consumers: consumers.clone(),
             tree: config.name.clone(),
@@ -303,9 +305,10 @@ impl Tree {
             streams,
             consumers,
             readers: OnceLock::new(),
+            add_sink: OnceLock::new(),
             letters: config.letters,
             tasks: config.tasks,
-            deleted: CancellationToken::new(),
+            closed: CloseState::default(),
         };
         Self(opaque::share(inner))
     }

@@ -4,14 +4,19 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
 use super::context::MergeContext;
 use crate::record::Group;
 use crate::record::merged::visible_key;
+
+/// How long a wait on a closed tree lasts. It cannot report the cause, so a loop would spin if it ended immediately.
+const CLOSED_PAUSE: Duration = Duration::from_millis(100);
 
 /// The watches of a tree, by key and in the order in which they began.
 #[derive(Debug, Default)]
@@ -53,6 +58,7 @@ pub struct KeyWatch {
     context: Arc<MergeContext>,
     keys: Vec<Bytes>,
     signal: Arc<Notify>,
+    closed: CancellationToken,
 }
 
 impl std::fmt::Debug for KeyWatch {
@@ -62,18 +68,24 @@ impl std::fmt::Debug for KeyWatch {
 }
 
 impl KeyWatch {
-    pub(super) fn new(context: &Arc<MergeContext>, keys: Vec<Bytes>) -> Self {
+    pub(super) fn new(context: &Arc<MergeContext>, keys: Vec<Bytes>, closed: CancellationToken) -> Self {
         let signal = Arc::<Notify>::default();
         let mut by_key = context.watchers.by_key.lock();
         keys.iter().for_each(|key| by_key.entry(key.clone()).or_default().push(signal.clone()));
         context.watchers.is_used.store(!by_key.is_empty(), Ordering::Release);
-        Self { context: context.clone(), keys, signal }
+        Self { context: context.clone(), keys, signal, closed }
     }
 
-    /// Waits until one of the keys may have changed since the watch began or since the last call returned. Expiry and
-    /// shutdown do not end the wait. Cancel-safe.
+    /// Waits until one of the keys may have changed since the watch began or since the last call returned. Expiry does
+    /// not end the wait, but the [closing](crate::tree::Tree#closing) of the tree does. Cancel-safe.
     pub async fn changed(&self) {
-        self.signal.notified().await;
+        tokio::task::consume_budget().await;
+        let notified = self.signal.notified();
+        if self.closed.is_cancelled() {
+            let _elapsed = tokio::time::timeout(CLOSED_PAUSE, notified).await;
+        } else {
+            self.closed.run_until_cancelled(notified).await;
+        }
     }
 }
 

@@ -391,7 +391,7 @@ impl Tree {
 
     /// Starts to watch some keys. Call this before reading them, so that no change is missed.
     pub fn watch_keys(&self, keys: Vec<Bytes>) -> KeyWatch {
-        KeyWatch::new(&self.0.merging, keys)
+        KeyWatch::new(&self.0.merging, keys, self.0.closed.signal.clone())
     }
 }
 

@@ -314,7 +314,7 @@ impl Tree {
             let (work, result) = job.finish().await;
             let mut run: Box<Run> = work.downcast().expect("the log returns the work that it was given");
             let (steps, has_progressed) = (run.pipeline.steps(), run.outcomes.len() > settled);
-            match (result, run.pause.take()) {
+            match (result.map_err(|error| self.explain_refusal(error)), run.pause.take()) {
                 (Err(error), _) if has_progressed => run.outcomes[settled..].fill(Err(error)),
                 (Err(error), _) => run.outcomes.resize(steps, Err(error)),
                 (Ok(()), Some(Pause::NoClock(error))) => {

@@ -85,6 +85,7 @@ impl TreeReader {
 #[async_trait]
 impl FeedReader for TreeReader {
     async fn next(&mut self) -> Result<Batch, FeedError> {
+        tokio::task::consume_budget().await;
         loop {
             let end = self.moved.get_and_mark_seen().0;
             self.tree.check_seeds(self.epoch)?;
@@ -104,6 +105,7 @@ impl FeedReader for TreeReader {
                 return Err(FeedError::Failed(Error::new(ErrorKind::Corrupt, said)));
             }
             self.disk.rest();
+            self.tree.check_open()?;
             self.moved.changed().await;
         }
     }

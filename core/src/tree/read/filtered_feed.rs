@@ -135,8 +135,10 @@ impl FilteredFeed {
     /// # Errors
     /// After any error, the reader cannot continue. Create a new one.
     pub async fn next(&mut self) -> Result<FilteredBatch, FeedError> {
+        tokio::task::consume_budget().await;
         loop {
             let end = self.moved.get_and_mark_seen().0;
+            self.tree.check_open()?;
             self.tree.check_seeds(self.epoch)?;
             self.tree.check_cursor(self.cursor)?;
             if self.cursor.lsn < end {

@@ -23,19 +23,23 @@ impl Tree {
     ///
     /// # Errors
     /// Returns `Conflict` if that takes longer than `wait`. The message names the origin whose writes are missing.
+    /// [`Error::is_timeout`] is true in that case. Also fails if the tree [closes](Self#closing) first.
     pub async fn wait_for(&self, token: &Token, wait: Duration) -> Result<(), Error> {
+        tokio::task::consume_budget().await;
+        self.check_not_deleted()?;
         let mut moved = self.0.applied.moved.follow();
         let arrives = async {
             loop {
                 moved.mark_seen();
                 if self.covers(token.frontier()) {
-                    return;
+                    return Ok(());
                 }
+                self.check_open()?;
                 moved.changed().await;
             }
         };
-        if tokio::time::timeout(wait, arrives).await.is_ok() {
-            return Ok(());
+        if let Ok(ended) = tokio::time::timeout(wait, arrives).await {
+            return ended;
         }
         let missing = self.past_seals(self.frontier()).first_missing(token.frontier());
         let named = missing.map_or_else(String::new, |(origin, _)| {
@@ -44,7 +48,8 @@ impl Tree {
         Err(Error::new(
             ErrorKind::Conflict,
             format!("this site has not caught up with the token after {} ms{named}", wait.as_millis()),
-        ))
+        )
+        .caused_by_timeout())
     }
 
     fn covers(&self, wanted: &VersionVector) -> bool {

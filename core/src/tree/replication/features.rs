@@ -20,12 +20,12 @@ use crate::record::{ReadyGroup, RecordView};
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 
-/// For this long after a tree is opened, a first use waits for peers that have not answered yet instead of failing.
+/// For this long after a tree gets a peer, a first use waits for that peer's answer instead of failing.
 pub(super) const CONNECT_GRACE: Duration = Duration::from_secs(3);
 /// The same for the standbys of this site, which the owner hears from only some seconds after a takeover.
 const STANDBY_GRACE: Duration = Duration::from_secs(15);
 /// How often it checks for their answers.
-const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+pub(in crate::tree) const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 type StoreFeatures = Box<dyn Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
 type PeerSupport = SmallMap<ClusterId, BTreeSet<String>>;
@@ -47,6 +47,8 @@ pub(in crate::tree) struct Features {
     support: Latest<PeerSupport>,
     /// The features that all nodes of this site support. `None` on a site without nodes.
     of_nodes: Mutex<Option<Follower<Vec<Feature>>>>,
+    /// When each peer began to receive the tree in this run.
+    added: Mutex<SmallMap<ClusterId, Instant>>,
     opened: Instant,
 }
 
@@ -60,6 +62,7 @@ impl Features {
             peers: Mutex::default(),
             support: Latest::new(PeerSupport::new()),
             of_nodes: Mutex::new(None),
+            added: Mutex::default(),
             opened: Instant::now(),
         }
     }
@@ -69,6 +72,12 @@ impl Features {
         // Nodes of 0.3 support these without saying so.
         !matches!(feature, Feature::Merge | Feature::CrossTree)
             && self.of_nodes.lock().as_ref().is_some_and(|common| !common.peek().contains(&feature))
+    }
+
+    pub(in crate::tree) fn note_receivers(&self, receivers: &BTreeSet<ClusterId>) {
+        let mut added = self.added.lock();
+        let since = |peer: &ClusterId| added.get(peer).copied().unwrap_or_else(Instant::now);
+        *added = receivers.iter().map(|peer| (peer.clone(), since(peer))).collect();
     }
 
     pub(super) fn note_peer(&self, peer: &ClusterId, supported: &[Feature]) {
@@ -198,47 +207,65 @@ impl Tree {
             return self.adopt_feature(feature).await;
         }
         let (features, used) = (&self.0.features, feature.description());
+        let answer = |peer: &ClusterId| features.peers.lock().get(peer).map(|all| all.contains(&feature));
         while !self.has_feature(feature) {
-            let (receivers, tree) = (self.0.streams.receivers(), &self.0.identity.tree);
-            let answers = features.peers.lock().clone();
-            let supports = |peer: &ClusterId| answers.get(peer).map(|supported| supported.contains(&feature));
-            let find = |answer: Option<bool>| receivers.iter().find(|peer| supports(peer) == answer);
-            // A peer may have been downgraded since the last run, so it gets the chance to answer in any case.
-            // The time is read once, so that the wait cannot end between the two checks below.
-            let open_for = features.opened.elapsed();
-            let is_awaited = |peer: &ClusterId| open_for < self.timeout_for(peer.as_str(), CONNECT_GRACE);
-            let is_unknown = |peer: &&ClusterId| {
-                supports(peer).is_none()
-                    && (is_awaited(peer) || !features.was_supported(peer, feature.name()))
-            };
-            let message = match (find(Some(false)), receivers.iter().find(is_unknown)) {
-                (None, None) if features.has_older_node(feature) => {
-                    if open_for < STANDBY_GRACE {
-                        sleep(CHECK_INTERVAL).await;
-                        continue;
-                    }
-                    format!(
-                        "a node of this site is not known to support {used}; upgrade all nodes before you use them in tree {tree}"
-                    )
+            if !self.awaits_peer(answer)? {
+                self.check_peer_support(feature.name(), used, answer)?;
+                if !features.has_older_node(feature) {
+                    return self.adopt_feature(feature).await;
                 }
-                (None, None) => return self.adopt_feature(feature).await,
-                (None, Some(peer)) if is_awaited(peer) => {
-                    sleep(CHECK_INTERVAL).await;
-                    continue;
+                if features.opened.elapsed() >= STANDBY_GRACE {
+                    let message = format!(
+                        "a node of this site is not known to support {used}; upgrade all nodes before you use them in tree {}",
+                        self.0.identity.tree
+                    );
+                    return Err(Error::new(ErrorKind::Conflict, message));
                 }
-                (None, Some(peer)) => format!(
-                    "{peer} has not confirmed that it supports {used}; every peer must connect once before tree \
-                     {tree} first uses them"
-                ),
-                (Some(peer), _) => {
-                    format!(
-                        "{peer} does not support {used}; upgrade {peer} before you use them in tree {tree}"
-                    )
-                }
-            };
-            return Err(Error::new(ErrorKind::Conflict, message));
+            }
+            sleep(CHECK_INTERVAL).await;
         }
         Ok(())
+    }
+
+    /// Returns whether a first use should wait for a peer's handshake. `answer` returns what a peer has said in this run.
+    ///
+    /// A peer may have been downgraded since the last run, so it gets the chance to answer in any case.
+    pub(in crate::tree) fn awaits_peer(
+        &self,
+        answer: impl Fn(&ClusterId) -> Option<bool>,
+    ) -> Result<bool, Error> {
+        self.check_open_for_writes()?;
+        let added = self.0.features.added.lock().clone();
+        let is_awaited = |(peer, since): (&ClusterId, &Instant)| {
+            answer(peer).is_none() && since.elapsed() < self.timeout_for(peer.as_str(), CONNECT_GRACE)
+        };
+        Ok(added.keys().all(|peer| answer(peer) != Some(false)) && added.iter().any(is_awaited))
+    }
+
+    /// Checks that every peer supports the feature `name`, which messages call `used`. For a peer without an `answer`
+    /// in this run, that of an earlier run applies.
+    pub(in crate::tree) fn check_peer_support(
+        &self,
+        name: &str,
+        used: &str,
+        answer: impl Fn(&ClusterId) -> Option<bool>,
+    ) -> Result<(), Error> {
+        let (receivers, tree) = (self.0.streams.receivers(), &self.0.identity.tree);
+        let answers: Vec<_> = receivers.iter().map(|peer| (peer, answer(peer))).collect();
+        if let Some((peer, _)) = answers.iter().find(|(_, answer)| *answer == Some(false)) {
+            let message =
+                format!("{peer} does not support {used}; upgrade {peer} before you use them in tree {tree}");
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        let unknown = answers
+            .iter()
+            .find(|(peer, answer)| answer.is_none() && !self.0.features.was_supported(peer, name));
+        let Some((peer, _)) = unknown else { return Ok(()) };
+        let message = format!(
+            "{peer} has not confirmed that it supports {used}; every peer must connect once before tree {tree} first \
+             uses them"
+        );
+        Err(Error::new(ErrorKind::Conflict, message).caused_by_timeout())
     }
 
     /// Gains a feature regardless of the peers, because it is already in use.
@@ -252,9 +279,7 @@ impl Tree {
         if self.has_feature(feature) {
             return Ok(());
         }
-        if self.0.deleted.is_cancelled() {
-            return Err(self.gone().await);
-        }
+        self.check_open_for_writes()?;
         if *is_frozen {
             let message = format!("tree {} is being deleted", self.0.identity.tree);
             return Err(Error::new(ErrorKind::Unavailable, message));

@@ -58,10 +58,16 @@ impl Tree {
     ///
     /// # Errors
     /// Returns `Conflict` if that takes longer than `wait`. The message names a site that lacks some of the writes.
+    /// [`Error::is_timeout`] is true in that case. Also fails if the tree [closes](Self#closing) first.
     pub async fn wait_stable(&self, token: &Token, wait: Duration) -> Result<(), Error> {
         let missing = || self.past_seals(self.stable()).first_missing(token.frontier());
+        self.check_not_deleted()?;
         let _elapsed = timeout(wait, self.until(|| missing().is_none())).await;
         let Some((origin, _)) = missing() else { return Ok(()) };
+        self.check_open()?;
+        if self.0.tasks.stop_token().is_cancelled() {
+            return Err(Error::shutting_down());
+        }
         let slowest =
             self.0.reports.stable(&self.held_frontier()).remove(&origin).and_then(|stable| stable.slowest);
         let message = format!(
@@ -70,7 +76,7 @@ impl Tree {
             slowest.as_ref().unwrap_or(&self.0.identity.cluster),
             self.origin_name(origin)
         );
-        Err(Error::new(ErrorKind::Conflict, message))
+        Err(Error::new(ErrorKind::Conflict, message).caused_by_timeout())
     }
 
     /// Waits until `replicas` sites, including this one, have the write with this version on disk. Cancel-safe.
@@ -138,12 +144,13 @@ impl Tree {
 
     /// Waits until `is_done` returns `true` or the tree stops. It is checked whenever any site makes progress.
     async fn until(&self, is_done: impl Fn() -> bool) {
+        tokio::task::consume_budget().await;
         let (mut others, mut moved) = (self.0.reports.follow(), self.0.applied.moved.follow());
         let stop = self.0.tasks.stop_token();
         loop {
             others.mark_seen();
             moved.mark_seen();
-            if is_done() {
+            if is_done() || self.check_open().is_err() {
                 return;
             }
             tokio::select! { biased;

@@ -22,7 +22,7 @@ use super::transfer::UnfinishedLoads;
 use super::visits::{MissedVisit, MissedVisits, RemoteProgress};
 use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_stream_key;
-use crate::error::{Error, ErrorKind};
+use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::latest::Latest;
 use crate::limits::StreamRule;
@@ -428,22 +428,8 @@ impl Streams {
         self.met.lock().values().any(|knows_streams| !knows_streams)
     }
 
-    /// Checks that every peer supports streams, and therefore hides their internal keys. `did_support` answers for
-    /// the peers that have not connected in this run.
-    pub(super) fn check_peers(&self, did_support: impl Fn(&ClusterId) -> bool) -> Result<(), Error> {
-        let met = self.met.lock();
-        for peer in &*self.receivers.lock() {
-            let said = match met.get(peer) {
-                Some(true) => continue,
-                None if did_support(peer) => continue,
-                Some(false) => format!("{peer} does not support streams; upgrade it first"),
-                None => format!(
-                    "{peer} has not confirmed that it supports streams; every peer must connect once \
-                     before the first stream of a tree can be created"
-                ),
-            };
-            return Err(Error::new(ErrorKind::Conflict, said));
-        }
-        Ok(())
+    /// Returns whether a peer supports streams, or `None` if it has not connected in this run.
+    pub(super) fn answer_of(&self, peer: &ClusterId) -> Option<bool> {
+        self.met.lock().get(peer).copied()
     }
 }

@@ -10,6 +10,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, TreeName};
 use crate::tree::handle::Tree;
 use crate::tree::read::keys::KeyReader;
+use crate::tree::replication::features::CHECK_INTERVAL;
 
 /// How long the creation of a stream or consumer waits for a new site to catch up, and how often it checks.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
@@ -31,38 +32,49 @@ impl<'t> CreationChecks<'t> {
         Self { tree: &tree.0.identity.tree, keys: tree.key_reader(), streams: &tree.0.streams, handle: tree }
     }
 
-    /// Checks that every peer supports streams, if the tree has no stream or consumer keys yet.
-    pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
+    /// Returns whether the tree has no stream or consumer keys yet.
+    fn is_first(&self) -> bool {
         // The keys of consumers sort before those of merged values, and the keys of streams after them.
         let starts_with_data =
             |prefix: &[u8]| self.keys.first_key(prefix, None).is_some_and(|key| is_stream_data(&key));
-        let is_first = !starts_with_data(&STREAMS) && !starts_with_data(&super::keys::of_prefix(""));
-        if !is_first {
-            return Ok(());
-        }
-        self.streams.check_peers(|peer| self.handle.0.features.was_supported(peer, STREAMS_FEATURE))
+        !starts_with_data(&STREAMS) && !starts_with_data(&super::keys::of_prefix(""))
     }
 
-    /// Waits until a new site has caught up. Until then, a stream or consumer that is missing here may well exist, and a
-    /// second one with its name would compete with it. Returns whether it waited, in which case the caller looks again.
+    /// Before a tree's first stream or consumer, checks that every peer supports streams, and so hides their keys.
+    pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
+        if !self.is_first() {
+            return Ok(());
+        }
+        self.handle.check_peer_support(STREAMS_FEATURE, "streams", |peer| self.streams.answer_of(peer))
+    }
+
+    /// Waits until new peers have answered, and a new site has caught up. Until then, a stream or consumer that is
+    /// missing here may well exist, and a second one with its name would compete with it. Returns whether it waited, in
+    /// which case the caller looks again.
     pub(in crate::tree) async fn wait_before_creating(&self) -> Result<bool, Error> {
+        let mut has_waited = false;
+        while self.handle.awaits_peer(|peer| self.streams.answer_of(peer))? && self.is_first() {
+            has_waited = true;
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
         if !self.streams.is_incomplete() {
-            return Ok(false);
+            return Ok(has_waited);
         }
         self.check_first_stream()?;
         let catches_up = async {
             while self.streams.is_incomplete() {
+                self.handle.check_open_for_writes()?;
                 tokio::time::sleep(CATCH_UP_POLL).await;
             }
+            Ok(true)
         };
-        tokio::time::timeout(CATCH_UP_WAIT, catches_up).await.map(|()| true).map_err(|_| {
+        tokio::time::timeout(CATCH_UP_WAIT, catches_up).await.map_err(|_| {
             let message = format!(
                 "cannot create a stream or consumer in tree {} yet: this new site is still catching up, and its \
                  peers may already have one with that name; try again when the site is ready, or use another site",
                 self.tree
             );
-            Error::new(ErrorKind::Unavailable, message)
-        })
+            Error::new(ErrorKind::Unavailable, message).caused_by_timeout()})?
     }
 }
 

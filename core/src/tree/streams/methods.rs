@@ -56,6 +56,7 @@ impl Tree {
         for asked in receivers.iter().chain([&self.0.identity.cluster]) {
             others.remove(&asked.tag());
         }
+        self.0.features.note_receivers(&receivers);
         self.0.streams.set_receivers(receivers, !others.is_empty());
         self.confirm_instances();
     }

@@ -1,11 +1,14 @@
 //! [`StreamReader`]: reads the items of a stream in order.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt;
+use futures::StreamExt;
+use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
+use tokio::time::Instant;
 
 use super::board::Moved;
 use super::chain::Chain;
@@ -96,6 +99,10 @@ pub struct StreamReader {
     /// Whether this site had the reader's position at some point. If so, a missing position was removed.
     was_here: bool,
     ahead: FetchedValues,
+    /// When the current wait polls again. A wait that is cancelled and repeated keeps this time.
+    look_again_at: Mutex<Option<Instant>>,
+    /// Whether a wait has ended because the tree is closed. The next read then reports the cause.
+    saw_close: AtomicBool,
     _open: Open,
 }
 
@@ -135,6 +142,8 @@ impl Stream {
             from,
             was_here,
             ahead: FetchedValues::default(),
+            look_again_at: Mutex::default(),
+            saw_close: AtomicBool::new(false),
             _open,
         })
     }
@@ -150,9 +159,11 @@ impl StreamReader {
     /// longer exists, because it was trimmed, or because the stream was deleted or restored from an older copy. Start a
     /// new reader. In a key stream, the same error reports a key that was deleted or has expired. Returns `NotFound` if
     /// the tree was deleted, and `Unavailable` if the merge of a seed takes too long. If the item is on disk and cannot
-    /// be read, returns `Corrupt` or `Unavailable`, and the next call tries the same item again.
+    /// be read, returns `Corrupt` or `Unavailable`, and the next call tries the same item again. Returns `Unavailable`
+    /// once the site has stopped.
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
+            self.stream.tree.check_open()?;
             self.stream.tree.await_merge().await?;
             if let Some(item) = self.fetch().await? {
                 return Ok(item);
@@ -161,15 +172,35 @@ impl StreamReader {
         }
     }
 
+    /// Turns the reader into a [`futures::Stream`] of the results of [`next`](Self::next).
+    ///
+    /// The stream ends when the site shuts down. It also ends after it has returned an error.
+    pub fn into_stream(
+        self,
+    ) -> impl futures::Stream<Item = Result<StreamItem, Error>> + Send + Unpin + 'static {
+        let items = futures::stream::unfold(Some(self), |reader| async move {
+            let mut reader = reader?;
+            match reader.next().await {
+                Ok(item) => Some((Ok(item), Some(reader))),
+                Err(error) if error.is_shutting_down() => None,
+                Err(error) => Some((Err(error), None)),
+            }
+        });
+        items.boxed().fuse()
+    }
+
     /// Waits until the stream may have changed since the last call to [`take`](Self::take), either by a new item or by
     /// ending. Cancel-safe.
     pub async fn changed(&self) {
+        tokio::task::consume_budget().await;
+        let look_again_at = *self.look_again_at.lock().get_or_insert_with(|| Instant::now() + LOOK_AGAIN);
         tokio::select! {
             biased;
             () = self.follower.changed() => {}
-            _deleted = self.stream.tree.gone() => {}
-            () = tokio::time::sleep(LOOK_AGAIN) => *self.stream.slot.chain.lock() = None,
+            _cause = self.stream.tree.gone() => self.saw_close.store(true, Ordering::Relaxed),
+            () = tokio::time::sleep_until(look_again_at) => *self.stream.slot.chain.lock() = None,
         }
+        *self.look_again_at.lock() = None;
     }
 
     /// Returns the next item if it is available, without waiting for one. Blocks while it reads an item from disk.
@@ -186,6 +217,7 @@ impl StreamReader {
     /// # Errors
     /// Fails like [`next`](Self::next).
     pub async fn fetch(&mut self) -> Result<Option<StreamItem>, Error> {
+        tokio::task::consume_budget().await;
         let Some(mut item) = self.peek()? else {
             self.ahead = FetchedValues::default();
             return Ok(None);
@@ -218,10 +250,9 @@ impl StreamReader {
     /// Finds the next item, without reading a file or moving past the item.
     pub(in crate::tree) fn peek(&mut self) -> Result<Option<HeldItem>, Error> {
         let tree = &self.stream.tree;
-        if tree.0.deleted.is_cancelled()
-            && let Some(deleted) = tree.gone().now_or_never()
-        {
-            return Err(deleted);
+        tree.check_not_deleted()?;
+        if *self.saw_close.get_mut() {
+            tree.check_open()?;
         }
         loop {
             self.follower.mark_seen();

@@ -50,7 +50,7 @@ impl Tree {
         if total > limit {
             return Err(batch_too_large(total, limit));
         }
-        self.0.seeds.check_writable()?;
+        self.check_writable()?;
         if sets {
             self.check_memory(total as u64)?;
         }

@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_applier::PartnerTrees;
 use tidewire_core::clock::{SystemClock, WallClock};
-use tidewire_core::disk::{Disk, RealDisk};
+use tidewire_core::disk::Disk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
@@ -311,7 +311,8 @@ impl ClusterBuilder {
     ///
     /// # Errors
     /// - `Invalid` if the configuration is invalid.
-    /// - `Conflict` if the data directory or an address is in use.
+    /// - `Conflict` if the data directory or an address is in use. The call first waits two seconds for the directory,
+    ///   in case its site has just been dropped.
     /// - `Corrupt` if the metadata or every tree is damaged, or with `[site]` any tree. Otherwise the site opens without
     ///   its damaged trees, and reports them among its [problems](Cluster::problems).
     /// - `Refused` if a setting that is fixed at creation, such as `cluster.id`, has changed, or if a crash
@@ -345,8 +346,7 @@ impl ClusterBuilder {
         let config = checked(self.config, &types)?;
         let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
         let (random, dials_urls) = (self.random.unwrap_or_else(Random::from_os), self.transport.is_none());
-        let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
-        let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
+        let (directory, disk, meta) = open_directory(&config, &id, self.disk, self.meta, &tasks).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
         let (runner, metrics) = (commit_runner(self.commit_latency, &tasks, &random), new_metrics(node));
@@ -401,6 +401,7 @@ impl ClusterBuilder {
             homes: TreeHomes::default(),
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),
+            stopping: Default::default(),
             shutdowns: Default::default(),
             log_ends: Default::default(),
             pending_interests: Default::default(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::clock::{CeilingStore, HybridClock, WallClock};
 use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
-use tidewire_core::disk::Disk;
+use tidewire_core::disk::{Disk, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::limits::Limits;
@@ -25,20 +25,45 @@ use super::peers::transports::Transports;
 use super::site::Tenure;
 use crate::config::{ClusterConfig, Types};
 
-/// Locks the data directory, opens the metadata store, and checks that both belong to the site `id`.
+/// How often a start tries again to lock the data directory, and the pause before each attempt.
+const LOCK_RETRIES: u32 = 200;
+const LOCK_PAUSE: Duration = Duration::from_millis(10);
+
+/// Locks the data directory. Waits briefly if it is in use, because a dropped site closes its files in the background.
+async fn lock_directory(
+    config: &ClusterConfig,
+    disk: &Arc<dyn Disk>,
+    tasks: &Tasks,
+) -> Result<DataDirectory, Error> {
+    let mut retries = 0..LOCK_RETRIES;
+    loop {
+        let (disk, root, is_node) = (disk.clone(), config.cluster.data_dir.clone(), config.site.is_some());
+        match tasks.blocking(move || DataDirectory::open(&disk, &root, is_node)).await? {
+            Err(error) if error.kind() == ErrorKind::Conflict && retries.next().is_some() => {}
+            opened => return opened,
+        }
+        // A thread closes the files, so real time has to pass even if Tokio's clock is paused.
+        tasks.blocking(|| std::thread::park_timeout(LOCK_PAUSE)).await?;
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Locks the data directory, opens the metadata store, and checks that both belong to the site `id`. Also returns the
+/// disk for the site, which stops writing when the directory is unlocked.
 pub(super) async fn open_directory(
     config: &ClusterConfig,
     id: &ClusterId,
-    disk: &Arc<dyn Disk>,
+    given_disk: Option<Arc<dyn Disk>>,
     given_meta: Option<Arc<dyn MetaStore>>,
     tasks: &Tasks,
-) -> Result<(DataDirectory, Meta), Error> {
-    let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
-    let is_node = config.site.is_some();
-    let mut directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root, is_node)).await??;
+) -> Result<(DataDirectory, Arc<dyn Disk>, Meta), Error> {
+    let disk = given_disk.unwrap_or_else(|| Arc::new(RealDisk));
+    let mut directory = lock_directory(config, &disk, tasks).await?;
     let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
-    directory.pin_cluster(disk, &meta.store(), id).await?;
-    Ok((directory, meta))
+    directory.pin_cluster(&disk, &meta.store(), id).await?;
+    // A node revokes its disk itself, after it has stored its last checkpoint.
+    let disk = if config.site.is_some() { disk } else { directory.access.disk.clone() };
+    Ok((directory, disk, meta))
 }
 
 /// Returns the id of this run, and the boot id that peers see.

@@ -10,7 +10,7 @@ use tidewire_core::disk::{DirLock, Disk, OpenMode, read_whole, write_atomically}
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::{MetaChange, MetaStore};
-use tidewire_site::node::NODE_LAYOUT;
+use tidewire_site::node::{NODE_LAYOUT, RevocableDisk};
 
 use super::peers::first_catch_up::CATCHING_UP;
 use super::trees::verification::comparison_request_key;
@@ -33,8 +33,27 @@ pub(super) struct DataDirectory {
     /// Whether [`METADATA_LOST_KEY`] exists.
     lacks_metadata: AtomicBool,
     pub(super) layout: Arc<Layout>,
-    /// Held as long as the directory is used.
-    _lock: DirLock,
+    pub(super) access: Arc<DirectoryAccess>,
+}
+
+/// The lock of a data directory, and the view of the disk that can write for as long as the lock is held.
+pub(super) struct DirectoryAccess {
+    pub(super) disk: Arc<RevocableDisk>,
+    lock: Mutex<Option<DirLock>>,
+}
+
+impl DirectoryAccess {
+    /// Blocks until the writes in progress have finished, refuses all later ones, and unlocks the directory.
+    pub(super) fn release(&self) {
+        self.disk.revoke();
+        *self.lock.lock() = None;
+    }
+}
+
+impl Drop for DirectoryAccess {
+    fn drop(&mut self) {
+        self.release();
+    }
 }
 
 /// The layout version of an open data directory.
@@ -90,7 +109,8 @@ impl DataDirectory {
             std::io::ErrorKind::WouldBlock => Error::new(
                 ErrorKind::Conflict,
                 format!(
-                    "data_dir {} is in use by another process; stop that process, or use another data_dir",
+                    "data_dir {} is in use by another process, or by another site of this one; stop it, or use \
+                     another data_dir",
                     root.display()
                 ),
             ),
@@ -116,7 +136,9 @@ impl DataDirectory {
         }
         let layout =
             Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features), is_node });
-        Ok(Self { root: root.to_owned(), fresh, lacks_metadata: false.into(), layout, _lock: lock })
+        let disk = Arc::new(RevocableDisk::new(disk.clone(), root.join("LOCK")));
+        let access = Arc::new(DirectoryAccess { disk, lock: Mutex::new(Some(lock)) });
+        Ok(Self { root: root.to_owned(), fresh, lacks_metadata: false.into(), layout, access })
     }
 
     /// Stores the site's id in the metadata, or checks it against the stored one.

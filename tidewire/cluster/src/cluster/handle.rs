@@ -43,6 +43,7 @@ use super::site::Tenure;
 use super::sources::Sources;
 use super::stall_timers::StallTimers;
 use super::stalls::Delivery;
+use super::stopping::StopState;
 use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
@@ -63,16 +64,6 @@ impl Meta {
         match self {
             Self::Given(store) => store.clone(),
             Self::Own(store) => store.clone(),
-        }
-    }
-}
-
-impl Meta {
-    async fn close(&self) {
-        if let Self::Own(store) = self
-            && let Err(error) = store.close().await
-        {
-            tracing::warn!(%error, "the metadata store did not close cleanly; nothing acknowledged is lost");
         }
     }
 }
@@ -123,6 +114,7 @@ pub(super) struct Inner {
     pub(super) homes: TreeHomes,
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) comparisons: Arc<ScheduledComparisons>,
+    pub(super) stopping: StopState,
     pub(super) shutdowns: ShutdownHistory,
     pub(super) log_ends: LogEnds,
     pub(super) pending_interests: PendingInterests,
@@ -132,26 +124,13 @@ pub(super) struct Inner {
     pub(super) tenure: Option<Tenure>,
 }
 
-impl Drop for Inner {
-    fn drop(&mut self) {
-        if !self.tasks.stop_token().is_cancelled() {
-            tracing::warn!(cluster = %self.id,
-                "dropped without shutdown; no acknowledged write is lost, but the next start replays more of the log");
-            for tree in &self.trees {
-                tree.abandon();
-            }
-            self.tasks.abort();
-            if let Some(tenure) = &self.tenure {
-                tenure.ownership.resign(Error::new(ErrorKind::Unavailable, "the cluster was dropped"));
-            }
-        }
-    }
-}
-
 /// A handle to a running site, with its trees, peers and sinks.
 ///
 /// Cloning is cheap, and all clones refer to the same site. Call [`shutdown`](Self::shutdown) when you are done.
-/// Dropping the last clone without it loses no acknowledged write, but makes the next start slower.
+/// Dropping the last clone without it loses no acknowledged write, but makes the next start slower. Either way, its
+/// trees [close](Tree#closing) and the data directory can be opened again.
+///
+/// The site runs on the Tokio runtime that opened it, and closes if that runtime is dropped.
 ///
 /// # Examples
 ///
@@ -220,6 +199,7 @@ impl Cluster {
 
     pub(super) async fn start(inner: Inner) -> Result<Self, Error> {
         let cluster = Self(opaque::share(inner));
+        cluster.close_with_runtime();
         let opened = cluster.open_everything().await;
         if let Err(error) = opened {
             cluster.stop_now().await;
@@ -240,9 +220,11 @@ impl Cluster {
             self.check_trees_of_last_batches()?;
             self.rejoin().await?;
             self.open_trees(&config).await?;
+            self.open_remembered_trees().await?;
             self.complete_last_batches().await?;
             for name in self.0.stored_trees() {
-                if !config.trees.iter().any(|tree| tree.name == name) {
+                let is_remembered = self.0.tree_roll.lock().remembered.contains(&name);
+                if !is_remembered && !config.trees.iter().any(|tree| tree.name == name) {
                     tracing::warn!(
                         tree = name,
                         "a tree on disk is not configured; it is not served, and its files are kept"
@@ -293,6 +275,7 @@ impl Cluster {
         self.0.apply_snapshot_triggers(tree);
         self.start_evicting(tree);
         self.keep_readers(tree).await?;
+        self.accept_destinations(tree);
         self.let_compare(tree);
         self.guard_creation(tree);
         self.hold_writes(tree);
@@ -360,7 +343,8 @@ impl Cluster {
 
     /// Returns the tree called `name`, opening or creating it if necessary.
     ///
-    /// The tree uses its settings from the configuration, or the defaults if it is not listed there.
+    /// The tree uses its settings from the configuration, or the defaults if it is not listed there. In that case, every
+    /// later start opens and replicates it too, until it is [deleted](Self::delete_tree) or the configuration lists it.
     ///
     /// # Errors
     /// Returns `Invalid` if the name is invalid, `Refused` if a setting that is fixed at creation has changed, and
@@ -376,7 +360,20 @@ impl Cluster {
                 return Ok(tree);
             }
             let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
-            let tree = self.open_tree(&configured.unwrap_or_else(|| config::TreeConfig::new(name))).await?;
+            if let Some(settings) = configured {
+                return self.start_tree(settings).await;
+            }
+            // Run to completion even if the caller is gone, or the tree could stay open without being replicated.
+            let (cluster, settings) = (self.clone(), config::TreeConfig::new(name));
+            let work = async move { cluster.start_tree(settings).await };
+            self.0.tasks.finish(format!("opening tree {name}"), work).await
+        })
+    }
+
+    /// Opens a tree while the site runs, and starts to replicate it.
+    fn start_tree(&self, settings: config::TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
+        Box::pin(async move {
+            let tree = self.open_tree(&settings).await?;
             self.enroll(&tree).await?;
             self.0.homes.start(self, &tree).await;
             self.publish_trees();
@@ -421,10 +418,15 @@ impl Cluster {
 
     /// Shuts the site down cleanly.
     ///
-    /// Stops accepting writes, makes pending writes durable, sends the rest of the log to peers and sinks within the
-    /// drain budget, stores their positions, and releases leases. With `[site]`, it then stores a checkpoint and hands the
-    /// site over, so that a standby takes over without waiting. [`last_shutdown`](Self::last_shutdown) then returns
-    /// the work that was left.
+    /// Lets the handlers of consumers finish their current items, stops accepting writes, makes pending writes durable,
+    /// sends the rest of the log to peers and sinks, stores their positions, and releases leases. With `[site]`, it then
+    /// stores a checkpoint and hands the site over, so that a standby takes over without waiting.
+    /// [`last_shutdown`](Self::last_shutdown) then returns the work that was left.
+    ///
+    /// Afterwards, readers and waits fail with an error for which [`Error::is_shutting_down`] is true. The data directory
+    /// and the address are free, even if handles still exist. Further calls wait for the first, and return its result.
+    ///
+    /// The waits share `limits.drain_budget`. If a stuck handler uses it up, each later step still gets a few seconds.
     ///
     /// # Errors
     /// Fails if the final positions cannot be stored, or if the node has lost the site. No acknowledged write is lost in
@@ -436,33 +438,6 @@ impl Cluster {
         }
     }
 
-    #[inline(never)]
-    pub(super) fn stop_cleanly(&self) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            let (budget, lone_parts) = (self.0.limits.drain_budget(), self.lone_parts());
-            self.0.links.begin_stop();
-            self.0.sources.stop().await;
-            self.0.coordinator.stop(budget).await;
-            let trees = self.trees();
-            futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;
-            let standbys = self.standby_sinks();
-            futures::join!(self.0.sinks.stop(budget), self.0.links.stop(budget));
-            // On a node, uploading and downloading a snapshot would take longer than the replay that it saves.
-            if self.0.tenure.is_none() {
-                for tree in &trees {
-                    tree.snapshot_before_stop().await;
-                }
-            }
-            self.0.tasks.join().await;
-            self.record_shutdown(&standbys).await;
-            self.store_final_log_ends().await;
-            self.forget_lone_parts(lone_parts).await;
-            let closed = self.0.clock.close().await;
-            self.0.meta.close().await;
-            closed
-        })
-    }
-
     /// Stops the site immediately, as a crash would, and waits until nothing accesses the data directory.
     ///
     /// With `[site]`, a standby takes over when this node's lease has expired.
@@ -471,14 +446,5 @@ impl Cluster {
             Some(tenure) => tenure.abort().await,
             None => self.stop_now().await,
         }
-    }
-
-    #[inline(never)]
-    pub(super) fn stop_now(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            futures::future::join_all(self.trees().iter().map(Tree::kill)).await;
-            self.0.tasks.abort_and_join().await;
-            self.0.meta.close().await;
-        })
     }
 }

@@ -283,11 +283,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_damaged_end_does_not_hide_the_loss_of_all_segments() {
         let site = StoredSite::with_damaged("log_end/t").await;
-        let cluster = site.open().await;
-        let wal = cluster.0.directory.tree("t").join("wal");
-        for name in site.0.list(&wal).expect("listed").iter().filter(|name| name.contains(".seg")) {
+        let wal = std::path::Path::new("/data/trees/t/wal");
+        for name in site.0.list(wal).expect("listed").iter().filter(|name| name.contains(".seg")) {
             site.0.remove(&wal.join(name)).expect("removed");
         }
+        let cluster = site.open().await;
         assert!(cluster.tree("t").await.is_err_and(|error| error.to_string().contains("all its segments")));
     }
 

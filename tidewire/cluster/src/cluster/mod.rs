@@ -36,6 +36,7 @@ pub(crate) mod site;
 mod sources;
 mod stall_timers;
 mod stalls;
+mod stopping;
 pub(crate) mod trees;
 mod unchecked_sites;
 mod value_files;

@@ -181,7 +181,8 @@ impl Cluster {
     async fn take_over_list(&self, config: &mut ClusterConfig) -> Result<(), Error> {
         let lists = |name: &str| config.trees.iter().any(|tree| tree.name == name);
         let kept = self.0.tree_roll.lock().kept.clone();
-        for name in kept.iter().filter(|name| lists(name)) {
+        let remembered = self.0.tree_roll.lock().remembered.clone();
+        for name in kept.union(&remembered).filter(|name| lists(name)) {
             self.forget_kept_tree(name).await?;
         }
         let running = self.0.config();
@@ -328,6 +329,7 @@ impl Inner {
     pub(super) async fn lock_settings(&self) -> Result<MutexGuard<'_, ()>, Error> {
         timeout(SETTINGS_LOCK_TIMEOUT, self.reloading.lock()).await.map_err(|_| {
             Error::new(ErrorKind::Busy, "another settings change is in progress; try again in a moment")
+                .caused_by_timeout()
         })
     }
 

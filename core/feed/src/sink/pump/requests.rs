@@ -122,7 +122,7 @@ impl SinkHandle {
                     "the destination did not confirm the keys within {} s; check `tidewire sinks list` and retry",
                     ANSWER_WITHIN.as_secs()
                 );
-                Err(Error::new(ErrorKind::Unavailable, said))
+                Err(Error::new(ErrorKind::Unavailable, said).caused_by_timeout())
             }
         }
     }

@@ -57,9 +57,11 @@ impl Tree {
     /// Waits until no seed is being merged, and returns a number that changes when the next merge begins.
     ///
     /// # Errors
-    /// Returns `Unavailable` if the merge lasts longer than a write may take, or the site stops.
+    /// Returns `Unavailable` if the merge lasts longer than a write may take, or the site stops, and `NotFound` if the
+    /// tree was deleted.
     #[doc(hidden)]
     pub async fn await_merge(&self) -> Result<u64, Error> {
+        self.check_not_deleted()?;
         match self.0.merging.seeds.between_merges() {
             Some(merges) => Ok(merges),
             None => Box::pin(self.await_end_of_merge()).await,
@@ -83,7 +85,7 @@ impl Tree {
             tokio::select! { biased;
                 () = ended.changed() => {}
                 () = stop.cancelled() => return Err(Error::shutting_down()),
-                () = tokio::time::sleep_until(deadline) => return Err(merge_in_progress()),
+                () = tokio::time::sleep_until(deadline) => return Err(merge_in_progress().caused_by_timeout()),
             }
         }
     }

@@ -212,7 +212,7 @@ impl Conflicts {
     ///
     /// # Errors
     /// - `Conflict` if the start position belongs to another log or is past the end of this one.
-    /// - `NotFound` if the tree was deleted.
+    /// - `NotFound` if the tree was deleted, and `Unavailable` if its site has stopped.
     /// - `TooLarge` if a range delete conflicted with more keys than a reader can hold.
     /// - `Unavailable` if such keys do not fit below the memory limit of the process.
     /// - A storage error if the log cannot be read.
@@ -221,6 +221,8 @@ impl Conflicts {
             return Err(Error::new(ErrorKind::Conflict, error.to_string()));
         }
         loop {
+            tokio::task::consume_budget().await;
+            self.tree.check_open()?;
             if self.recalling.is_some() {
                 self.recall_some().await?;
             } else if !self.found.is_empty() {

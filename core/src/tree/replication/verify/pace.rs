@@ -42,7 +42,7 @@ impl ComparisonPace {
             Error::new(ErrorKind::Busy, said)
         };
         let waited = tokio::time::timeout(TURN_TIMEOUT, self.0.clone().lock_owned()).await;
-        let mut turn = waited.map_err(|_| busy(TURN_TIMEOUT))?;
+        let mut turn = waited.map_err(|_| busy(TURN_TIMEOUT).caused_by_timeout())?;
         let may_follow = std::mem::take(&mut turn.follows) && follows;
         if let Some(until) = turn.rests_until.filter(|_| !may_follow) {
             let rest = until.saturating_duration_since(Instant::now());

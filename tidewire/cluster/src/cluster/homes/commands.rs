@@ -57,7 +57,8 @@ impl Cluster {
 
 impl HomeKeeper {
     async fn move_to(self: &Arc<Self>, cluster: &Cluster, to: &ClusterId) -> Result<HomeMove, Error> {
-        let busy = |_| Error::new(ErrorKind::Busy, "another move is in progress; try again");
+        let busy =
+            |_| Error::new(ErrorKind::Busy, "another move is in progress; try again").caused_by_timeout();
         let _one = tokio::time::timeout(TURN_TIME, self.moving.lock()).await.map_err(busy)?;
         let survey = self.survey(cluster);
         let changed = survey.home(&self.stored()).as_ref() != Some(to);

@@ -267,7 +267,7 @@ impl Cluster {
             }
             if !has_begun && started.elapsed() >= HANDOVER_TIME {
                 let message = "this site cannot ask the other sites at the moment; see `tidewire status`";
-                return Err(Error::new(ErrorKind::Unavailable, message));
+                return Err(Error::new(ErrorKind::Unavailable, message).caused_by_timeout());
             }
         }
     }

@@ -168,7 +168,7 @@ impl Cluster {
             if started.elapsed() >= COMMAND_TIME {
                 let message =
                     format!("{lost} is not sealed yet, because its writes are still arriving; try again");
-                return Err(Error::new(ErrorKind::Unavailable, message));
+                return Err(Error::new(ErrorKind::Unavailable, message).caused_by_timeout());
             }
             sleep(POLL_INTERVAL).await;
         }

@@ -158,6 +158,9 @@ impl Tenure {
     pub(in crate::cluster) async fn hand_over(&self, to: Option<String>) -> Result<(), Error> {
         self.request_handover(to);
         let ending = self.ended().await;
+        if self.node.0.is_single_use {
+            self.node.0.node.unlock().await?;
+        }
         if ending.is_clean { Ok(()) } else { Err(ending.reason) }
     }
 

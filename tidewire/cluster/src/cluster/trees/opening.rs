@@ -9,7 +9,7 @@ use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::record::Interest;
-use tidewire_core::tree::{Consistency, LogView, MergeMode, Tree, TreeConfig};
+use tidewire_core::tree::{CloseCause, Consistency, LogView, MergeMode, Tree, TreeConfig};
 use tidewire_core::wal::file::FileSource;
 
 use super::interest::narrows;
@@ -27,19 +27,44 @@ enum InterestSource {
 }
 
 impl Cluster {
-    /// Opens the configured trees, several at a time, because most of the time is spent waiting for the disk.
-    /// A damaged tree is left out, unless there is no other.
+    /// Opens the configured trees. A damaged tree is left out, unless there is no other.
     pub(in crate::cluster) async fn open_trees(&self, config: &ClusterConfig) -> Result<(), Error> {
-        let guard = self.0.opening.lock().await;
-        // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
-        let opening: Vec<_> =
-            config.trees.iter().map(|tree| self.open_alone(tree, InterestSource::Settings)).collect();
-        let opened: Vec<_> = futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await;
-        drop(guard);
+        let opened = self.open_all(&config.trees).await;
         let is_any_open = opened.iter().any(Result::is_ok);
         let is_needed = |tree: &config::TreeConfig| !is_any_open || !self.0.is_damaged(&tree.name);
         let mut needed = config.trees.iter().zip(opened).filter(|(tree, _)| is_needed(tree));
         needed.try_for_each(|(_, opened)| opened.map(drop))
+    }
+
+    /// Opens the trees that the program has opened in earlier runs. One that fails does not keep the site from starting,
+    /// because the program may no longer need it. [`Cluster::tree`] returns its error.
+    pub(in crate::cluster) async fn open_remembered_trees(&self) -> Result<(), Error> {
+        let remembered = self.0.tree_roll.lock().remembered.clone();
+        if remembered.is_empty() {
+            return Ok(());
+        }
+        let stored = self.0.stored_trees().into_iter().filter(|name| remembered.contains(name));
+        let trees: Vec<_> = stored.map(config::TreeConfig::new).collect();
+        for (tree, opened) in trees.iter().zip(self.open_all(&trees).await) {
+            match opened {
+                // A node recovers from a failed start by downloading its files again.
+                Err(error) if error.is_shutting_down() || self.0.tenure.is_some() => return Err(error),
+                Err(error) if !self.0.is_damaged(&tree.name) => {
+                    tracing::warn!(tree = tree.name, %error, "cannot reopen a tree; it is not served, and its files are kept");
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Opens several trees at a time, because most of the time is spent waiting for the disk.
+    async fn open_all(&self, trees: &[config::TreeConfig]) -> Vec<Result<Tree, Error>> {
+        let _one = self.0.opening.lock().await;
+        // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
+        let opening: Vec<_> =
+            trees.iter().map(|tree| self.open_alone(tree, InterestSource::Settings)).collect();
+        futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await
     }
 
     pub(in crate::cluster) async fn open_tree(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
@@ -69,13 +94,7 @@ impl Cluster {
             if let Some(tree) = self.find_tree(&settings.name) {
                 return Ok(tree);
             }
-            if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
-                return Err(Error::shutting_down());
-            }
-            if let Some(loss) = self.0.site_files.loss() {
-                return Err(loss);
-            }
-            self.0.check_intact(&settings.name)?;
+            self.check_may_open(&settings.name)?;
             let name = TreeName::new(&settings.name)?;
             self.finish_removal(name.as_str()).await?;
             let most = settings.dead_letter_bytes.get();
@@ -117,6 +136,9 @@ impl Cluster {
             let narrowing = self.note_damage(&tree_config.name, narrowing).await?;
             let tree = self.recover_tree(tree_config).await?;
             self.0.record_log_created(&settings.name).await?;
+            if source == InterestSource::Settings {
+                self.remember_tree(&settings.name).await?;
+            }
             tree.record_start().await?;
             self.load_features(&tree).await?;
             self.discard_damaged_records(&tree).await?;
@@ -130,9 +152,22 @@ impl Cluster {
             // The reason and the limits may have changed while the tree was not listed.
             self.hold_writes(&tree);
             tree.resize_cache();
+            if let Some(cause) = self.0.stopping.cause.get() {
+                tree.close(*cause);
+            }
             self.check_last_batches().await;
             Ok(tree)
         })
+    }
+
+    fn check_may_open(&self, tree: &str) -> Result<(), Error> {
+        if let Some(cause @ CloseCause::RuntimeGone) = self.0.stopping.cause.get() {
+            return Err(cause.error(tree));
+        }
+        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+            return Err(Error::shutting_down());
+        }
+        self.0.site_files.loss().map_or_else(|| self.0.check_intact(tree), Err)
     }
 
     /// Replays a tree's log, completes its last batches, and checks that the log has not lost its end.

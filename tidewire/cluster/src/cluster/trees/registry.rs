@@ -3,6 +3,8 @@
 //! A tree is either *listed* in the configuration (by the file or by the embedding program) or *kept*:
 //! created by an admin command and stored in the metadata with its settings. If it is both, the configuration
 //! takes precedence. The running configuration contains both kinds.
+//!
+//! Any other tree that a program opens is *remembered*. Its record has no settings, and only makes the next start open it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,6 +22,8 @@ use crate::config::TreeConfig;
 use crate::status::{HealthProblem, ProblemSubject, TreeSource, problem_kinds};
 
 const PREFIX: &str = "tree/";
+/// The record of a remembered tree. As TOML it is empty, so older releases ignore it.
+const REMEMBERED: &str = "\n";
 
 /// The stored facts about one tree, as TOML.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -37,6 +41,8 @@ pub(in crate::cluster) struct StoredTree {
 pub(in crate::cluster) struct TreeRegistry {
     /// Created at run time.
     pub(in crate::cluster) kept: BTreeSet<String>,
+    /// Opened by the program with the default settings.
+    pub(in crate::cluster) remembered: BTreeSet<String>,
     /// Trees that were removed from the configuration since the start.
     pub(in crate::cluster) unlisted: BTreeSet<String>,
     /// The trees whose stored settings could not be decoded at the start.
@@ -53,6 +59,7 @@ impl TreeRegistry {
     /// Removes a tree from the registry.
     pub(in crate::cluster) fn forget(&mut self, tree: &str) {
         self.kept.remove(tree);
+        self.remembered.remove(tree);
         self.unlisted.remove(tree);
         self.unreadable.remove(tree);
         self.damaged.remove(tree);
@@ -107,6 +114,16 @@ impl Cluster {
         Ok(())
     }
 
+    /// Makes later starts open a tree, unless it has settings.
+    pub(super) async fn remember_tree(&self, name: &str) -> Result<(), Error> {
+        let (meta, key) = (self.0.meta.store(), note_key(name));
+        if self.0.config().trees.iter().all(|tree| tree.name != name) && meta.get(&key).await?.is_none() {
+            meta.commit(vec![MetaChange::put(key, REMEMBERED)]).await?;
+            self.0.tree_roll.lock().remembered.insert(name.to_owned());
+        }
+        Ok(())
+    }
+
     /// Completes interrupted deletions, and adds the trees created at run time to the configuration.
     pub(in crate::cluster) async fn recall_trees(&self) -> Result<(), Error> {
         let listed = self.0.config();
@@ -130,9 +147,7 @@ impl Cluster {
                         }
                     }
                 }
-                Some(StoredTree { kept: Some(_), .. })
-                    if listed.trees.iter().any(|tree| tree.name == name) =>
-                {
+                Some(_) if listed.trees.iter().any(|tree| tree.name == name) => {
                     self.forget_kept_tree(name).await?;
                 }
                 Some(StoredTree { kept: Some(kept), .. }) => {
@@ -140,7 +155,9 @@ impl Cluster {
                     self.0.links.flows.know(&kept);
                     self.0.change_config(|config| config.trees.push(kept));
                 }
-                Some(StoredTree { kept: None, .. }) => {}
+                Some(StoredTree { kept: None, .. }) => {
+                    self.0.tree_roll.lock().remembered.insert(name.to_owned());
+                }
             }
         }
         Ok(())
@@ -169,7 +186,9 @@ impl Cluster {
             "the configuration lists this tree, which replaces the settings given at run time"
         );
         store(&self.0.meta.store(), name, &StoredTree::default()).await?;
-        self.0.tree_roll.lock().kept.remove(name);
+        let mut roll = self.0.tree_roll.lock();
+        roll.kept.remove(name);
+        roll.remembered.remove(name);
         Ok(())
     }
 }
