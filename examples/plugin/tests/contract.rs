@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use tempfile::TempDir;
 use tidewire::plugin::testing::{
-    DeliveredChange, ExactlyOnceRig, SinkRig, sink_conformance, sink_exactly_once,
+    DeliveredChange, ExactlyOnceRig, SinkRig, sink_conformance, sink_exactly_once, sink_range_deletes,
 };
 use tidewire::plugin::{Sink, async_trait};
 use tidewire_ledger::file::unhex;
@@ -55,6 +55,11 @@ fn change(line: &str) -> Option<DeliveredChange> {
 #[tokio::test]
 async fn the_sink_keeps_its_contract() {
     sink_conformance(async || Box::new(Rig::new()) as Box<dyn SinkRig>).await;
+}
+
+#[tokio::test]
+async fn range_deletes_remove_their_keys() {
+    sink_range_deletes(async || Box::new(Rig::new()) as Box<dyn SinkRig>).await;
 }
 
 /// Tests exactly-once delivery. Delete the rest of this file unless your sink stores its position in the destination,

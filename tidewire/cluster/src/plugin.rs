@@ -30,7 +30,7 @@ pub use tidewire_core::transport::{
     StreamLinks, Transport, extend_timeout,
 };
 pub use tidewire_core::tree::{
-    ChangeView, Consistency, Feature, Located, LogView, Progress, ResumePoint, SeedPartners, SeedPin,
+    ChangeView, Consistency, DestinationSink, Feature, Located, LogView, Progress, ResumePoint, SeedPartners, SeedPin,
     SeedReader, Standing, TreeFeature, TreeIdentity,
 };
 pub use tidewire_core::wal::{
@@ -55,6 +55,7 @@ pub mod testing {
         DeliveredChange, DestinationCopy, ExactlyOnceRig, FaultySink, MemDestination, MemFeed, MemSink,
         SinkCall, SinkFault, SinkFaults, SinkRig, TransactionalDestination, TransactionalSink,
         conformance as sink_conformance, exactly_once as sink_exactly_once,
+        range_deletes as sink_range_deletes,
     };
     pub use tidewire_core::transport::conformance::{Sides, run as transport_conformance};
     pub use tidewire_core::transport::{

@@ -3,7 +3,8 @@
 //! Every destination implements [`Sink`], including the shipper that replicates to a peer. A [`Pump`] drives one sink.
 //! A [`SinkRunner`] adds a lease and a stored checkpoint, and registers the sink so that the log is retained for it.
 //!
-//! Test a custom sink with `conformance` (feature `test-util`). If it delivers exactly once, also run `exactly_once`.
+//! Test a custom sink with `conformance` and `range_deletes` (feature `test-util`). If it delivers exactly once, also
+//! run `exactly_once`.
 
 mod backlog;
 mod closed_times;
@@ -83,7 +84,7 @@ pub use runner::status::{SinkState, SinkStatus};
 pub use runner::{SinkRunner, SinkSettings};
 pub use stateful::StatefulSink;
 #[cfg(any(test, feature = "test-util"))]
-pub use testing::conformance::{DeliveredChange, SinkRig, conformance};
+pub use testing::conformance::{DeliveredChange, SinkRig, conformance, range_deletes};
 #[cfg(any(test, feature = "test-util"))]
 pub use testing::exactly_once::{ExactlyOnceRig, exactly_once};
 #[cfg(any(test, feature = "test-util"))]

@@ -73,6 +73,35 @@ pub async fn conformance(make: impl AsyncFn() -> Box<dyn SinkRig>) {
     SinkTrial::new(make().await).closing_is_harmless_at_any_time().await;
 }
 
+/// Checks that a sink applies range deletes, which the basic suite does not send. `make` must return a new, empty
+/// destination on each call.
+///
+/// If the destination records a range as one entry, [`SinkRig::held`] must report a delete for each key that it removed.
+///
+/// # Panics
+/// Panics if the sink violates a requirement. The message starts with that requirement.
+pub async fn range_deletes(make: impl AsyncFn() -> Box<dyn SinkRig>) {
+    let set = |key: &str| Mutation::set(key.to_owned(), "old");
+    let range = || Mutation::delete_range("b", "d");
+    let few = || ["a", "b", "b-1", "c", "d", "d-1"].map(set).to_vec();
+    // More than a sink usually asks of `ChangeView::removed` at once.
+    let many = (0..2_500).map(|number| set(&format!("c-{number}"))).collect();
+    let mixed = vec![set("c-1"), range(), Mutation::set("c", "new")];
+    let cases = [
+        (
+            "a range delete removes the keys from its start up to, but not including, its end",
+            few(),
+            vec![range()],
+        ),
+        ("a range delete keeps its place among the changes of a batch", few(), mixed),
+        ("a range delete without keys changes nothing", vec![set("a"), set("d")], vec![range()]),
+        ("a range delete removes any number of keys", many, vec![range()]),
+    ];
+    for (claim, earlier, later) in cases {
+        SinkTrial::new(make().await).demand_state_after([earlier, later], claim).await;
+    }
+}
+
 struct SinkTrial {
     rig: Box<dyn SinkRig>,
     log: MemFeed,
@@ -186,6 +215,33 @@ impl SinkTrial {
                 "{claim}: {key:?} is {value:?} in the destination, and was {:?} at {below}",
                 since[0]
             );
+        }
+    }
+
+    /// Delivers each batch through a new sink, which cannot remember the earlier keys, and checks the resulting values.
+    async fn demand_state_after(self, batches: [Vec<Mutation>; 2], claim: &str) {
+        let mut expected = BTreeMap::new();
+        for mutations in batches {
+            let mut sink = self.rig.sink().await;
+            let from = self.resume(sink.as_mut(), self.log.end()).await;
+            self.log.push(&mutations);
+            let written = timeout(PATIENCE, sink.write(self.between(from, self.log.end()))).await;
+            written.expect("write: timed out").expect("write: unexpected error");
+            assert_eq!(self.sync(sink.as_mut()).await, self.log.end(), "{claim}");
+            for Mutation { key, end_key, value, .. } in mutations {
+                match end_key {
+                    Some(end) => expected.range_mut(key..end).for_each(|(_, value)| *value = None),
+                    None => _ = expected.insert(key, Some(value)),
+                }
+            }
+            let held = by_key(self.rig.held().await);
+            for (key, value) in &expected {
+                let found = held.get(key).and_then(|values| values.last().cloned()).flatten();
+                assert!(
+                    found == *value,
+                    "{claim}: {key:?} is {found:?} in the destination, but should be {value:?}"
+                );
+            }
         }
     }
 
