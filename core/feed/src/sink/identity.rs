@@ -159,7 +159,7 @@ impl PumpWorker {
             let sink = format!("{} --tree {}", identity.name, self.pump.log.identity().tree);
             let advice = format!(
                 "run `tidewire sinks reset {sink} --to beginning`, and clear the destination first if it cannot list \
-                 its keys; or keep it as it is with `tidewire sinks accept {sink}`"
+                 its keys; or keep it as it is with `tidewire sinks accept {sink}` (`Cluster::reset_sink`, `accept_sink`)"
             );
             identity.board.findings.keep_notice("restored", cause, &advice);
             identity.board.findings.store_now().await.map_err(FeedError::Failed)?;
@@ -232,7 +232,8 @@ impl PumpWorker {
         match fault {
             fault if is_log_went_back(fault) => {
                 format!(
-                    "{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes",
+                    "{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes \
+                     (`Cluster::reset_sink`, `accept_sink`)",
                     fault.text()
                 )
             }
@@ -253,7 +254,7 @@ impl PumpWorker {
             }
             fault => format!(
                 "{}; restore the destination, or {start_over}; `tidewire sinks accept {name}` continues with the \
-                 destination as it is",
+                 destination as it is (`Cluster::reset_sink`, `accept_sink`)",
                 fault.text()
             ),
         }

@@ -47,7 +47,8 @@ impl Stream {
         }
         let (path, tree) = (self.path(), &self.tree.identity().tree);
         error.reworded(format!(
-            "{error}; if {home} is permanently lost, seal it and run `tidewire streams failover {path:?} --tree {tree}`"
+            "{error}; if {home} is permanently lost, seal it and run `tidewire streams failover {path:?} --tree {tree}` \
+             (`Cluster::take_streams_over`)"
         ))
     }
 

@@ -75,7 +75,9 @@ fn outdated_home(tree: &Tree, name: &str, home: &str) -> HealthProblem {
 fn stuck_stream(tree: &Tree, name: &str, stream: &StuckStream, total: usize) -> HealthProblem {
     let (tree_name, StuckStream { path, failures, error, .. }) = (&tree.identity().tree, stream);
     let quoted = path.replace('\'', r"'\''");
-    let skip = format!("`tidewire consumers skip {name} --stream='{quoted}' --tree {tree_name}`");
+    let skip = format!(
+        "`tidewire consumers skip {name} --stream='{quoted}' --tree {tree_name}` (`Consumer::skip_in`)"
+    );
     let (kind, cause, advice) = if stream.is_lost {
         let advice = format!(
             "run {skip} to continue after trimmed items, or use `consumers restart` after a rollback"

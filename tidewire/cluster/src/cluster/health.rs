@@ -356,7 +356,7 @@ fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
         let description = format!("consumer {consumer} of tree {name} is paused: {why}");
         let advice = format!(
             "fix the cause, then run `tidewire consumers resume {consumer} --tree {name}`; if its next item is gone, \
-             use `consumers skip` or `consumers restart` instead"
+             use `consumers skip` or `consumers restart` instead (`Consumer::resume`, `skip`, `restart`)"
         );
         HealthProblem::new(
             problem_kinds::CONSUMER_PAUSED,

@@ -247,14 +247,15 @@ impl Cluster {
             (PeerState::Refused, _) => return None,
             _ if member.as_ref().is_some_and(|member| member.sealed) => return None,
             (PeerState::Paused, _) if member.is_some_and(|member| member.paused) => {
-                format!("run `tidewire peers resume {id}`")
+                format!("run `tidewire peers resume {id}` (`Cluster::resume_peer`)")
             }
             _ if link.mailbox.is_some() => return self.0.links.stalled_mailbox_link(link, waited),
             // A seed is reported as `reseeding`, and ends by itself if no more of it arrives.
             (_, Direction::Receive) if self.is_seeding_here(link) => return None,
             (PeerState::Paused, _) => format!("run `tidewire peers resume {}` on {id}", self.id()),
             (PeerState::Connecting, Direction::Send) => format!(
-                "check that {id} is running and reachable, or run `tidewire peers retire {id}` if it is lost"
+                "check that {id} is running and reachable, or run `tidewire peers retire {id}` if it is lost \
+                 (`Cluster::retire_peers`)"
             ),
             (PeerState::Connecting, Direction::Receive) => {
                 format!("check that {id} is running and can reach this site")
@@ -290,7 +291,9 @@ impl Cluster {
         let handle = self.0.sinks.handle(&TreeName::new(tree).ok()?, &SinkName::new(name).ok()?).ok()?;
         let waited = handle.unanswered_for().filter(|waited| *waited >= patience)?;
         let description = format!("sink {name} ({tree}) has had no response for {} s", waited.as_secs());
-        let advice = format!("check its destination, or run `tidewire sinks restart {name} --tree {tree}`");
+        let advice = format!(
+            "check its destination, or run `tidewire sinks restart {name} --tree {tree}` (`Cluster::restart_sink`)"
+        );
         let subject = ProblemSubject::of_tree(tree).sink(name);
         Some(
             HealthProblem::new(problem_kinds::SINK_UNRESPONSIVE, subject, description)
@@ -493,11 +496,13 @@ fn key_stream_gap(tree: &Tree) -> Option<HealthProblem> {
 fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<HealthProblem> {
     let SinkStatus { name, tree, state, .. } = sink;
     let advice = match (state.as_str(), &sink.reason) {
-        ("paused", _) => format!("run `tidewire sinks resume {name} --tree {tree}`"),
+        ("paused", _) => format!("run `tidewire sinks resume {name} --tree {tree}` (`Cluster::resume_sink`)"),
         // Snapshot rows do not move the position. `unanswered_sink` reports a destination that stops responding.
         ("running", Some(_)) if sink.failures == 0 => return None,
         ("running", _) => {
-            format!("check its destination, or run `tidewire sinks restart {name} --tree {tree}`")
+            format!(
+                "check its destination, or run `tidewire sinks restart {name} --tree {tree}` (`Cluster::restart_sink`)"
+            )
         }
         ("starting", None) => "check its destination and the disk that holds data_dir".to_owned(),
         _ => return None,
@@ -524,7 +529,9 @@ fn failing_consumers(tree: &Tree) -> Vec<HealthProblem> {
             format!("consumer {name} of tree {tree_name} has been stuck for {} s: {error}", waited.as_secs());
         let subject = ProblemSubject::of_tree(tree_name).consumer(&name);
         HealthProblem::new(problem_kinds::CONSUMER_FAILING, subject, description)
-            .with_advice(format!("see also `tidewire consumers show {name} --tree {tree_name}`"))
+            .with_advice(format!(
+                "see also `tidewire consumers show {name} --tree {tree_name}` (`Consumer::info`)"
+            ))
             .lasting(waited)
     };
     tree.failing_consumers(STALLED_AFTER).into_iter().map(describe).collect()
@@ -545,7 +552,7 @@ fn stalled_consumers(tree: &Tree) -> Vec<HealthProblem> {
         let subject = ProblemSubject::of_tree(tree_name).consumer(&name);
         HealthProblem::new(problem_kinds::CONSUMER_STALLED, subject, description)
             .with_advice(format!(
-                "check the worker, or run `tidewire consumers skip {name} --tree {tree_name}`"
+                "check the worker, or run `tidewire consumers skip {name} --tree {tree_name}` (`Consumer::skip`)"
             ))
             .lasting(waited)
     };

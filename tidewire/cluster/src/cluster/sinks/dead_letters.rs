@@ -36,7 +36,7 @@ impl Cluster {
             let found = letters.iter().find(|letter| dot_text(names.as_ref(), letter) == dot);
             found.ok_or_else(|| {
                 let said = format!(
-                    "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}`"
+                    "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}` (`Cluster::dead_letters`)"
                 );
                 Error::new(ErrorKind::NotFound, said)
             })

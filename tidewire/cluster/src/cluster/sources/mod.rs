@@ -97,7 +97,7 @@ fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, n
     // While its owner is paused, the other system has to retain the changes, so that needs attention too.
     let is_owner = report.owner.as_ref().is_none_or(|owner| owner.site == *here);
     let paused = (report.state == SourceState::Paused && is_owner)
-        .then(|| format!("paused by the operator; run `tidewire sources resume {name} --tree {tree}`"));
+        .then(|| format!("paused by the operator; run `tidewire sources resume {name} --tree {tree}` (`Cluster::resume_source`)"));
     let time_after =
         |pause: Duration| now_ms.saturating_add(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
     let table_status = |SourceTable { name, state, rows, estimated_rows, problem }| SourceTableStatus {

@@ -56,7 +56,9 @@ impl Cluster {
             let _one = self.0.lock_settings().await?;
             let name = settings.name.clone();
             if self.0.source_of(&name) != TreeSource::None {
-                let said = format!("tree {name} already exists; change it with `tidewire trees set`");
+                let said = format!(
+                    "tree {name} already exists; change it with `tidewire trees set` (`Cluster::set_tree`)"
+                );
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
             self.check_tree(&settings)?;
@@ -175,7 +177,7 @@ impl Cluster {
             _ if self.find_tree(name).is_some() => Err(Error::new(
                 ErrorKind::Conflict,
                 format!(
-                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first"
+                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first (`Cluster::create_tree`)"
                 ),
             )),
             _ => Err(self.no_tree(name)),

@@ -213,7 +213,7 @@ impl Cluster {
                 info.home
             );
             let advice = format!(
-                "run `tidewire consumers failover {name} --tree {tree_name}` on one of the remaining sites"
+                "run `tidewire consumers failover {name} --tree {tree_name}` on one of the remaining sites (`Cluster::take_consumer_over`)"
             );
             let subject = ProblemSubject::of_tree(tree_name).consumer(name);
             Some(

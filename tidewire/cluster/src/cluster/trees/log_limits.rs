@@ -49,8 +49,12 @@ impl Cluster {
             let (name, exceeded) = (&log.tree.identity().tree, self.check_limits(&log));
             let interval = log.bounds.pass_interval(&self.0.limits);
             let advice = || match interval {
-                None => format!("the collector is off (gc_interval = 0s), so run `tidewire gc {name}`"),
-                Some(_) => format!("run `tidewire gc {name}` to trim it now and to see what holds it"),
+                None => format!(
+                    "the collector is off (gc_interval = 0s), so run `tidewire gc {name}` (`Cluster::gc`)"
+                ),
+                Some(_) => format!(
+                    "run `tidewire gc {name}` to trim it now and to see what holds it (`Cluster::gc`)"
+                ),
             };
             let problem = |kind, description: String| {
                 HealthProblem::new(kind, ProblemSubject::of_tree(name), description).with_advice(advice())
