@@ -100,6 +100,8 @@ impl Consumer {
     #[inline(never)]
     pub(super) fn claim_as<'a>(&'a self, holder: &'a str) -> BoxFuture<'a, Result<Claimed, Error>> {
         Box::pin(async move {
+            tokio::task::coop::consume_budget().await;
+            self.tree.check_open_for_writes()?;
             let this = self.current();
             match this.remote_home() {
                 Some(home) => Box::pin(home.claim(holder)).await,
@@ -193,7 +195,7 @@ impl Consumer {
     /// # Errors
     /// Fails like [`claim`](Self::claim).
     pub async fn claim_within(&self, holder: &str, wait: Duration) -> Result<Claimed, Error> {
-        let (end, mut moved) = (Instant::now() + wait, self.slot.moved.follow());
+        let (began, mut moved) = (Instant::now(), self.slot.moved.follow());
         loop {
             moved.mark_seen();
             let claimed = self.claim(holder).await?;
@@ -206,15 +208,15 @@ impl Consumer {
                 Claimed::Held { .. } => LOOK_AGAIN,
                 Claimed::Nothing => self.idle_pause(),
             };
-            let now = Instant::now();
-            if now >= end {
+            let left = wait.saturating_sub(began.elapsed());
+            if left.is_zero() {
                 return Ok(claimed);
             }
             tokio::select! {
                 biased;
-                deleted = self.tree.gone() => return Err(deleted),
+                closed = self.tree.gone() => return Err(closed),
                 () = moved.changed() => {}
-                () = tokio::time::sleep_until(end.min(now + pause)) => {}
+                () = tokio::time::sleep(left.min(pause)) => {}
             }
         }
     }

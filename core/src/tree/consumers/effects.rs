@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use serde::Serialize;
 
+use crate::error::Error;
 use crate::tree::merged::MergeOperation;
 use crate::tree::write::batch::Batch;
 
@@ -15,7 +17,8 @@ use crate::tree::write::batch::Batch;
 pub enum Outcome {
     /// The item is done and is never delivered again.
     Ack,
-    /// The item was not processed and is delivered again. This does not count as an attempt.
+    /// The item was not processed and is delivered again. This does not count as an attempt. A handler then waits
+    /// for 100 ms, which doubles up to 1 s until it completes an item.
     Release,
     /// The attempt failed, and the item is delivered again after a delay. After five failures, the consumer pauses.
     Retry {
@@ -37,7 +40,7 @@ impl Outcome {
 
 /// The writes that a handler commits atomically with the acknowledgement of its item. Cheap to clone.
 ///
-/// The writes are discarded unless the handler returns [`Outcome::Ack`].
+/// The writes are discarded unless the handler returns `Ok` or [`Outcome::Ack`].
 #[derive(Clone, Debug, Default)]
 pub struct Effects(Arc<Mutex<Batch>>);
 
@@ -45,6 +48,14 @@ impl Effects {
     /// Sets a key of the consumer's tree.
     pub fn put(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) {
         self.0.lock().put(key, value);
+    }
+
+    /// Sets a key to the JSON form of `value`.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if the value has no JSON form.
+    pub fn put_json(&self, key: impl AsRef<[u8]>, value: &(impl Serialize + ?Sized)) -> Result<(), Error> {
+        self.0.lock().put_json(key, value).map(drop)
     }
 
     /// Deletes a key.
@@ -67,6 +78,18 @@ impl Effects {
         self.0.lock().append(path, item);
     }
 
+    /// Appends the JSON form of `item` to a stream of the same tree.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if the item has no JSON form.
+    pub fn append_json(
+        &self,
+        path: impl Into<String>,
+        item: &(impl Serialize + ?Sized),
+    ) -> Result<(), Error> {
+        self.0.lock().append_json(path, item).map(drop)
+    }
+
     /// Gives access to the underlying [`Batch`], for example to add conditions.
     pub fn with(&self, change: impl FnOnce(&mut Batch)) {
         change(&mut self.0.lock());
@@ -74,6 +97,8 @@ impl Effects {
 
     /// Takes the collected writes.
     pub(super) fn take(&self) -> Batch {
-        std::mem::take(&mut self.0.lock())
+        let mut batch = std::mem::take(&mut *self.0.lock());
+        batch.drop_overwritten();
+        batch
     }
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::FutureExt;
 use futures::future::BoxFuture;
 
 use super::catalog::ConsumerCatalog;
@@ -27,13 +26,12 @@ const LEASE_MILLIS: std::ops::RangeInclusive<u64> = 1_000..=600_000;
 
 /// A handle to a named consumer of streams. Cheap to clone.
 ///
-/// Use this type to claim and settle items yourself. To run a handler for each item, use [`Tree::consume`]. It works on
+/// Call [`run`](Self::run) to start a handler for its items, or claim and settle them yourself. It works on
 /// every site: calls that change the consumer are forwarded to its home.
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::{Batch, Claimed, ConsumerOptions, Outcome, Source};
-///
+/// # use tidewire_core::tree::{Batch, Claimed, ConsumerOptions, Outcome, Source};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
@@ -198,12 +196,13 @@ impl Consumer {
     }
 
     /// Creates the consumer. This site becomes its home and grants its leases. Returns false if the consumer already
-    /// exists with the same options.
+    /// exists with the same options. Only [`Source::retry_forever`] can be added to an existing consumer.
     ///
     /// From now on the consumer misses no item: if one is trimmed before it was processed, the consumer pauses.
     ///
     /// # Errors
-    /// Returns `Invalid` if an option is out of range, and `Conflict` if the consumer exists with different options.
+    /// Returns `Invalid` if an option is out of range or another site is the named [home](Source::home) of a new
+    /// consumer, and `Conflict` if the consumer exists with different options.
     /// Otherwise fails like [`Stream::append`](crate::tree::Stream::append).
     pub async fn create(&self, options: ConsumerOptions) -> Result<bool, Error> {
         self.create_boxed(options).await
@@ -225,7 +224,12 @@ impl Consumer {
         loop {
             if let Some((there, _)) = self.record()? {
                 let source = options.source.completed_from(&there.options().source);
-                if there.options() == (ConsumerOptions { source, ..options.clone() }) {
+                let mut updated = there.options();
+                updated.source.retries_forever = source.retries_forever;
+                if updated == (ConsumerOptions { source, ..options.clone() }) {
+                    if updated.source.retries_forever && !there.retries_forever {
+                        self.add_endless_retries(&there).await?;
+                    }
                     if self.is_home(&there) {
                         self.anchor().await?;
                     }
@@ -234,16 +238,14 @@ impl Consumer {
                 let difference = match (there.is_shared, options.source.is_shared) {
                     (true, false) => "and is shared; ask for a shared consumer too, or",
                     (false, true) => "and is not shared; use it without sharing, or",
-                    _ if options.source.retries_forever
-                        && !there.retries_forever
-                        && options.source.webhook_url.is_empty() =>
-                    {
-                        "and does not retry forever; run `tidewire consumers resume` with --retry-forever, or"
-                    }
                     _ => "with different options;",
                 };
                 let said = format!("consumer {:?} already exists {difference} remove it first", self.name);
                 return Err(Error::new(ErrorKind::Conflict, said));
+            }
+            if let Some(home) = self.other_home(&options.source) {
+                let message = format!("consumer {:?} must be created on its home {home}", self.name);
+                return Err(Error::new(ErrorKind::Invalid, message));
             }
             CreationChecks::of(&self.tree).check_first_stream()?;
             let passed = if options.source.is_from_now {
@@ -281,9 +283,7 @@ impl Consumer {
 
     /// Like [`stored_record`](Self::stored_record), but also keeps the slot in step with the record.
     pub(super) fn record(&self) -> Result<Option<(ConsumerRecord, Bytes)>, Error> {
-        if let Some(deleted) = self.tree.gone().now_or_never() {
-            return Err(deleted);
-        }
+        self.tree.check_not_deleted()?;
         let record = self.stored_record()?;
         if let Some((record, _)) = record.as_ref().filter(|(record, _)| !record.is_superseded) {
             self.slot.follow_home(&self.keys.record, record.moves);

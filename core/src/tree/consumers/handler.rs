@@ -1,18 +1,23 @@
 //! [`Handling`]: an in-process task that runs a handler for each item of a consumer.
 
+mod json_items;
+
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt;
-use tokio::time::{Instant, sleep, sleep_until};
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
+pub use self::json_items::ItemHandler;
 use super::claims::{Claimed, Delivery, IDLE_POLL, Lease, TASK};
 use super::effects::{Effects, Outcome};
-use super::handle::{Consumer, ConsumerOptions};
+use super::handle::Consumer;
 use super::source::Source;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::latest::Latest;
@@ -21,13 +26,17 @@ use crate::tree::write::batch::Batch;
 
 /// The retry delay after a log error, or while another worker holds the lease.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
+/// The delay after a handler has released an item. It doubles up to [`TRY_AGAIN`] until an item is completed.
+const FIRST_RELEASE_DELAY: Duration = Duration::from_millis(100);
 /// The longest retry delay while the consumer's effects are refused because another site is the home of the tree.
 const AWAY_FROM_HOME: Duration = Duration::from_secs(600);
 
 /// Numbers the tasks of this process.
 static TASKS: AtomicU64 = AtomicU64::new(1);
 
-/// A handle to a running handler. Dropping the handle does not stop the handler, but shutting down the node does.
+/// A handle to a running handler. Dropping the handle does not stop the handler, but shutting down the site does.
+///
+/// A shutdown lets the current item finish within the drain budget.
 #[derive(Clone, Debug)]
 pub struct Handling {
     stop: CancellationToken,
@@ -35,26 +44,38 @@ pub struct Handling {
 }
 
 impl Handling {
-    /// Creates the consumer unless it exists with this source, and starts the task.
+    /// Prepares the consumer, and starts the task.
     pub(super) async fn start<F, W>(consumer: Consumer, source: Source, handler: F) -> Result<Self, Error>
     where
         F: Fn(Delivery, Effects) -> W + Send + Sync + 'static,
         W: Future<Output = Outcome> + Send + 'static,
     {
-        match consumer.info()? {
-            Some(info) if info.options.source == source.completed_from(&info.options.source) => {}
-            _ => _ = consumer.create(ConsumerOptions::new(source)).await?,
-        }
+        let is_prepared = consumer.prepare(&source).await?;
         let tree = consumer.tree.clone();
         let (stop, is_over) = (tree.0.tasks.stop_token().child_token(), Arc::new(Latest::new(false)));
         let handling = Self { stop: stop.clone(), is_over: is_over.clone() };
+        tree.0.consumers.handlers.add(handling.clone())?;
         let name = format!("consumer {} of {}", consumer.name, tree.0.identity.tree);
         let epoch = Arc::<AtomicU64>::default();
         let ends = Ends { consumer: consumer.clone(), epoch: epoch.clone(), is_over };
         tree.0.tasks.spawn(name, async move {
             let _ends = ends;
             let holder = format!("{TASK}{}", TASKS.fetch_add(1, Ordering::Relaxed));
-            run(&consumer, (&holder, &epoch), &handler, &stop).await;
+            let running = async {
+                if !is_prepared {
+                    stop.run_until_cancelled(consumer.wait_until_prepared(&source)).await;
+                }
+                run(&consumer, (&holder, &epoch), &handler, &stop).await;
+            };
+            tokio::select! {
+                biased;
+                () = consumer.tree.0.consumers.handlers.abandoned.cancelled() => tracing::warn!(
+                    consumer = %consumer.name,
+                    "a handler did not finish within the drain budget; its item will be delivered again"
+                ),
+                _closed = consumer.tree.gone() => {}
+                () = running => {}
+            }
         });
         Ok(handling)
     }
@@ -65,6 +86,37 @@ impl Handling {
         let mut over = self.is_over.follow();
         while !over.get_and_mark_seen() {
             over.changed().await;
+        }
+    }
+}
+
+/// The handlers of a tree, which a shutdown stops while the tree still accepts their writes.
+#[derive(Debug, Default)]
+pub(super) struct RunningHandlers {
+    handles: Mutex<Vec<Handling>>,
+    is_stopping: AtomicBool,
+    /// Drops the handlers in the middle of their items.
+    abandoned: CancellationToken,
+}
+
+impl RunningHandlers {
+    fn add(&self, handling: Handling) -> Result<(), Error> {
+        let mut handles = self.handles.lock();
+        if self.is_stopping.load(Ordering::Acquire) {
+            return Err(Error::shutting_down());
+        }
+        if handles.len() == handles.capacity() {
+            handles.retain(|earlier| !earlier.is_over.get());
+        }
+        handles.push(handling);
+        Ok(())
+    }
+
+    pub(super) async fn stop(&self, budget: Duration) {
+        self.is_stopping.store(true, Ordering::Release);
+        let handles = self.handles.lock().clone();
+        if timeout(budget, join_all(handles.iter().map(Handling::stop))).await.is_err() {
+            self.abandoned.cancel();
         }
     }
 }
@@ -94,18 +146,28 @@ async fn run<F, W>(
     W: Future<Output = Outcome>,
 {
     let mut moved = consumer.slot.moved.follow();
+    let (mut release_delay, mut was_failing) = (Duration::ZERO, false);
     while !stop.is_cancelled() {
         moved.mark_seen();
-        let pause = match consumer.claim_as(holder).await {
+        let claimed = tokio::select! {
+            biased;
+            claimed = consumer.claim_as(holder) => claimed,
+            () = give_up_claim(consumer, stop) => return,
+        };
+        let is_repeated_failure = std::mem::replace(&mut was_failing, claimed.is_err());
+        let pause = match claimed {
             Ok(Claimed::Leased(lease)) => {
                 let epoch = lease.epoch;
                 last.store(epoch, Ordering::Release);
                 let home = consumer.tree.home();
-                let worked = work(consumer, lease, handler, stop).await;
+                let worked = work(consumer, lease, handler, stop, &mut release_delay).await;
                 let Err(error) = worked.or_else(|error| match error.detail() {
                     Some(ErrorDetail::Fenced) => Ok(()),
                     _ => Err(error),
                 }) else {
+                    if !release_delay.is_zero() {
+                        stop.run_until_cancelled(sleep(release_delay)).await;
+                    }
                     continue;
                 };
                 tracing::warn!(
@@ -133,7 +195,9 @@ async fn run<F, W>(
             }
             Err(error) if error.kind() == ErrorKind::NotFound => return,
             Err(error) => {
-                tracing::warn!(consumer = %consumer.name, %error, "a consumer could not acquire its lease; retrying");
+                if !is_repeated_failure {
+                    tracing::warn!(consumer = %consumer.name, %error, "a consumer could not acquire its lease; retrying");
+                }
                 // Wait for the full delay, because new items do not fix the error.
                 tokio::select! {
                     biased;
@@ -149,6 +213,15 @@ async fn run<F, W>(
             () = moved.changed() => {}
             () = sleep_until(until) => {}
         }
+    }
+}
+
+/// Returns shortly after a stop if the home is another site, so that an unanswered claim does not delay a shutdown.
+async fn give_up_claim(consumer: &Consumer, stop: &CancellationToken) {
+    stop.cancelled().await;
+    match consumer.current().remote_home() {
+        Some(home) => sleep(consumer.tree.timeout_for(&home.site, TRY_AGAIN)).await,
+        None => std::future::pending().await,
     }
 }
 
@@ -168,12 +241,13 @@ async fn wait_to_retry(consumer: &Consumer, error: &Error, before: &TreeHome) {
     }
 }
 
-/// Processes items until none are left or one fails.
+/// Processes items until none are left or one fails. Sets `release_delay` to the wait before the next claim.
 async fn work<F, W>(
     consumer: &Consumer,
     lease: Lease,
     handler: &F,
     stop: &CancellationToken,
+    release_delay: &mut Duration,
 ) -> Result<(), Error>
 where
     F: Fn(Delivery, Effects) -> W,
@@ -181,6 +255,12 @@ where
 {
     let (epoch, mut next) = (lease.epoch, Some(lease.next));
     while let Some(item) = next.take() {
+        tokio::task::coop::consume_budget().await;
+        let place = (item.stream.as_str(), item.item.position);
+        if stop.is_cancelled() {
+            // The stop arrived while this item was being handed out.
+            return consumer.settle(epoch, place, &Outcome::Release, Batch::new(), false).await.map(drop);
+        }
         let effects = Effects::default();
         let handled = AssertUnwindSafe(async { handler(item.clone(), effects.clone()).await }).catch_unwind();
         let handled = async {
@@ -191,7 +271,10 @@ where
             }
         };
         let outcome = handled.await.unwrap_or_else(|_| Outcome::failed("the handler panicked"));
-        let place = (item.stream.as_str(), item.item.position);
+        *release_delay = match outcome {
+            Outcome::Release => (*release_delay * 2).clamp(FIRST_RELEASE_DELAY, TRY_AGAIN),
+            _ => Duration::ZERO,
+        };
         let settled = consumer.settle(epoch, place, &outcome, effects.take(), !stop.is_cancelled()).await;
         next = match settled {
             // The handler's writes were rejected, which counts as a failure of the handler.

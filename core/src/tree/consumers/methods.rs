@@ -57,22 +57,24 @@ impl Tree {
     ///
     /// Progress is stored under `name`, and the consumer is created if it does not exist. If several handlers have the
     /// same name, only one runs at a time, and another takes over when it stops. With a [shared](Source::shared)
-    /// source they run at the same time, on different streams. Handlers can run on any site.
+    /// source they run at the same time, on different streams.
+    ///
+    /// **If several sites run this code, name one of them with [`Source::home`].** Otherwise each site that has not
+    /// received the consumer yet creates its own, and they process the same items.
     ///
     /// If the handler fails or panics, the item is delivered again, and it blocks all later items in all of the
     /// consumer's streams, or only in its own with [`Source::retry_forever`].
     ///
-    /// Writes made through [`Effects`] are committed atomically with the acknowledgement, so they
-    /// happen exactly once, even across crashes. Other side effects can be repeated after a crash. Use the item's
-    /// position to detect repeats.
+    /// Writes made through [`Effects`] are committed atomically with the acknowledgement, so with one home they happen
+    /// exactly once, even across crashes. Other side effects can be repeated after a crash. Use the item's position to
+    /// detect repeats. For JSON items and a handler that can use `?`, see [`Consumer::run`].
     ///
     /// # Errors
-    /// Fails like [`Consumer::create`].
+    /// Returns `Invalid` if the source names an unknown home. Otherwise fails like [`Consumer::create`].
     ///
     /// # Examples
     /// ```
-    /// use tidewire_core::tree::{Outcome, Source, StreamStart};
-    ///
+    /// # use tidewire_core::tree::{Outcome, Source, StreamStart};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
@@ -101,6 +103,13 @@ impl Tree {
         W: Future<Output = Outcome> + Send + 'static,
     {
         Handling::start(self.consumer(name), source, handler).await
+    }
+
+    /// Stops every handler after its current item, and abandons those that are still busy after `budget`. No handler
+    /// can start afterwards.
+    #[doc(hidden)]
+    pub async fn stop_handlers(&self, budget: Duration) {
+        self.0.consumers.handlers.stop(budget).await;
     }
 
     /// Lists up to `limit` consumers that have pending items but no worker, and whose home is this site. Paused

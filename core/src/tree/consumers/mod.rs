@@ -47,7 +47,7 @@ use super::formats::consumer_keys as keys;
 pub use claims::{Claimed, Delivery, Lease};
 pub use effects::{Effects, Outcome};
 pub use handle::{Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream};
-pub use handler::Handling;
+pub use handler::{Handling, ItemHandler};
 pub(super) use homes::find_rival_progress;
 pub(super) use keys::describe_consumer_key;
 pub(super) use metrics::ConsumerMetrics;

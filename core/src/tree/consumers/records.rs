@@ -146,6 +146,7 @@ impl ConsumerRecord {
             retries_forever: self.retries_forever,
             webhook_url,
             has_default_root: self.has_default_root,
+            home: None,
         };
         ConsumerOptions { source, lease_millis: self.lease_millis, wake_stream, description }
     }

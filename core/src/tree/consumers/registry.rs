@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::catalog::{ActiveConsumers, SourceIndex, StoredSources};
 use super::handle::ConsumerOptions;
+use super::handler::RunningHandlers;
 use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
 use super::records::Placement;
@@ -150,6 +151,9 @@ pub(in crate::tree) struct Consumers {
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
     pub(super) activity: WorkerActivity,
     pub(super) unforwarded: ForwardingFailures,
+    /// The consumers whose handlers cannot start.
+    pub(super) unprepared: ForwardingFailures,
+    pub(super) handlers: RunningHandlers,
     /// Whether any consumer was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
     /// The consumers that the background task has to visit.
@@ -175,6 +179,8 @@ impl Consumers {
             webhooks: Mutex::default(),
             activity: WorkerActivity::default(),
             unforwarded: ForwardingFailures::default(),
+            unprepared: ForwardingFailures::default(),
+            handlers: RunningHandlers::default(),
             is_used: AtomicBool::new(false),
             due: Mutex::default(),
             stirred: Latest::new(0),

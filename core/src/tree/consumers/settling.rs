@@ -11,9 +11,9 @@ use super::checkpoints::start;
 use super::claims::{Delivery, MAX_FAILURES, unless_changed};
 use super::effects::Outcome;
 use super::handle::Consumer;
-use super::homes::Call;
+use super::homes::{Call, is_handler};
 use super::keys::path_of_checkpoint;
-use super::pending::{Found, Next};
+use super::pending::{Found, IN_A_ROW, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped};
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::record::Mutation;
@@ -140,6 +140,10 @@ impl Consumer {
                     self.lives(&record);
                     self.tree.0.consumers.request_upkeep(&self.name, &self.slot);
                 } else {
+                    if *outcome == Outcome::Release && is_handler(&record.last_worker) {
+                        // A handler waits after each release, so a full turn would hold up the other streams for long.
+                        *self.slot.turn.lock() = (path.into(), IN_A_ROW);
+                    }
                     self.given_back(epoch);
                 }
                 return Ok(next);

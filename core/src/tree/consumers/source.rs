@@ -4,8 +4,7 @@
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::Source;
-///
+/// # use tidewire_core::tree::Source;
 /// let source = Source::stream("mail/eu").and_pattern("events/*");
 /// assert!(source.has("mail/eu") && source.has("events/us"));
 /// assert!(!source.has("events/us/east"));
@@ -19,6 +18,8 @@ pub struct Source {
     pub(super) retries_forever: bool,
     pub(super) webhook_url: String,
     pub(super) has_default_root: bool,
+    /// The site that may create the consumer. It is not stored, because the consumer can move.
+    pub(super) home: Option<String>,
 }
 
 impl Source {
@@ -36,6 +37,17 @@ impl Source {
     /// without a slash, and `**` matches any text.
     pub fn pattern(pattern: impl Into<String>) -> Self {
         Self { pattern: pattern.into(), ..Self::default() }
+    }
+
+    /// Names the site that creates the consumer, so that every site can start the same handler.
+    ///
+    /// Handlers on other sites wait in the background until the consumer reaches them, and then take turns with the
+    /// home's. The site must be this one or a peer. Once the consumer exists, the name is ignored, so a later move takes
+    /// precedence.
+    #[must_use]
+    pub fn home(mut self, site: impl Into<String>) -> Self {
+        self.home = Some(site.into());
+        self
     }
 
     /// Skips the items that already exist when the consumer is created.
@@ -60,6 +72,8 @@ impl Source {
 
     /// Retries a failing item without limit, instead of pausing the consumer. The item holds up only its own stream, and
     /// so does a lost position. The site's health reports both.
+    ///
+    /// Adding this option updates an existing consumer. Leaving it out later does not turn it off.
     #[must_use]
     pub fn retry_forever(mut self) -> Self {
         self.retries_forever = true;
@@ -93,7 +107,7 @@ impl Source {
     /// changing the workers.
     pub(super) fn completed_from(&self, existing: &Self) -> Self {
         let retries_forever = self.retries_forever || existing.retries_forever;
-        Self { retries_forever, has_default_root: existing.has_default_root, ..self.clone() }
+        Self { retries_forever, has_default_root: existing.has_default_root, home: None, ..self.clone() }
     }
 
     /// Also selects the streams that match `pattern`. Replaces any earlier pattern.

@@ -122,6 +122,7 @@ impl Consumers {
                 || consumer.describe().ok().flatten().is_some_and(|it| it.state != ConsumerState::Idle);
             (consumer.remote_home().is_some() || !consumer.tree.home().accepts_writes()) && has_work()
         });
+        failing.extend(self.unprepared.current());
         for (name, (since, error)) in &*self.failing.lock() {
             failing.push((name.to_string(), since.elapsed(), error.clone()));
         }

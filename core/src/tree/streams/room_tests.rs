@@ -55,7 +55,7 @@ async fn streams_are_trimmed_by_the_rule_of_the_longest_prefix() {
     append(&tree, "size/c", 1, 2_000).await;
     tokio::time::sleep(Duration::from_secs(50)).await;
     assert_eq!(numbers(&tree, "size/c"), [23], "the last one stays, however large it is");
-    assert_eq!(numbers(&tree, "log/a"), []);
+    assert_eq!(numbers(&tree, "log/a"), [0_u64; 0]);
     let next = tree.stream("log/a").append("x").await.expect("appended");
     assert_eq!(next.number, 23);
 }
@@ -124,7 +124,7 @@ async fn a_tree_that_may_not_write_trims_and_deletes_nothing_by_itself() {
 
     tree.refuse_writes(None);
     tokio::time::sleep(Duration::from_secs(130)).await;
-    assert_eq!(numbers(&tree, "log/a"), []);
+    assert_eq!(numbers(&tree, "log/a"), [0_u64; 0]);
     assert_eq!(tree.stream("short").info().expect("readable"), None);
 }
 

@@ -13,6 +13,7 @@ use crate::tree::merged::MergeOperation;
 use crate::tree::streams::{StreamItem, StreamPosition};
 use crate::tree::write::batch::Batch;
 use crate::tree::write::conditions::Condition;
+use crate::tree::write::delete_where::ValueFilter;
 use crate::tree::write::operation::{Operation, PutOptions};
 
 /// What a call asks for.
@@ -115,6 +116,8 @@ enum EffectKind {
     Merge = 8,
     /// The value is a position as text.
     RequireUnchanged = 9,
+    /// The value is an encoded filter.
+    RequireMatch = 10,
 }
 
 /// The home's response to a [`Call`].
@@ -222,6 +225,9 @@ impl Call {
                     let position = std::str::from_utf8(&value).map_err(|_| malformed())?.parse()?;
                     batch.require(key, Condition::Unchanged(position))
                 }
+                EffectKind::RequireMatch => {
+                    batch.require(key, Condition::Matches(ValueFilter::decode(value).ok_or_else(malformed)?))
+                }
                 EffectKind::Unknown => return Err(malformed()),
             };
         }
@@ -251,6 +257,7 @@ fn encode_batch(batch: Batch) -> Vec<Effect> {
             ..effect(EffectKind::RequireVersion, key, Bytes::new())
         },
         Condition::Value(value) => effect(EffectKind::RequireValue, key, value),
+        Condition::Matches(filter) => effect(EffectKind::RequireMatch, key, filter.encode()),
         Condition::Unchanged(position) => {
             effect(EffectKind::RequireUnchanged, key, position.to_string().into())
         }
@@ -369,6 +376,8 @@ mod tests {
         batch.require("e", Condition::Unchanged("c2-1-2-3".parse().expect("a position")));
         batch
             .operation_until(Operation::SetWith("dated".into(), "1".into(), PutOptions::default()), Some(77));
+        batch.require("f", Condition::Matches(ValueFilter::json_field("", "1").expect("a filter")));
+        batch.require("g", Condition::Matches(ValueFilter::equals("1")));
         batch.require("a", Condition::Absent).require("b", Condition::Present);
         batch.require("c", Condition::Version(version(5, 6))).require("d", Condition::Value("v".into()));
         let sent = Call::to_settle(&Outcome::Ack, batch.clone()).encode_to_vec();

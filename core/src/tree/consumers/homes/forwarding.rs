@@ -30,6 +30,11 @@ pub(super) fn remote_worker(worker: &str, site: &str) -> String {
         .map_or_else(|| worker.to_owned(), |number| format!("handler {number} on {site}"))
 }
 
+/// Returns whether a worker's name is that of a handler, on this site or another.
+pub(in crate::tree::consumers) fn is_handler(worker: &str) -> bool {
+    worker.starts_with(TASK) || worker.starts_with("handler ")
+}
+
 /// The home of a consumer, if that is another site.
 pub(in crate::tree::consumers) struct RemoteHome<'c> {
     consumer: &'c Consumer,
@@ -221,7 +226,8 @@ impl RemoteHome<'_> {
         let unreachable = |cause: &str| {
             format!(
                 "site {site} is the home of consumer {name:?}, and the request cannot be forwarded there: {cause}; \
-                 if {site} is permanently lost, seal it and run `tidewire consumers failover {name} --tree {}`",
+                 if {site} is permanently lost, seal it and run `tidewire consumers failover {name} --tree {}` \
+                 (`Cluster::take_consumer_over`)",
                 tree.identity().tree
             )
         };

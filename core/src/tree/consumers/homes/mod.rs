@@ -7,6 +7,7 @@ mod calls;
 mod epochs;
 mod forwarding;
 mod moving;
+mod named_home;
 mod rivals;
 
 #[cfg(test)]
@@ -14,5 +15,5 @@ mod tests;
 
 pub(super) use calls::{Action, Call};
 pub(super) use epochs::stored_rank;
-pub(super) use forwarding::serve_call;
+pub(super) use forwarding::{is_handler, serve_call};
 pub(in crate::tree) use rivals::find_rival_progress;

@@ -22,6 +22,19 @@ impl Consumer {
         self.run_at_home(Call::new(Action::RetryForever, "")).await.map(drop)
     }
 
+    /// Like [`retry_forever`](Self::retry_forever), for a worker that asks for the option. An operator's pause stays.
+    pub(in crate::tree::consumers) async fn add_endless_retries(
+        &self,
+        record: &ConsumerRecord,
+    ) -> Result<(), Error> {
+        let has_failed = self.describe()?.is_some_and(|info| info.failed_in.or(info.fell_off_in).is_some());
+        if record.paused.is_empty() || has_failed {
+            return self.retry_forever().await;
+        }
+        // This works only on the home, because the call that other sites can forward also resumes the consumer.
+        self.change(|record| record.retries_forever = true).await.map(drop)
+    }
+
     /// Resumes the consumer with endless retries, and makes all failed items due at once.
     pub(in crate::tree::consumers) async fn retry_forever_here(&self) -> Result<(), Error> {
         self.check_loaded()?;
@@ -78,7 +91,8 @@ impl Consumer {
             let (name, tree, position) = (&self.name, &self.tree.identity().tree, item.position);
             let message = format!(
                 "nothing was skipped, because item {} of {path:?} is neither trimmed nor recorded as failed; to continue \
-                 after it anyway, run `tidewire consumers restart {name} '{}' --from {position} --tree {tree}`",
+                 after it anyway, run `tidewire consumers restart {name} '{}' --from {position} --tree {tree}` \
+                 (`Consumer::restart`)",
                 position.number,
                 path.replace('\'', r"'\''")
             );
