@@ -3,6 +3,7 @@
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::Histogram;
 
 use super::consumers::ConsumerMetrics;
 use super::lifecycle::gc_metrics::GcMetrics;
@@ -18,6 +19,7 @@ use crate::metrics::{Labels, Metrics};
 pub struct TreeMetrics {
     pub(super) conflicts: Family<Labels, Counter>,
     pub(super) mixed_types: Family<Labels, Counter>,
+    pub(super) observer_time: Family<Labels, Histogram, fn() -> Histogram>,
     blocking_reads: Family<Labels, Counter>,
     contributions: Family<Labels, Gauge>,
     removed_contributions: Family<Labels, Gauge>,
@@ -118,6 +120,8 @@ impl TreeMetrics {
                 "tidewire_conflicts",
                 "Writes that conflicted with a concurrent write to the same key; one of the two lost",
             ),
+            // Histogram by tree. This is part of applying the group. Only a program that embeds Tidewire has observers.
+            observer_time: metrics.seconds("tidewire_commit_observer_seconds", "Time that a tree's observers take for one group"),
             // Counter by tree. One type is visible, and the next write removes the others.
             mixed_types: metrics.counters("tidewire_mixed_types", "Keys to which concurrent writes gave values of several types"),
             // Counter by tree. On a file system that cannot tell what it has cached, cached values count too.

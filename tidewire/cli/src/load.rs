@@ -12,6 +12,7 @@ mod entry;
 mod lines;
 mod loading;
 mod merged_key;
+mod newest_lines;
 mod recent_writes;
 mod replay;
 #[cfg(test)]
@@ -64,6 +65,9 @@ pub struct LoadArgs {
     /// Also load the lines in which a sink has excluded or masked fields
     #[arg(long)]
     allow_redacted: bool,
+    /// Merge plain values by version: skip each key that the tree has written since. Reads the whole input first
+    #[arg(long, conflicts_with_all = ["from_line", "key_column"])]
+    if_newer: bool,
     #[command(flatten)]
     replicas: ReplicaArgs,
     #[command(flatten)]
@@ -170,12 +174,15 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     let client = Client::writer(&args.connection, args.replicas)?;
     let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
     let mut progress = start_progress(length);
-    let mut loading = Loading::new(client, args);
+    let mut loading = Loading::new(client, args)?;
     let is_csv = args.csv.key_column.is_some();
     if is_csv {
         take_csv(input, args, &mut loading, &mut progress)?;
     } else {
         take_json_lines(input, args, &mut loading, &mut progress)?;
+    }
+    if args.if_newer {
+        progress.bar.set_message("merging");
     }
     loading.finish()?;
     progress.bar.finish_and_clear();
@@ -194,7 +201,14 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         );
     }
     if args.connection.json {
-        writeln!(out, "{}", json!({"lines": written, "seconds": seconds, "truncated": truncated}))?;
+        let mut summary = json!({"lines": written, "seconds": seconds, "truncated": truncated});
+        if args.if_newer {
+            summary["skipped"] = loading.skipped.into();
+        }
+        writeln!(out, "{summary}")?;
+    } else if args.if_newer {
+        let (keys, tree) = (counted(written, "key"), on_one_line(&args.tree));
+        writeln!(out, "{keys} written to {tree} and {} skipped in {seconds:.1} s", loading.skipped)?;
     } else {
         writeln!(
             out,

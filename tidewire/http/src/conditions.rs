@@ -5,13 +5,14 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Hlc, Version};
-use tidewire_core::tree::{Condition, Page, Tree, ValueType};
+use tidewire_core::tree::{Condition, Page, Tree, ValueFilter, ValueType};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_128};
 
 use super::failure::invalid;
-use super::json::{bytes_of, tag_text};
+use super::json::{any_json, bytes_of, tag_text};
 use super::keys::text_of;
 
 /// The entity tag of a value: its version.
@@ -27,7 +28,7 @@ pub(super) fn marks_of(tree: &Tree, version: Version) -> (HeaderValue, HeaderVal
 }
 
 /// The version that a tag names, with its quotes or without.
-fn version_of(tag: &str) -> Option<Version> {
+pub(super) fn version_of(tag: &str) -> Option<Version> {
     let tag = tag.trim();
     let bare = tag.strip_prefix('"').and_then(|tag| tag.strip_suffix('"')).unwrap_or(tag);
     let (hlc, origin) = bare.split_once('@')?;
@@ -136,6 +137,9 @@ pub(super) struct ConditionJson {
     etag: Option<String>,
     value: Option<String>,
     value_base64: Option<String>,
+    field: Option<String>,
+    #[serde(default, deserialize_with = "any_json")]
+    equals: Option<Box<RawValue>>,
 }
 
 impl ConditionJson {
@@ -145,12 +149,18 @@ impl ConditionJson {
         let key: Bytes = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?.into();
         Tree::check_key(&key)?;
         let value = bytes_of("value", self.value, self.value_base64)?;
-        let condition = match (self.absent, self.etag, value) {
-            (Some(true), None, None) => Condition::Absent,
-            (Some(false), None, None) => Condition::Present,
-            (None, Some(tag), None) => matching(&tag)?,
-            (None, None, Some(value)) => Condition::Value(value.into()),
-            _ => return Err(invalid("a condition needs exactly one of absent, etag and value")),
+        let filter = match (self.field, self.equals) {
+            (Some(field), Some(equals)) => Some(ValueFilter::json_field(&field, equals.get())?),
+            (None, None) => None,
+            _ => return Err(invalid("field and equals must be used together")),
+        };
+        let condition = match (self.absent, self.etag, value, filter) {
+            (Some(true), None, None, None) => Condition::Absent,
+            (Some(false), None, None, None) => Condition::Present,
+            (None, Some(tag), None, None) => matching(&tag)?,
+            (None, None, Some(value), None) => Condition::Value(value.into()),
+            (None, None, None, Some(filter)) => Condition::Matches(filter),
+            _ => return Err(invalid("a condition needs exactly one of absent, etag, value and field")),
         };
         Ok((key, condition))
     }

@@ -11,8 +11,9 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::Serialize;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
+use serde_json::value::RawValue;
 use tidewire_cluster::record_text::version_text;
 use tidewire_connectors::json::{self, text_or_base64};
 use tidewire_core::causal::VersionVector;
@@ -70,6 +71,13 @@ pub(super) fn bytes_of(
     }
 }
 
+/// Keeps the text of a value, so that numbers are not rounded and `null` differs from a missing field.
+pub(super) fn any_json<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Box<RawValue>>, D::Error> {
+    Box::<RawValue>::deserialize(deserializer).map(Some)
+}
+
 /// Adds bytes to an object: as `name` if they are UTF-8, and otherwise in base64 as `name_base64`.
 pub(super) fn insert_bytes(
     object: &mut serde_json::Map<String, serde_json::Value>,
@@ -83,8 +91,21 @@ pub(super) fn insert_bytes(
 }
 
 /// Writes a change and the position after it as one line.
-pub(super) fn write_change(line: &mut Vec<u8>, tree: &Tree, change: &Change, position: &ReadPosition) {
+pub(super) fn write_change(
+    line: &mut Vec<u8>,
+    tree: &Tree,
+    change: &Change,
+    position: &ReadPosition,
+    dependencies: Option<&VersionVector>,
+) {
     json::write_change_at(line, &tree.identity().tree, tree, change, position);
+    if let Some(dependencies) = dependencies {
+        // The field goes before the closing brace.
+        line.pop();
+        line.extend_from_slice(br#","dependencies":"#);
+        line.extend(written(&frontier_json(tree, dependencies)));
+        line.push(b'}');
+    }
     line.push(b'\n');
 }
 

@@ -42,6 +42,7 @@ mod key_streams;
 mod letters;
 mod limits;
 mod load;
+mod load_if_newer;
 mod lost_files;
 mod mailboxes;
 mod memory;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::merged::MergedChange;
 use super::source_view::SourceView;
 use super::stream_keys::is_stream_key;
+use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor, KeyRange, StateRows};
 use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, TreeTag, Version};
@@ -27,9 +28,8 @@ use crate::record::{CrossTree, FramedBlock, Group, Kind, RecordView};
 ///
 /// ```
 /// # #[cfg(feature = "test-util")] {
-/// use tidewire_core_feed::{contract::ChangeView, sink::MemFeed};
-/// use tidewire_core_log::record::{Kind, Mutation};
-///
+/// # use tidewire_core_feed::{contract::ChangeView, sink::MemFeed};
+/// # use tidewire_core_log::record::{Kind, Mutation};
 /// let log = MemFeed::sample();
 /// log.push(&[Mutation::set("order-17", "paid"), Mutation::delete("order-18")]);
 ///
@@ -72,6 +72,15 @@ pub struct Change {
 }
 
 impl Change {
+    /// Returns the writes that this change depends on: for each other site, the timestamp up to which the change's origin
+    /// had received its writes. `batch` is the batch from which the change was decoded.
+    ///
+    /// The vector covers all that the writer can have seen, and may include writes that arrived during the commit. Earlier
+    /// writes of the same origin are implied. Returns `None` for a snapshot row, whose dependencies are not stored.
+    pub fn dependencies(&self, batch: &Batch) -> Option<VersionVector> {
+        self.dot.and_then(|_| batch.dependencies_at(self.lsn))
+    }
+
     /// Returns the path of the stream and the position of the item, if the key has the form `PATH/POSITION`.
     ///
     /// All changes have such keys if their view [has stream items](ChangeView::has_stream_items). A position parses as a
@@ -354,7 +363,6 @@ impl AtomicBatch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::causal::VersionVector;
     use crate::contract::LogView;
     use crate::id::{Hlc, PartitionId};
     use crate::record::{BlockBuilder, Mutation};

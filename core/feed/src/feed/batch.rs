@@ -6,6 +6,7 @@ use super::cursor::Cursor;
 use super::rows::StateRow;
 use super::snapshot_position::SnapshotPosition;
 use crate::causal::OriginMarks;
+use crate::causal::VersionVector;
 use crate::id::{Hlc, Lsn};
 use crate::record::Group;
 
@@ -90,6 +91,16 @@ impl Batch {
     /// Returns the groups that overlap the batch's range, in log order.
     pub fn groups(&self) -> &[Arc<Group>] {
         &self.groups
+    }
+
+    /// Returns the writes of other origins that the record at `lsn` depends on, if the batch has that record.
+    #[doc(hidden)]
+    pub fn dependencies_at(&self, lsn: Lsn) -> Option<VersionVector> {
+        let groups = self.groups();
+        let blocks = groups.get(groups.partition_point(|group| group.next_lsn() <= lsn))?.blocks();
+        let framed = blocks.get(blocks.partition_point(|framed| framed.next_lsn() <= lsn))?;
+        let is_other = |(origin, _): &(_, _)| *origin != framed.block.origin();
+        (framed.frame.first_lsn <= lsn).then(|| framed.block.deps().iter().filter(is_other).collect())
     }
 
     /// Returns the snapshot rows. A batch of log records has none.

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::histogram::Histogram;
+use tokio::time::Instant;
 
 use crate::clock::HybridClock;
 use crate::id::{Incarnation, Lsn, OriginTag, TreeName, Version};
@@ -33,6 +35,7 @@ pub(crate) struct StateApplier {
     /// Empty between rounds, which reuse its memory.
     pub(in crate::tree) overlay: Mutex<Overlay>,
     pub(crate) mixed_types: Counter,
+    pub(crate) observer_time: Histogram,
     pub(crate) clock: Arc<HybridClock>,
     pub(crate) storage: Arc<dyn WalStorage>,
     pub(crate) known: Arc<KnownOrigins>,
@@ -126,9 +129,11 @@ impl StateApplier {
             self.forget_trimmed();
         }
         if !self.applied.observers.is_empty() {
+            let started = Instant::now();
             let part = group.first_lsn()..group.next_lsn();
             let lost = self.applied.read().superseded_records().within(part);
             self.applied.observers.show((&self.tree, self.own.0), (&self.applied, &self.clock), group, &lost);
+            self.observer_time.observe(started.elapsed().as_secs_f64());
         }
         let key_streams = self.streams.show(group, kept);
         self.consumers.show(group, &key_streams);

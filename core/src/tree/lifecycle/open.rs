@@ -60,14 +60,14 @@ const UNPACKING_PAUSE: Duration = Duration::from_millis(1);
 /// ```
 /// use std::{path::PathBuf, sync::Arc, time::Duration};
 ///
-/// use tidewire_core::clock::{HybridClock, SystemClock};
-/// use tidewire_core::id::{ClusterId, TreeName};
-/// use tidewire_core::meta::{MemMeta, StoredCeiling};
-/// use tidewire_core::record::{Interest, MergeMode};
-/// use tidewire_core::tasks::{Tasks, Threads};
-/// use tidewire_core::tree::{Consistency, Tree, TreeConfig, TreeMetrics};
-/// use tidewire_core::wal::{CommitRunner, WalMetrics, file::FileSource};
-/// use tidewire_core::{disk::MemDisk, limits::Limits, metrics::Metrics, random::Random};
+/// # use tidewire_core::clock::{HybridClock, SystemClock};
+/// # use tidewire_core::id::{ClusterId, TreeName};
+/// # use tidewire_core::meta::{MemMeta, StoredCeiling};
+/// # use tidewire_core::record::{Interest, MergeMode};
+/// # use tidewire_core::tasks::{Tasks, Threads};
+/// # use tidewire_core::tree::{Consistency, Tree, TreeConfig, TreeMetrics};
+/// # use tidewire_core::wal::{CommitRunner, WalMetrics, file::FileSource};
+/// # use tidewire_core::{disk::MemDisk, limits::Limits, metrics::Metrics, random::Random};
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -245,8 +245,7 @@ impl Tree {
         let (storage, snapshots, mirror) = (recovered.storage, recovered.snapshots, recovered.mirror);
         let (incarnation, own) = (recovered.identity.incarnation, config.cluster.tag());
         let known = Arc::new(KnownOrigins::new(recovered.identity));
-        let labels = vec![("tree", config.name.to_string())];
-        let unheld = recovered.state.unheld();
+        let (labels, unheld) = (vec![("tree", config.name.to_string())], recovered.state.unheld());
         let passed_over = config.tree_metrics.passed_over.get_or_create(&labels).clone();
         passed_over.inc_by(unheld.records);
         let log = Log::new(storage.clone(), config.limits.recent_bytes());
@@ -274,7 +273,7 @@ impl Tree {
         let writer = Writer::new(config.writer(applier.clone()), recovered.start);
         let gauges = TreeGauges::new(&config.tree_metrics, &config.name);
         gauges.dropped.inc_by(unheld.keys);
-        let inner = TreeInner {
+        Self(opaque::share(TreeInner {
             values: ValueUpkeep::new(recovered.values, (&applied, &snapshots), &config.clock, mirror.clone()),
             identity: config.identity(incarnation),
             reports: open_board(&known.get(), &config.clock),
@@ -309,8 +308,7 @@ impl Tree {
             letters: config.letters,
             tasks: config.tasks,
             closed: CloseState::default(),
-        };
-        Self(opaque::share(inner))
+        }))
     }
 
     /// Starts the background tasks.

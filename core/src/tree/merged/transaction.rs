@@ -308,6 +308,12 @@ impl Transaction<'_> {
         self.overlay.last_versions(self.state, self.locate(key))
     }
 
+    /// Returns the version of the last write of any kind to a key, including a range delete that found no value there.
+    pub(in crate::tree) fn last_version(&self, key: &[u8]) -> Option<Version> {
+        let [plain, merged] = self.last_versions(key);
+        plain.max(merged).max(self.state.range_tombstones().covering(key).map(|range| range.version))
+    }
+
     /// Returns whether it is certain that no write, seed or replayed dead letter has changed a key since `position`.
     /// Expiry is not a change.
     pub fn is_unchanged(&self, key: &[u8], position: &ReadPosition) -> bool {

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::record;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, Version};
-use crate::tree::{Batch, Condition, MergeOperation, Operation, PutOptions};
+use crate::tree::{Batch, Condition, MergeOperation, Operation, PutOptions, ValueFilter};
 
 #[derive(Clone, PartialEq, Message)]
 struct Plan {
@@ -26,7 +26,7 @@ struct PlannedCondition {
     /// The number of the variant, from 1.
     #[prost(uint32, tag = "2")]
     kind: u32,
-    /// The version, the value or the position that the variant has.
+    /// The version, the value, the position or the filter that the variant has.
     #[prost(bytes = "bytes", tag = "3")]
     operand: Bytes,
 }
@@ -120,6 +120,7 @@ impl PlannedCondition {
             }
             Condition::Value(value) => (4, value),
             Condition::Unchanged(position) => (5, position.to_string().into()),
+            Condition::Matches(filter) => (6, filter.encode()),
         };
         Self { key, kind, operand }
     }
@@ -135,6 +136,7 @@ impl PlannedCondition {
             }
             4 => Condition::Value(self.operand),
             5 => Condition::Unchanged(std::str::from_utf8(&self.operand).ok()?.parse().ok()?),
+            6 => Condition::Matches(ValueFilter::decode(self.operand)?),
             _ => return None,
         })
     }

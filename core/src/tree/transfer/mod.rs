@@ -2,9 +2,11 @@
 //!
 //! `export` produces the records and `import` applies them. The parts that know how streams and consumers are stored
 //! are in the `transfer` modules next to those types. `collections` does the same for the elements of collections.
+//! `if_newer` merges plain values by version.
 
 mod collections;
 mod export;
+mod if_newer;
 mod import;
 mod methods;
 #[cfg(test)]

@@ -6,6 +6,7 @@
 use bytes::Bytes;
 
 use super::batch::Batch;
+use super::delete_where::ValueFilter;
 use super::operation::Operation;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
@@ -29,11 +30,22 @@ pub enum Condition {
     /// No write, seed or replayed dead letter has changed the key since this position, which a [`Page`](crate::tree::Page)
     /// or a [`Transaction`] of this site gave. Works for keys of any type. Expiry is not a change.
     Unchanged(ReadPosition),
+    /// The key has a plain value or a counter that matches this filter, such as a
+    /// [field of a JSON value](ValueFilter::json_field).
+    Matches(ValueFilter),
 }
 
 impl Condition {
     fn bytes(&self) -> usize {
-        if let Self::Value(value) = self { value.len() } else { 0 }
+        match self {
+            Self::Value(value) => value.len(),
+            Self::Matches(filter) => filter.bytes(),
+            _ => 0,
+        }
+    }
+
+    pub(super) fn reads_value(&self) -> bool {
+        matches!(self, Self::Value(_) | Self::Matches(_))
     }
 
     /// Returns the reason why the condition fails for a key, or `None` if it holds.
@@ -53,6 +65,12 @@ impl Condition {
             }
             (Self::Value(wanted), Some((_, value))) => {
                 (transaction.read_text(value)?[..] != wanted[..]).then_some("the key has a different value")
+            }
+            (Self::Matches(_), Some((info, _))) if info.value_type.is_collection() => {
+                Some("the key has a collection, which no filter matches")
+            }
+            (Self::Matches(filter), Some((_, value))) => {
+                (!filter.matches(&transaction.read_text(value)?)).then_some("the key's value does not match")
             }
         })
     }
@@ -84,6 +102,7 @@ impl Tree {
     ///
     /// # Errors
     /// Fails like [`put_if`](Self::put_if), and returns `Invalid` for an invalid batch.
+    #[doc(hidden)]
     pub async fn batch_if(
         &self,
         conditions: Vec<(Bytes, Condition)>,

@@ -77,8 +77,7 @@ impl KeyChanges {
 
     /// Finds the values on disk that [`decide`](Self::decide) is going to read.
     pub(in crate::tree) fn prefetch(&self, tree: &Tree) -> ValuePrefetch {
-        let compared =
-            self.conditions.iter().filter(|(_, condition)| matches!(condition, Condition::Value(_)));
+        let compared = self.conditions.iter().filter(|(_, condition)| condition.reads_value());
         let expiring = self.merges.iter().filter(|merge| merge.operation.sets_deadline());
         let compared = compared.map(|(key, _)| (&key[..], ValueUse::Read));
         tree.prefetch(compared.chain(expiring.map(|merge| (&merge.key[..], ValueUse::SetDeadline))))

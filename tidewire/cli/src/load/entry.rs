@@ -128,6 +128,8 @@ pub(super) struct Line {
     cursor: Value,
     #[serde(rename = "tx", skip_serializing)]
     _tx: IgnoredAny,
+    #[serde(rename = "dependencies", skip_serializing)]
+    _dependencies: IgnoredAny,
     #[serde(rename = "by", skip_serializing)]
     _by: IgnoredAny,
     #[serde(rename = "count", skip_serializing)]
@@ -334,6 +336,7 @@ mod tests {
             r#"{"key":"k","type":"set","element":"red","collection_deadline_ms":"5"}"#,
             r#"{"key":"k","op":"delete","type":"map","element_base64":"/w=="}"#,
             r#"{"key":"k","op":"set","type":"list","value":"{}","deadline_ms":"5"}"#,
+            r#"{"key":"k","value":"v","dependencies":{"a":"1"}}"#,
             r#"{"cursor":"c"}"#,
             r#"{"cursor":"c","resolved":{"a":"1"}}"#,
             r#"{"cursor":"c","resolved":{"a":"1"},"retired":{"b":"1"},"late":"1"}"#,

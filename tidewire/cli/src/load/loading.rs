@@ -11,6 +11,7 @@ use super::LoadArgs;
 use super::csv::CsvEntry;
 use super::deadlines::FinalDeadlines;
 use super::entry::{Line, StreamLine, StreamLineKind, parse, parse_stream_line};
+use super::newest_lines::NewestLines;
 use super::replay::{FeedReplay, Writes};
 use crate::client::{Client, tree_path, wait};
 use crate::dump_marks::DumpMarks;
@@ -64,6 +65,8 @@ pub(super) struct Loading<'a> {
     /// The tree that the lines come from, once one of them has named it.
     source_tree: Option<String>,
     replay: FeedReplay,
+    /// With `--if-newer`, holds the lines until the input has ended.
+    newest: Option<NewestLines>,
     has_warned: bool,
     has_several_trees: bool,
     batch: LoadBatch,
@@ -75,15 +78,18 @@ pub(super) struct Loading<'a> {
     pub(super) last_line: u64,
     /// The number of lines that are durable.
     pub(super) written: u64,
+    /// The number of keys that `--if-newer` has left as they were.
+    pub(super) skipped: u64,
 }
 
 impl<'a> Loading<'a> {
-    pub(super) fn new(client: Client, args: &'a LoadArgs) -> Self {
-        Self {
+    pub(super) fn new(client: Client, args: &'a LoadArgs) -> Result<Self, CommandFailure> {
+        Ok(Self {
             client,
             args,
             source_tree: None,
             replay: FeedReplay::new(REPLAY_BYTES),
+            newest: args.if_newer.then(NewestLines::new).transpose().map_err(CommandFailure::usage)?,
             has_warned: false,
             has_several_trees: false,
             batch: LoadBatch::default(),
@@ -92,7 +98,8 @@ impl<'a> Loading<'a> {
             marks: DumpMarks::default(),
             last_line: 0,
             written: 0,
-        }
+            skipped: 0,
+        })
     }
 
     /// Returns the number of the first line that was taken but not written.
@@ -125,8 +132,10 @@ impl<'a> Loading<'a> {
                 if form.is_none() && is_cut(text) {
                     self.send()?;
                     return Err(CommandFailure::usage(format!(
-                        "line {number}: the input ends in the middle of this line, so it was cut; all earlier lines \
-                         were written; get the complete file and resume with --from-line {number}"
+                        "line {number}: the input ends in the middle of this line, so it was cut; {}; get the \
+                         complete file and {}",
+                        self.outcome(),
+                        self.how_to_resume(number)
                     )));
                 }
                 let is_text = number == 1 && !text.trim_ascii().starts_with(b"{");
@@ -135,7 +144,14 @@ impl<'a> Loading<'a> {
                 return Err(form.map_or_else(|| self.stop_at(number, &problem), CommandFailure::usage));
             }
         };
-        let writes = self.check_source(&line).and_then(|()| self.writes_for(number, line));
+        self.check_source(&line).map_err(|problem| self.stop_at(number, &problem))?;
+        if let Some(newest) = &mut self.newest {
+            if number == 1 && line.is_change() && self.args.file.as_os_str() == "-" {
+                warn("--if-newer writes nothing until its input ends, so it cannot follow a running watch");
+            }
+            return newest.add(number, &line).map_err(|problem| self.stop_at(number, &problem));
+        }
+        let writes = self.writes_for(number, line);
         let Writes { deleted_ranges, lines } = writes.map_err(|problem| self.stop_at(number, &problem))?;
         for (from, to) in &deleted_ranges {
             self.send()?;
@@ -171,7 +187,7 @@ impl<'a> Loading<'a> {
         }
         let Some(tree) = line.tree.as_str() else { return Ok(()) };
         let first = self.source_tree.get_or_insert_with(|| tree.to_owned());
-        if first != tree && !std::mem::replace(&mut self.has_several_trees, true) {
+        if first != tree && !self.args.if_newer && !std::mem::replace(&mut self.has_several_trees, true) {
             warn(&format!("the input has lines of the trees {first:?} and {tree:?}, which are merged"));
         }
         Ok(())
@@ -213,6 +229,11 @@ impl<'a> Loading<'a> {
         if self.args.keys_only {
             return Ok(());
         }
+        if self.args.if_newer {
+            return Err(
+                self.stop_at(number, "--if-newer cannot merge streams and consumers, so add --keys-only")
+            );
+        }
         if line.op == StreamLineKind::StreamEnd {
             self.open_streams.remove(&line.stream);
         } else if line.op != StreamLineKind::Consumer {
@@ -240,13 +261,34 @@ impl<'a> Loading<'a> {
         self.send().err().unwrap_or_else(|| {
             let problem: String = problem.chars().take(PROBLEM_CHARS).collect();
             CommandFailure::usage(format!(
-                "line {number}: {problem}; all earlier lines were written; fix it and resume with --from-line {number}"
+                "line {number}: {problem}; {}; fix it and {}",
+                self.outcome(),
+                self.how_to_resume(number)
             ))
         })
     }
 
+    /// Says what has become of the lines before a wrong one.
+    fn outcome(&self) -> &'static str {
+        if self.args.if_newer { "nothing was written" } else { "all earlier lines were written" }
+    }
+
+    fn how_to_resume(&self, number: u64) -> String {
+        if self.args.if_newer {
+            "repeat the load".to_owned()
+        } else {
+            format!("resume with --from-line {number}")
+        }
+    }
+
     /// Writes the last batch, and checks that the input has left nothing incomplete.
     pub(super) fn finish(&mut self) -> Result<(), CommandFailure> {
+        if let Some(newest) = self.newest.take() {
+            for operation in newest.into_operations().map_err(CommandFailure::usage)? {
+                let (number, key, op) = operation.map_err(CommandFailure::usage)?;
+                self.add(number, (Some(key), false), op)?;
+            }
+        }
         self.send()?;
         if self.args.from_line > self.last_line + 1 {
             return Err(CommandFailure::usage(format!(
@@ -281,11 +323,20 @@ impl<'a> Loading<'a> {
     ) -> Result<(), CommandFailure> {
         let Some(first) = numbers.first() else { return Ok(()) };
         let list = ops.iter().map(|op| op.get()).collect::<Vec<_>>().join(",");
-        let (resource, options) = if has_keys { ("batch", r#""atomic":true,"#) } else { ("import", "") };
+        let (resource, options) = match (self.args.if_newer, has_keys) {
+            (true, _) => ("import?if_newer=true", ""),
+            (false, true) => ("batch", r#""atomic":true,"#),
+            (false, false) => ("import", ""),
+        };
         let (path, body) = (tree_path(&self.args.tree, resource), format!(r#"{{{options}"ops":[{list}]}}"#));
-        let Err(failure) = patiently(|| self.client.post_json(&path, body.as_bytes()).map(drop)) else {
-            self.written += ops.len() as u64;
-            return Ok(());
+        let failure = match patiently(|| self.client.post_json(&path, body.as_bytes())) {
+            Ok(response) => {
+                let skipped = response["skipped"].as_u64().unwrap_or(0);
+                self.skipped += skipped;
+                self.written += (ops.len() as u64).saturating_sub(skipped);
+                return Ok(());
+            }
+            Err(failure) => failure,
         };
         if failure.is_too_large() && ops.len() > 1 {
             let half = ops.len() / 2;
@@ -298,12 +349,15 @@ impl<'a> Loading<'a> {
                 format!("line {line} was rejected, so its batch was not written; fix it and ")
             }
             Some(line) => format!("line {line} was rejected; "),
+            None if self.args.if_newer && lacks_if_newer(&failure) => {
+                "the server is too old for --if-newer, so upgrade it and ".to_owned()
+            }
             None if !has_keys && failure.is_missing() => {
                 "if the server is too old to load streams, upgrade it or add --keys-only; ".to_owned()
             }
             None => String::new(),
         };
-        Err(failure.with(&format!("{advice}resume with --from-line {first}")))
+        Err(failure.with(&format!("{advice}{}", self.how_to_resume(*first))))
     }
 }
 
@@ -313,7 +367,7 @@ fn is_cut(text: &[u8]) -> bool {
 }
 
 /// Retries `write` while the server is busy, full or unreachable. Reports the first failure.
-fn patiently(mut write: impl FnMut() -> Result<(), CommandFailure>) -> Result<(), CommandFailure> {
+fn patiently<T>(mut write: impl FnMut() -> Result<T, CommandFailure>) -> Result<T, CommandFailure> {
     for (tries, millis) in WAITS.iter().enumerate() {
         match write() {
             Err(failure) if failure.is_servers() => {
@@ -326,6 +380,12 @@ fn patiently(mut write: impl FnMut() -> Result<(), CommandFailure>) -> Result<()
         wait(*millis);
     }
     write()
+}
+
+/// Recognizes the responses of releases whose import takes no parameter, or that have no import.
+fn lacks_if_newer(failure: &CommandFailure) -> bool {
+    let message = failure.to_string();
+    message.contains("\"if_newer\"") || message.contains("nothing has this path")
 }
 
 /// Returns the index of the operation that the server rejected.

@@ -2,7 +2,7 @@
 //! and imports.
 
 mod digest;
-mod transfer;
+pub(crate) mod transfer;
 
 use axum::body::Body;
 use axum::http::Method;

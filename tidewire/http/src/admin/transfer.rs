@@ -127,9 +127,12 @@ impl Api {
         query: Option<&str>,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        Query::parse(query, &[])?;
+        let if_newer = Query::parse(query, &["if_newer"])?.take_flag("if_newer")?;
         let received = self.receive(body, self.config.max_batch_bytes, "the limit for a batch").await?;
         let bytes = received.bytes.clone();
+        if if_newer {
+            return Ok(self.import_if_newer(tree, bytes).await?);
+        }
         let (count, imported) = match self.tasks.blocking(move || parse(&bytes)).await?? {
             Import::Streams(records) => (records.len(), tree.import_streams(&records).await),
             Import::Collections(records) => (records.len(), tree.import_collections(records).await),
@@ -178,13 +181,19 @@ impl ExportBody {
     }
 }
 
-fn parse(body: &[u8]) -> Result<Import, Error> {
+/// Splits the body of an import into its operations.
+pub(crate) fn import_lines(body: &[u8]) -> Result<Vec<Box<RawValue>>, Error> {
     let ImportJson { ops } =
         serde_json::from_slice(body).map_err(|error| invalid(format!("cannot parse the import: {error}")))?;
     if ops.len() > MAX_BATCH_OPERATIONS {
         let message = format!("an import may have at most {MAX_BATCH_OPERATIONS} operations; split it");
         return Err(Error::new(ErrorKind::TooLarge, message));
     }
+    Ok(ops)
+}
+
+fn parse(body: &[u8]) -> Result<Import, Error> {
+    let ops = import_lines(body)?;
     if ops.first().is_some_and(|line| is_element_line(line.get())) {
         let records = ops.iter().enumerate().map(|(index, line)| {
             let line =

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt};
 use serde_json::json;
 use tidewire_connectors::format::FormatName;
+use tidewire_core::causal::VersionVector;
 use tidewire_core::cursors::OpenReader;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{Changes, Event, NamedStart, ReadPosition, ResolvedMark, Start, Tree};
@@ -34,8 +35,18 @@ use super::json::{json_answer, write_change, write_line, write_resolved};
 use super::query::Query;
 
 /// The query parameters of a request for changes.
-const PARAMETERS: &[&str] =
-    &["cursor", "from", "format", "resolved", "conflicts", "as", "ttl", "prefix", "prefix_base64"];
+const PARAMETERS: &[&str] = &[
+    "cursor",
+    "from",
+    "format",
+    "resolved",
+    "conflicts",
+    "dependencies",
+    "as",
+    "ttl",
+    "prefix",
+    "prefix_base64",
+];
 /// One JSON object a line.
 const TYPE: &str = "application/x-ndjson";
 /// After this long without a line an empty one is sent.
@@ -48,8 +59,8 @@ const SKIPPED_CURSOR_DELAY: Duration = Duration::from_secs(1);
 /// The number of events that are handled before other tasks get a turn. Skipped changes never fill a chunk.
 const EVENTS_PER_TURN: usize = 1_024;
 
-/// An event, the position after it, and its timestamps by site if it is a mark.
-type PositionedEvent = (Event, ReadPosition, Option<ResolvedMark>);
+/// An event, the position after it, its timestamps by site if it is a mark, and its dependencies if they were requested.
+type PositionedEvent = (Event, ReadPosition, Option<ResolvedMark>, Option<VersionVector>);
 type Events = Pin<Box<dyn Stream<Item = Result<PositionedEvent, Error>> + Send>>;
 
 impl Api {
@@ -66,6 +77,10 @@ impl Api {
         let (resolved, conflicts) = (query.take_flag("resolved")?, query.take_flag("conflicts")?);
         if conflicts && (rows.is_some() || query.take("as").is_some() || query.take("ttl").is_some()) {
             return Err(invalid("conflicts are available only in the json format, and not to named readers"));
+        }
+        let with_dependencies = query.take_flag("dependencies")?;
+        if with_dependencies && (rows.is_some() || conflicts) {
+            return Err(invalid("dependencies are available only in the json format, and not for conflicts"));
         }
         let start = match (query.take_text("cursor")?, query.take_text("from")?.as_deref()) {
             (Some(_), Some(_)) => return Err(invalid("cursor and from cannot be used together")),
@@ -88,13 +103,11 @@ impl Api {
         }
         let (reading, reader) = reading(tree, start, key_prefix, &mut query).await?;
         let reading = if rows.is_some() { reading.without_ranges() } else { reading };
-        let mut events: Events = Box::pin(told(if resolved {
-            reading.with_periodic_marks().with_checked_prefix(checked)
-        } else {
-            reading
-        }));
+        let reading =
+            if resolved { reading.with_periodic_marks().with_checked_prefix(checked) } else { reading };
+        let mut events: Events = Box::pin(told(reading, with_dependencies));
         // Poll once, so that a cursor from another log is reported with an HTTP error status.
-        let first = events.next().now_or_never().flatten().transpose()?;
+        let first = tokio::task::unconstrained(events.next()).now_or_never().flatten().transpose()?;
         let lines = ChangeLines {
             tree: tree.clone(),
             events,
@@ -155,13 +168,17 @@ pub(super) async fn acknowledge(tree: &Tree, name: &str, raw: Option<&str>) -> R
 }
 
 /// The events of a reading; they end after an error.
-fn told(reading: Changes) -> impl Stream<Item = Result<PositionedEvent, Error>> + Send {
-    futures::stream::unfold(Some(reading), |reading| async {
+fn told(
+    reading: Changes,
+    with_dependencies: bool,
+) -> impl Stream<Item = Result<PositionedEvent, Error>> + Send {
+    futures::stream::unfold(Some(reading), move |reading| async move {
         let mut reading = reading?;
         match reading.next().await {
             Ok(event) => {
                 let mark = matches!(event, Event::Resolved { .. }).then(|| reading.last_mark());
-                Some((Ok((event, reading.position().clone(), mark)), Some(reading)))
+                let dependencies = with_dependencies.then(|| reading.dependencies()).flatten();
+                Some((Ok((event, reading.position().clone(), mark, dependencies)), Some(reading)))
             }
             Err(error) => Some((Err(error), None)),
         }
@@ -227,7 +244,7 @@ impl ChangeLines {
             if chunk.len() >= CHUNK_BYTES || self.ended {
                 return;
             }
-            let Some(event) = self.events.next().now_or_never() else { return };
+            let Some(event) = tokio::task::unconstrained(self.events.next()).now_or_never() else { return };
             self.take(chunk, event);
         }
     }
@@ -241,17 +258,19 @@ impl ChangeLines {
 
     fn write(&mut self, chunk: &mut Vec<u8>, event: Result<PositionedEvent, Error>) {
         match event {
-            Ok((Event::Change(mut change), position, _)) => {
+            Ok((Event::Change(mut change), position, _, dependencies)) => {
                 self.skipped = None;
                 match (self.prefix.narrow(&mut change), &mut self.rows) {
                     (true, Some(rows)) => rows.write(chunk, &change, position),
-                    (true, None) => write_change(chunk, &self.tree, &change, &position),
+                    (true, None) => {
+                        write_change(chunk, &self.tree, &change, &position, dependencies.as_ref())
+                    }
                     // The formats with rows have cursor lines only on request.
                     (false, Some(_)) if !self.resolved => {}
                     (false, _) => self.skipped = Some(position),
                 }
             }
-            Ok((Event::Resolved { .. }, position, Some(mark))) if self.resolved => {
+            Ok((Event::Resolved { .. }, position, Some(mark), _)) if self.resolved => {
                 write_resolved(chunk, &mark, &position);
                 self.skipped = None;
                 self.rows.iter_mut().for_each(|rows| rows.passed = None); // the mark says it

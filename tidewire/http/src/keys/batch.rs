@@ -1,6 +1,7 @@
 //! The endpoint that runs several operations in one request.
 
 mod across_trees;
+mod if_newer;
 pub(crate) mod merges;
 mod operation_list;
 pub(crate) mod parts;
@@ -152,7 +153,7 @@ impl Api {
             for (key, condition) in conditions {
                 batch.require(key, condition);
             }
-            match tree.commit(batch).await {
+            match tree.commit_strictly(batch).await {
                 Ok(committed) => committed,
                 Err(error) if may_concern_one_operation(&error) => {
                     let (tree, bytes) = (tree.clone(), received.bytes.clone());
@@ -224,7 +225,7 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
         let mut batch = Batch::new();
         let committed = async {
             step.add_to(tree, &mut batch)?;
-            tree.commit(batch).await
+            tree.commit_strictly(batch).await
         };
         let mut committed = committed.await.map_err(|error| {
             let message = format!("{done} of {count} operations were applied, and this one failed: {error}");

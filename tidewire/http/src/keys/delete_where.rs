@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, json};
 use tidewire_cluster::record_text::version_text;
@@ -16,7 +16,7 @@ use tidewire_core::tree::{KeySelection, Tree, ValueFilter};
 use super::{REPLICAS, written};
 use crate::api::Api;
 use crate::failure::{RequestFailure, invalid};
-use crate::json::{bytes_of, insert_bytes, json_answer};
+use crate::json::{any_json, bytes_of, insert_bytes, json_answer};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -34,11 +34,6 @@ struct DeleteWhereJson {
     equals: Option<Box<RawValue>>,
     #[serde(default)]
     dry_run: bool,
-}
-
-/// Keeps the text of a value, so that numbers are not rounded and `null` differs from a missing field.
-fn any_json<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<RawValue>>, D::Error> {
-    Box::<RawValue>::deserialize(deserializer).map(Some)
 }
 
 /// Returns the keys and the filter of a request, and whether it is a dry run.

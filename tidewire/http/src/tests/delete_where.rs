@@ -1,4 +1,4 @@
-//! Tests deletes by condition.
+//! Tests deletes by condition, and their filter as the condition of a batch.
 
 use serde_json::json;
 
@@ -64,5 +64,27 @@ async fn a_mistyped_request_deletes_nothing() {
     server.send("DELETE /v1/trees/orders/delete-where", &[], valid).refused(405, "invalid");
     server.send("DELETE /v1/trees/orders/keys?from=a&to=z&value=2", &[], b"").refused(400, "invalid");
     assert!(server.parts.tree.get("k").is_some());
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_batch_can_require_a_json_field() {
+    let server = Served::start().await;
+    server.put("k", br#"{"id":18446744073709551617,"note":null}"#);
+    for (condition, status) in [
+        (r#""field":"id""#, 400),
+        (r#""equals":null,"absent":false"#, 400),
+        (r#""field":"a..b","equals":1"#, 400),
+        (r#""field":"note","equals":null,"value":"v""#, 400),
+        (r#""field":"id","equals":18446744073709551616"#, 412),
+        (r#""field":"other","equals":null"#, 412),
+        (r#""field":"id","equals":18446744073709551617"#, 200),
+        (r#""field":"note","equals":null"#, 200),
+    ] {
+        let batch =
+            format!(r#"{{"if":[{{"key":"k",{condition}}}],"ops":[{{"op":"set","key":"done","value":""}}]}}"#);
+        assert_eq!(server.post_batch(&batch).status, status, "{condition}");
+        assert_eq!(server.parts.tree.get("done").is_some(), status == 200, "{condition}");
+    }
     server.stop().await;
 }

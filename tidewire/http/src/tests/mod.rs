@@ -8,6 +8,7 @@ mod dashboard;
 mod delete_where;
 mod encodings;
 mod harness;
+mod if_newer;
 mod ignored_input;
 mod keys;
 mod meaning;

@@ -298,3 +298,17 @@ async fn streams_over_their_number_are_429_until_one_ends() {
     assert!(open().await.is_ok());
     parts.tasks.join().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_has_dependencies_only_on_request() {
+    let server = Served::start().await;
+    server.put("k", b"v");
+    let mut expected = Watch::open(&server, "from=beginning").next();
+    assert_eq!(expected.get("dependencies"), None);
+    expected["dependencies"] = json!({});
+    assert_eq!(Watch::open(&server, "from=beginning&dependencies=true").next(), expected);
+    for other in ["format=flat", "conflicts=true"] {
+        server.get(&format!("/v1/trees/orders/changes?dependencies=true&{other}")).refused(400, "invalid");
+    }
+    server.stop().await;
+}

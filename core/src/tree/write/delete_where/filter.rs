@@ -1,19 +1,20 @@
-//! [`ValueFilter`]: the condition of a delete by condition.
+//! [`ValueFilter`]: a test of a value, for deletes by condition and conditional writes.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use prost::Message;
 
 use super::json_value::{JsonValue, MAX_DEPTH, find};
 use crate::error::{Error, ErrorKind};
 use crate::tree::formats::json::is_json;
 
-/// A condition on a value, for [`Tree::delete_where`](crate::tree::Tree::delete_where).
+/// A condition on a value, for [`Tree::delete_where`](crate::tree::Tree::delete_where) and
+/// [`Condition::Matches`](crate::tree::Condition::Matches). Two filters are equal if they were made from the same arguments.
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::ValueFilter;
-///
+/// # use tidewire_core::tree::ValueFilter;
 /// let filter = ValueFilter::json_field("payment.amount", "10")?;
 /// assert!(filter.matches(br#"{"payment": {"amount": 10.0}}"#));
 /// assert!(!filter.matches(br#"{"payment": {"amount": "10"}}"#));
@@ -26,8 +27,16 @@ pub struct ValueFilter(Arc<Comparison>);
 #[derive(Debug)]
 enum Comparison {
     Bytes(Bytes),
-    Field { path: Vec<String>, expected: JsonValue },
+    Field { path: Vec<String>, expected: JsonValue, field: String, json: String },
 }
+
+impl PartialEq for ValueFilter {
+    fn eq(&self, other: &Self) -> bool {
+        self.arguments() == other.arguments()
+    }
+}
+
+impl Eq for ValueFilter {}
 
 impl ValueFilter {
     /// Matches values that consist of exactly these bytes. A counter is compared as decimal text.
@@ -62,18 +71,58 @@ impl ValueFilter {
                  does not fit in 64 bits"
             ))
         })?;
-        Ok(Self(Arc::new(Comparison::Field { path, expected })))
+        Ok(Self(Arc::new(Comparison::Field {
+            path,
+            expected,
+            field: field.to_owned(),
+            json: json.to_owned(),
+        })))
     }
 
     /// Returns whether a value meets the condition.
     pub fn matches(&self, value: &[u8]) -> bool {
         match &*self.0 {
             Comparison::Bytes(expected) => expected[..] == *value,
-            Comparison::Field { path, expected } => {
+            Comparison::Field { path, expected, .. } => {
                 is_json(value) && find(value, path).is_some_and(|found| expected.is_written_as(found))
             }
         }
     }
+
+    /// Returns the field, if there is one, and the value to compare with.
+    fn arguments(&self) -> (Option<&str>, &[u8]) {
+        match &*self.0 {
+            Comparison::Bytes(expected) => (None, expected),
+            Comparison::Field { field, json, .. } => (Some(field), json.as_bytes()),
+        }
+    }
+
+    pub(in crate::tree) fn bytes(&self) -> usize {
+        let (field, value) = self.arguments();
+        field.map_or(0, str::len) + value.len()
+    }
+
+    /// Encodes the filter for the plan of a saga, or for the home of a consumer.
+    pub(in crate::tree) fn encode(&self) -> Bytes {
+        let (field, value) = self.arguments();
+        EncodedFilter { field: field.map(str::to_owned), value: value.to_vec() }.encode_to_vec().into()
+    }
+
+    pub(in crate::tree) fn decode(encoded: Bytes) -> Option<Self> {
+        let EncodedFilter { field, value } = EncodedFilter::decode(encoded).ok()?;
+        match field {
+            Some(field) => Self::json_field(&field, std::str::from_utf8(&value).ok()?).ok(),
+            None => Some(Self::equals(value)),
+        }
+    }
+}
+
+#[derive(Message)]
+struct EncodedFilter {
+    #[prost(string, optional, tag = "1")]
+    field: Option<String>,
+    #[prost(bytes = "vec", tag = "2")]
+    value: Vec<u8>,
 }
 
 /// Splits a dotted path or a JSON Pointer into names. Returns `None` if it is malformed.
