@@ -124,6 +124,8 @@ async fn follow(path: String, slot: Slot, read: Noted) {
                     items.insert(item.position, item.value);
                     last = Some(item.position);
                 }
+                // The site has stopped. The next reader resumes at the same position.
+                Err(error) if error.detail().is_none() && tree.check_open().is_err() => break,
                 Err(error) => {
                     assert_eq!(error.detail(), Some(ErrorDetail::FellOff), "{path}: {error}");
                     (*items, last) = (Items::new(), None);

@@ -12,7 +12,7 @@ use super::source::Source;
 const KNOWN: &str = "Any Arc AsRef AsyncFn BTreeMap BTreeSet Bound Box BoxFuture ClientConfig Cow DeserializeOwned \
     Display DoubleEndedIterator Duration ExactSizeIterator ExitCode \
     Fn FnMut FnOnce Future Into IntoIterator IoSlice Item Iterator Option Output Path PathBuf Range Result Self Send Sized \
-    SocketAddr Stream String Sync Vec Weak";
+    Serialize SocketAddr Stream String Sync Unpin Vec Weak";
 const FACADE: &str = "tidewire/src/lib.rs";
 const CLUSTER: &str = "tidewire/cluster/src/lib.rs";
 

@@ -25,7 +25,7 @@ pub(super) const CONNECT_GRACE: Duration = Duration::from_secs(3);
 /// The same for the standbys of this site, which the owner hears from only some seconds after a takeover.
 const STANDBY_GRACE: Duration = Duration::from_secs(15);
 /// How often it checks for their answers.
-pub(in crate::tree) const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 type StoreFeatures = Box<dyn Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
 type PeerSupport = SmallMap<ClusterId, BTreeSet<String>>;

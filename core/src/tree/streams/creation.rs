@@ -10,7 +10,6 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, TreeName};
 use crate::tree::handle::Tree;
 use crate::tree::read::keys::KeyReader;
-use crate::tree::replication::features::CHECK_INTERVAL;
 
 /// How long the creation of a stream or consumer waits for a new site to catch up, and how often it checks.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
@@ -55,7 +54,7 @@ impl<'t> CreationChecks<'t> {
         let mut has_waited = false;
         while self.handle.awaits_peer(|peer| self.streams.answer_of(peer))? && self.is_first() {
             has_waited = true;
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            tokio::time::sleep(CATCH_UP_POLL).await;
         }
         if !self.streams.is_incomplete() {
             return Ok(has_waited);
