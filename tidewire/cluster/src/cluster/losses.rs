@@ -274,7 +274,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_damaged_mailbox_record_is_reported_by_the_next_tree_of_its_name() {
-        let cluster = StoredSite::with_damaged("mailbox/t/b/receiver").await.open().await;
+        let site = StoredSite::with_damaged("mailbox/t/b/receiver").await;
+        site.1
+            .commit(vec![MetaChange::delete("tree/t")])
+            .await
+            .expect("the next start leaves the tree closed");
+        let cluster = site.open().await;
         cluster.delete_tree("t", true).await.expect("deleted");
         cluster.tree("t").await.expect("created");
         assert!(reports(&cluster, problem_kinds::METADATA_LOST));

@@ -279,6 +279,9 @@ mod tests {
         cluster.shutdown().await.expect("a clean stop");
         drop(cluster);
 
+        meta.commit(vec![MetaChange::delete(note_key("t"))])
+            .await
+            .expect("the next start leaves the tree closed");
         let cluster = open().await.expect("opens");
         let half = StoredTree { deleting: true, kept: None };
         store(&cluster.0.meta.store(), "t", &half).await.expect("stored");
