@@ -32,8 +32,7 @@ pub(crate) const BLOCK_OVERHEAD: u64 = 256;
 /// # Examples
 ///
 /// ```
-/// use tidewire_applier::Settings;
-///
+/// # use tidewire_applier::Settings;
 /// let settings = Settings { buffer_bytes: 64 << 20, ..Settings::default() };
 /// assert!(settings.validate().is_ok());
 ///

@@ -33,7 +33,7 @@ async fn f15_only_a_peer_that_relays_is_asked_after_a_while_and_let_off_when_the
     let (mut relaying, mut plain) = (relay(&here, &x).await, here.call(&z).await);
     relaying.page(&x, 0, 1).await;
     seconds(4).await;
-    assert_eq!(relaying.last_ack().await.expect("it holds something").wanted, [], "not for long yet");
+    assert_eq!(relaying.last_ack().await.expect("it holds something").wanted, [0_u64; 0], "not for long yet");
     seconds(2).await;
     assert_eq!(relaying.last_ack().await.expect("asked").wanted, [y.origin().get()]);
     assert!(here.applier.held()[0].asked);
@@ -48,8 +48,8 @@ async fn f15_only_a_peer_that_relays_is_asked_after_a_while_and_let_off_when_the
     }
     settle().await;
     let own = direct.last_ack().await.expect("acknowledged");
-    assert_eq!(own.wanted, [], "who is wanted is not asked for itself");
-    assert_eq!(relaying.last_ack().await.expect("let off").wanted, []);
+    assert_eq!(own.wanted, [0_u64; 0], "who is wanted is not asked for itself");
+    assert_eq!(relaying.last_ack().await.expect("let off").wanted, [0_u64; 0]);
     assert!(plain.last_ack().await.is_none_or(|ack| ack.wanted.is_empty()), "it has not offered");
     here.check();
 }
@@ -64,7 +64,7 @@ async fn with_a_bound_of_zero_nobody_is_ever_asked() {
     let mut relaying = relay(&here, &x).await;
     relaying.page(&x, 0, 1).await;
     seconds(100).await;
-    assert_eq!(relaying.last_ack().await.expect("it holds something").wanted, []);
+    assert_eq!(relaying.last_ack().await.expect("it holds something").wanted, [0_u64; 0]);
     assert!(!here.applier.held()[0].asked && here.applier.held()[0].seconds >= 99.0);
     here.check();
 }

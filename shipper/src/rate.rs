@@ -22,8 +22,7 @@ const PAGE_BYTES_MIN: u64 = 16 * 1024;
 /// # Examples
 ///
 /// ```
-/// use tidewire_shipper::{RateLimit, Settings};
-///
+/// # use tidewire_shipper::{RateLimit, Settings};
 /// // Two trees share 10 MB/s to the same peer.
 /// let limit = RateLimit::new(10_000_000);
 /// let orders = Settings { rate: Some(limit.clone()), ..Settings::default() };

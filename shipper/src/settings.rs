@@ -18,8 +18,7 @@ use crate::rate::RateLimit;
 /// # Examples
 ///
 /// ```
-/// use tidewire_shipper::{Compression, Settings};
-///
+/// # use tidewire_shipper::{Compression, Settings};
 /// // A larger window and permanent compression for a link with a long round trip.
 /// let settings = Settings { window_bytes: 32 << 20, compression: Compression::Zstd, ..Settings::default() };
 /// assert_eq!(settings.page_bytes, 1 << 20);

@@ -16,7 +16,7 @@
 //! use std::sync::Arc;
 //! use tidewire::http::{HttpConfig, HttpServer};
 //! use tidewire::{Cluster, ClusterConfig, Limits};
-//! use tidewire_core::tasks::{Tasks, Threads};
+//! # use tidewire_core::tasks::{Tasks, Threads};
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {

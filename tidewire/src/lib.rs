@@ -1,5 +1,5 @@
-//! Tidewire is an active-active replicated key-value store and change feed. Use this crate to embed it in your
-//! program. The `tidewire` server is built on the same library.
+//! Tidewire is a replicated store with a change feed and sinks. Use this crate to embed it in your program. The
+//! `tidewire` server is built on the same library.
 //!
 //! A [`Cluster`] is one site, with its own data directory. A [`Tree`] is a named set of keys and values with its own
 //! write-ahead log. A write returns once it is durable and visible locally, and is then replicated to the site's
@@ -8,38 +8,41 @@
 //! # Example
 //!
 //! ```
-//! use tidewire::{Cluster, ClusterConfig, Event, Start};
+//! use tidewire::prelude::*;
 //!
 //! # #[tokio::main(flavor = "current_thread")]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # async fn main() -> Result<(), BoxError> {
 //! # let dir = tempfile::tempdir()?;
-//! let mut config = ClusterConfig::new("eu-west", dir.path());
-//! config.listen.replication = "127.0.0.1:0".parse()?; // a free port for links from peers
-//! let cluster = Cluster::open(config).await?;
+//! let site = Cluster::builder(ClusterConfig::new("eu", dir.path())).listen("127.0.0.1:0".parse()?).open().await?;
+//! let prices = site.tree("shop").await?.typed::<u32>("price/");
+//! prices.put("book", &12).await?;
+//! assert_eq!(prices.get("book").await?, Some(12));
 //!
-//! let orders = cluster.tree("orders").await?;
-//! let version = orders.put("order-17", "paid").await?;
-//! assert_eq!(orders.get("order-17").map(|found| found.version), Some(version));
+//! let mut feed = prices.follow("cache", None).await?;
+//! let step = feed.try_next().await?.ok_or("the site has shut down")?;
+//! assert!(matches!(step.updates[..], [Update::Put { value: 12, .. }]));
 //!
-//! let mut changes = orders.changes(Start::Beginning);
-//! let Event::Change(change) = changes.next().await? else { panic!("a change comes first") };
-//! assert_eq!((&change.key[..], &change.value[..]), (&b"order-17"[..], &b"paid"[..]));
-//!
-//! cluster.shutdown().await?;
+//! site.shutdown().await?;
 //! # Ok(())
 //! # }
 //! ```
 //!
-//! # Where to go next
+//! # Where to start
 //!
-//! - [`Cluster`] shows how to replicate between two sites.
-//! - [`config`] has the settings of a site, its trees and its peers.
-//! - [`plugin`] has the traits for custom sinks, transports and other components.
-//! - [`feed`] has the types for reading a log through a filter.
-//! - [`retirement`] has the options and results of retiring a lost site.
-//! - [`site`] shows how to run a site on several machines.
-//! - [`status`] has the types that describe the state and health of a site.
-//! - [`trace`] has the types that describe where a write is.
+//! The guide "Embed Tidewire" (`docs/guides/embed.md`) builds a whole program with the names in the [`prelude`].
+//!
+//! | To | Use |
+//! |---|---|
+//! | open a site and connect it to others | [`ClusterBuilder`], and [`config`] for all settings |
+//! | store values of your own types | [`Typed`] |
+//! | write several keys and stream items atomically | [`Batch`] |
+//! | read a write on another site | [`Tree::token`] and [`Tree::wait_for`] |
+//! | keep a table or an index up to date, exactly once | [`Feed`] |
+//! | deliver changes to another system, with retries | [`Destination`] |
+//! | handle each item of a [`Stream`] once | [`Consumer::run`] |
+//! | test with several sites and cut links | `TestSites`, with the feature `testing` |
+//! | check the health of a site | [`Cluster::problems`] and [`status`] |
+//! | write a transport, a source or a log provider | [`plugin`] |
 //!
 //! # Feature flags
 //!
@@ -53,7 +56,7 @@
 //! | `buckets` | yes | Stores on S3, Azure Blob Storage and Google Cloud Storage |
 //! | `postgres` | yes | The store, the sink and the source for PostgreSQL |
 //! | `kafka-full`, `full` | no | TLS and SASL for Kafka, which need pkg-config and OpenSSL |
-//! | `testing` | no | The conformance suites and test doubles in [`plugin`] |
+//! | `testing` | no | `TestSites`, and the conformance suites and test doubles in [`plugin`] |
 
 #[cfg(feature = "server")]
 pub mod cli;
@@ -62,6 +65,7 @@ pub mod http;
 #[cfg(feature = "server")]
 mod log_lines;
 pub mod plugin;
+pub mod prelude;
 #[cfg(feature = "server")]
 pub mod redis;
 #[cfg(feature = "server")]
@@ -69,24 +73,101 @@ mod serve;
 #[cfg(feature = "server")]
 mod server;
 
+#[cfg(feature = "testing")]
+#[doc(inline)]
+pub use tidewire_cluster::TestSites;
 #[doc(inline)]
 pub use tidewire_cluster::{
-    Append, Appended, Batch, BatchPart, BoxError, Bytes, CancellationToken, Change, Changes, Claimed, Cluster,
-    ClusterBuilder, ClusterConfig, ClusterId, Collection, Committed, CommittedBatch, Condition, Conflict,
-    ConflictEvent, Conflicts, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream,
-    ContributionCounts, CrossTree, Cursor, Decided, DeletedKeys, Delivery, Difference, Digest, Dot,
-    ELEMENT_SEPARATOR, Effects, Element, ElementRef, Error, ErrorDetail, ErrorKind, Event, Expiry,
-    FailedPart, Finished, Fork, ForkPart, ForkedFrom, Handling, Hlc, Interest, InterestError, KeyDifference,
-    KeyInfo, KeyRange, KeyRepair, KeySelection, KeySource, KeyWatch, Kind, Lane, Lease, LimitOverrides,
-    Limits, ListEnd, LogSaturation, MemoryBound, MergeAnswer, MergeOperation, MergedChange, NamedChanges,
-    NamedStart, Number, ObservedWrite, Observer, Observing, Operation, OperationError, Outcome, Page, Peer,
-    Pipeline, Prefer, PutOptions, ReadPosition, ReaderInfo, ReaderName, Reloaded, RepairOptions,
-    RepairOutcome, RepairReport, ReplayMonitor, Row, Saga, SagaInfo, SagaState, SinkOptions, SkippedItem,
-    Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
-    StreamProducer, StreamReader, StreamRule, StreamStart, StuckStream, Submitted, Token, Transaction, Tree,
-    TreeHome, TreeSize, TreeTag, TreeTags, Value, ValueFilter, ValueType, ValueUsage, Verified, Version,
-    VersionVector,
+    Batch, BoxError, Bytes, Cluster, ClusterBuilder, ClusterConfig, Condition, Consumer, Destination,
+    Effects, Error, ErrorDetail, ErrorKind, Feed, Peer, ReadPosition, Source, Step, Stream, Token, Tree,
+    Typed, Update, Version,
 };
 #[doc(inline)]
 pub use tidewire_cluster::{cluster, config, feed, retirement, site, status, trace};
 pub use tidewire_connectors as connectors;
+
+/// The results of a [`Batch`], batches across trees, and sagas.
+pub mod batches {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        Committed, CommittedBatch, CrossTree, FailedPart, Operation, Saga, SagaInfo, SagaState, TreeTag,
+        TreeTags,
+    };
+}
+
+/// Readers of single changes and conflicts, and observers. To keep a copy of a tree, use a [`Feed`] instead.
+pub mod changes {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        BatchPart, Change, Changes, Conflict, ConflictEvent, Conflicts, Cursor, Event, KeyWatch, Kind,
+        NamedChanges, NamedStart, ObservedWrite, Observer, Observing, ReaderInfo, ReaderName, Start,
+    };
+}
+
+/// The handlers, leases, options and state of a [`Consumer`].
+pub mod consumers {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        Claimed, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Handling,
+        ItemHandler, Lease, Outcome, SkippedItem, StuckStream,
+    };
+}
+
+/// The options and results of reading, writing and deleting the keys of a [`Tree`].
+pub mod keys {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        DeletedKeys, KeyInfo, KeyRange, KeySelection, Page, PutOptions, Row, Value, ValueFilter, ValueType,
+    };
+}
+
+/// Counters and collections, which merge the writes of all sites, and the transactions that change them.
+pub mod merged {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        Collection, ContributionCounts, Decided, ELEMENT_SEPARATOR, Element, ElementRef, Expiry, Finished,
+        Lane, ListEnd, MergeAnswer, MergeOperation, MergedChange, Number, OperationError, Pipeline,
+        Submitted, Transaction,
+    };
+}
+
+/// The identities of sites and writes, partial replicas, and comparing and repairing sites.
+pub mod replication {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        ClusterId, Difference, Digest, Dot, Hlc, Interest, InterestError, KeyDifference, KeyRepair, Prefer,
+        RepairOptions, RepairOutcome, RepairReport, TreeHome, Verified, VersionVector,
+    };
+}
+
+/// The limits of a site, how much of them a tree uses, and the control of long operations.
+pub mod resources {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        CancellationToken, LimitOverrides, Limits, MemoryBound, ReplayMonitor, TreeSize, ValueUsage,
+    };
+}
+
+/// The items, readers, producers and forks of a [`Stream`].
+pub mod streams {
+    #[doc(inline)]
+    pub use tidewire_cluster::{
+        Append, Appended, Fork, ForkPart, ForkedFrom, KeySource, StreamEpoch, StreamInfo, StreamItem,
+        StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamRule, StreamStart,
+    };
+}
+
+// Released programs use these names at the root.
+#[doc(hidden)]
+pub use self::{
+    batches::*,
+    changes::*,
+    cluster::{Reloaded, SinkOptions},
+    consumers::*,
+    keys::*,
+    merged::*,
+    replication::*,
+    resources::*,
+    status::LogSaturation,
+    streams::*,
+};

@@ -2,7 +2,8 @@
 //!
 //! | To | Implement | Pass it to |
 //! |---|---|---|
-//! | deliver changes to another system | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
+//! | deliver changes to another system | [`Destination`](crate::Destination) | [`Tree::deliver_to`](crate::Tree::deliver_to) |
+//! | deliver them with pipelining, or exactly once | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
 //! | bring in the changes of another system | [`Source`] | [`Cluster::add_source`](crate::Cluster::add_source) |
 //! | connect sites over a byte stream | [`Transport`], with [`StreamLinks`] | [`ClusterBuilder::transport`] |
 //! | connect sites through small messages | [`MessageSocket`], with [`MessageLinks`] | [`ClusterBuilder::transport`] |
@@ -19,7 +20,7 @@
 //! name it. `docs/connect/plugins.md` leads from a template to a running server.
 //!
 //! Each trait documents when its methods are called, which calls may repeat, and what happens after an error.
-//! Implement async methods with `#[async_trait]`. The `testing` feature adds a `testing` module with in-memory and
+//! Implement the async methods of this module with `#[async_trait]`. The `testing` feature adds a `testing` module with in-memory and
 //! fault-injecting implementations, and with conformance suites that your component should pass.
 //!
 //! [`ClusterBuilder::transport`]: crate::ClusterBuilder::transport
@@ -33,64 +34,32 @@
 //! # Example
 //!
 //! ```
-//! use tidewire::plugin::{Batch, Cursor, Sink, SinkContext, SinkError, async_trait};
-//! use tidewire::{Bytes, Cluster, ClusterConfig};
+//! use tidewire::prelude::*;
 //! use tokio::sync::mpsc;
 //!
-//! /// Sends the key of each change to a channel. A change counts as durable once it is sent.
-//! struct KeySink {
-//!     keys: mpsc::Sender<Bytes>,
-//!     context: Option<SinkContext>,
-//!     sent: Option<Cursor>,
-//!     reported: Option<Cursor>,
-//! }
+//! /// Sends the key of each update to a channel.
+//! struct Keys(mpsc::Sender<Bytes>);
 //!
-//! #[async_trait]
-//! impl Sink for KeySink {
-//!     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-//!         (self.sent, self.reported) = (Some(ctx.checkpoint), Some(ctx.checkpoint));
-//!         self.context = Some(ctx.clone());
-//!         Ok(None) // resume from the stored checkpoint
-//!     }
-//!
-//!     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-//!         let ctx = self.context.as_ref().expect("resume is called first");
-//!         for change in ctx.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)? {
-//!             self.keys.send(change.key).await.expect("the receiver outlives the sink");
+//! impl Destination for Keys {
+//!     async fn apply(&mut self, updates: Vec<Update>) -> Result<(), BoxError> {
+//!         for update in updates {
+//!             self.0.send(update.key().clone()).await?;
 //!         }
-//!         self.sent = Some(batch.end());
-//!         Ok(())
-//!     }
-//!
-//!     async fn durable(&mut self) -> Result<Cursor, SinkError> {
-//!         if self.sent == self.reported {
-//!             std::future::pending::<()>().await; // nothing new to report
-//!         }
-//!         self.sync().await
-//!     }
-//!
-//!     async fn sync(&mut self) -> Result<Cursor, SinkError> {
-//!         self.reported = self.sent;
-//!         Ok(self.reported.expect("resume is called first"))
-//!     }
-//!
-//!     async fn close(&mut self) -> Result<(), SinkError> {
 //!         Ok(())
 //!     }
 //! }
 //!
 //! # #[tokio::main(flavor = "current_thread")]
-//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # async fn main() -> Result<(), BoxError> {
 //! # let dir = tempfile::tempdir()?;
-//! # let mut config = ClusterConfig::new("eu-west", dir.path());
-//! # config.listen.replication = "127.0.0.1:0".parse()?;
-//! let cluster = Cluster::open(config).await?;
+//! # let site = Cluster::builder(ClusterConfig::new("eu", dir.path())).listen("127.0.0.1:0".parse()?).open().await?;
+//! let orders = site.tree("orders").await?;
 //! let (keys, mut received) = mpsc::channel(16);
-//! cluster.add_sink("orders", "keys", KeySink { keys, context: None, sent: None, reported: None }).await?;
+//! orders.deliver_to("keys", Keys(keys)).await?;
 //!
-//! cluster.tree("orders").await?.put("order-17", "paid").await?;
+//! orders.put("order-17", "paid").await?;
 //! assert_eq!(received.recv().await, Some(Bytes::from("order-17")));
-//! cluster.shutdown().await?;
+//! site.shutdown().await?;
 //! # Ok(())
 //! # }
 //! ```

@@ -12,7 +12,7 @@
 //! use std::sync::Arc;
 //! use tidewire::redis::{RedisConfig, RedisServer};
 //! use tidewire::{Cluster, ClusterConfig, Limits};
-//! use tidewire_core::tasks::{Tasks, Threads};
+//! # use tidewire_core::tasks::{Tasks, Threads};
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {

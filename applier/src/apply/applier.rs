@@ -89,10 +89,9 @@ pub(crate) struct Shared {
 /// # use std::sync::Arc;
 /// # use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 /// # use tidewire_core::tree::{Consistency, MemTarget, MergeMode, TreeIdentity};
-/// use tidewire_applier::{Applier, ApplierMetrics, Settings};
-/// use tidewire_core::metrics::Metrics;
-/// use tidewire_core::tasks::{Tasks, Threads};
-///
+/// # use tidewire_applier::{Applier, ApplierMetrics, Settings};
+/// # use tidewire_core::metrics::Metrics;
+/// # use tidewire_core::tasks::{Tasks, Threads};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = Arc::new(MemTarget::new(TreeIdentity {

@@ -33,9 +33,8 @@ const FENCED_AGAIN: Duration = Duration::from_mins(1);
 ///
 /// ```
 /// # mod tidewire_connectors { pub use tidewire_connectors_kafka as kafka; }
-/// use tidewire_connectors::kafka::{KafkaConfig, KafkaDelivery, KafkaSink};
-/// use tidewire_core::sink::Sink;
-///
+/// # use tidewire_connectors::kafka::{KafkaConfig, KafkaDelivery, KafkaSink};
+/// # use tidewire_core::sink::Sink;
 /// // `{tree}` is replaced by the name of the tree.
 /// let mut config = KafkaConfig::new("127.0.0.1:9092", "changes.{tree}");
 /// config.delivery = KafkaDelivery::ExactlyOnce;

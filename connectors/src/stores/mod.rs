@@ -1,8 +1,7 @@
 //! Stores for sites and backups: S3, Azure Blob Storage, Google Cloud Storage, PostgreSQL and a local directory.
 //!
 //! ```
-//! use tidewire_connectors::stores::{StoreConfig, StoreType, open};
-//!
+//! # use tidewire_connectors::stores::{StoreConfig, StoreType, open};
 //! let mut config = StoreConfig::new(StoreType::Dir, "");
 //! config.path = Some("/var/backups/tidewire".into());
 //! assert_eq!(open(&config)?.location(), "file:///var/backups/tidewire");

@@ -117,8 +117,7 @@ impl ProblemSubject {
 /// # Examples
 ///
 /// ```
-/// use tidewire_core_log::health::{HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject};
-///
+/// # use tidewire_core_log::health::{HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject};
 /// const EXPORT_FAILING: ProblemKind = ProblemKind::new("export_failing", ProblemSeverity::Degraded);
 ///
 /// let problem = HealthProblem::new(EXPORT_FAILING, ProblemSubject::of_tree("orders"), "the disk is full")

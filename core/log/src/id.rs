@@ -8,6 +8,25 @@ use std::str::FromStr;
 use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_NAME_BYTES;
 
+/// Implements `Serialize` and `Deserialize` through a type's text form.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! serde_as_text {
+    ($name:ty) => {
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.collect_str(self)
+            }
+        }
+
+        impl<'de> serde::Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
+            }
+        }
+    };
+}
+
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident, $raw:ty) => {
         $(#[$doc])*
@@ -171,6 +190,8 @@ impl fmt::Display for Hlc {
 
 /// The version of a write, ordered by HLC and then by origin tag. On every site, the write of a key with the greatest
 /// version wins.
+///
+/// A version converts to and from text, also with serde. The texts sort in the same order as the versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
     /// The time at which the write was committed at its origin.
@@ -178,6 +199,27 @@ pub struct Version {
     /// The site where the write was first committed.
     pub origin: OriginTag,
 }
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "v1-{:016x}-{:016x}", self.hlc.get(), self.origin.get())
+    }
+}
+
+impl FromStr for Version {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Error> {
+        let number = |digits: &str| u64::from_str_radix(digits, 16).ok().filter(|_| digits.len() == 16);
+        let parsed =
+            text.strip_prefix("v1-").and_then(|rest| rest.split_once('-')).and_then(|(hlc, origin)| {
+                Some(Self { hlc: Hlc::new(number(hlc)?), origin: OriginTag::new(number(origin)?) })
+            });
+        parsed.ok_or_else(|| Error::new(ErrorKind::Invalid, format!("{text:?} is not the text of a version")))
+    }
+}
+
+serde_as_text!(Version);
 
 /// The permanent identity of a write, which is the same on every site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -251,8 +293,7 @@ name!(
     ///
     /// # Examples
     /// ```
-    /// use tidewire_core_log::id::ClusterId;
-    ///
+    /// # use tidewire_core_log::id::ClusterId;
     /// let site = ClusterId::new("eu-west")?;
     /// assert_eq!(site.as_str(), "eu-west");
     /// assert!(ClusterId::new("EU West").is_err());
@@ -266,8 +307,7 @@ name!(
     ///
     /// # Examples
     /// ```
-    /// use tidewire_core_log::id::TreeName;
-    ///
+    /// # use tidewire_core_log::id::TreeName;
     /// let tree: TreeName = "orders".parse()?;
     /// assert_eq!(tree.to_string(), "orders");
     /// assert!(TreeName::new("orders/eu").is_err());

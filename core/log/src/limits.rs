@@ -71,8 +71,7 @@ pub const MAX_GROUPS_IN_FLIGHT: usize = 16;
 ///
 /// # Examples
 /// ```
-/// use tidewire_core_log::limits::Limits;
-///
+/// # use tidewire_core_log::limits::Limits;
 /// // Allow records of up to 4 MiB, and keep the other defaults.
 /// let limits = Limits { max_record_bytes: 4 << 20, ..Limits::default() };
 /// assert_eq!(limits.commit_deadline.as_secs(), 15);

@@ -28,8 +28,7 @@ pub(crate) struct SourceChange {
 ///
 /// # Examples
 /// ```
-/// use tidewire_source::SourceBatch;
-///
+/// # use tidewire_source::SourceBatch;
 /// let mut batch = SourceBatch::new();
 /// batch.put("orders/17", "paid").delete("carts/17").set_position(42_u64.to_be_bytes().to_vec());
 /// assert_eq!(batch.len(), 2);

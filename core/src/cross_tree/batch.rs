@@ -113,7 +113,8 @@ impl Coordinator {
         check_trees(parts.iter().map(|(tree, _)| tree))?;
         match <[_; 1]>::try_from(parts) {
             Ok([(tree, batch)]) => {
-                let committed = Box::pin(tree.commit(batch)).await.map_err(|error| in_tree(&tree, error))?;
+                let committed =
+                    Box::pin(tree.commit_strictly(batch)).await.map_err(|error| in_tree(&tree, error))?;
                 Ok(CommittedBatch::of([(tree.identity().tree.clone(), committed)].into(), None))
             }
             Err(parts) => {

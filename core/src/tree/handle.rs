@@ -108,6 +108,7 @@ pub(super) struct TreeInner {
     /// Named change readers. Set by the cluster after the tree opens.
     pub(super) readers: OnceLock<Weak<Readers>>,
     /// Starts the sink of a destination. Set by the cluster after the tree opens.
+    #[cfg(feature = "typed")]
     pub(super) add_sink: OnceLock<super::typed::AddSink>,
     pub(super) letters: Option<Arc<TreeLetters>>,
     pub(super) tasks: Tasks,

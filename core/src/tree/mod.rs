@@ -33,6 +33,7 @@ mod sources;
 mod store;
 mod streams;
 mod transfer;
+#[cfg(feature = "typed")]
 mod typed;
 mod values;
 mod write;
@@ -57,9 +58,11 @@ pub use commit::batch::Committed;
 pub(crate) use commit::closed::ClosedTree;
 #[doc(hidden)]
 pub use commit::closed::DecidePart;
+#[cfg(feature = "typed")]
+pub use consumers::ItemHandler;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
-    Handling, ItemHandler, Lease, Outcome, SkippedItem, Source, StuckStream,
+    Handling, Lease, Outcome, SkippedItem, Source, StuckStream,
 };
 #[doc(hidden)]
 pub use consumers::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake};
@@ -131,7 +134,9 @@ pub use streams::{
 #[doc(hidden)]
 pub use transfer::{CollectionExport, ElementRecord, StreamExport};
 #[doc(hidden)]
+#[cfg(feature = "typed")]
 pub use typed::AddSink;
+#[cfg(feature = "typed")]
 pub use typed::{Destination, DestinationSink, Feed, Step, Typed, Update};
 pub use values::ValueUsage;
 pub use write::batch::Batch;

@@ -27,8 +27,7 @@ const ALL: usize = 1_000;
 /// # Examples
 ///
 /// ```
-/// use tidewire_mailbox::{MemMailbox, mailbox_conformance};
-///
+/// # use tidewire_mailbox::{MemMailbox, mailbox_conformance};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() {
 /// let mailbox = MemMailbox::new();

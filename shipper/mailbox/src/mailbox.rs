@@ -55,8 +55,7 @@ impl fmt::Display for Channel {
 /// # Examples
 ///
 /// ```
-/// use tidewire_mailbox::MessageId;
-///
+/// # use tidewire_mailbox::MessageId;
 /// let id = MessageId { series: 0xab, number: 17 };
 /// assert_eq!(id.to_string(), "00000000000000ab-00000000000000000017");
 /// assert_eq!(id.to_string().parse().ok(), Some(id));

@@ -1,5 +1,6 @@
 //! Claims about sinks and change readers.
 
+mod copies;
 mod delete_where;
 mod delivery;
 mod destinations;

@@ -65,6 +65,7 @@ const FLOORS: &[&str] = &[
     "transfer",
     "replication",
     "lifecycle",
+    "typed",
 ];
 
 /// The crate without code that the tests of every crate depend on.

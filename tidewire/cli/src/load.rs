@@ -182,6 +182,12 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         take_json_lines(input, args, &mut loading, &mut progress)?;
     }
     if args.if_newer {
+        // Older values would get new versions, and then win against those in the missing lines.
+        if loading.marks.lacks_end() && loading.marks.has_several_dumps() {
+            let problem = "one of the dumps lacks its last line; dump it again or, if you have filtered it on purpose, \
+                           remove the whitespace at the ends of its lines";
+            return Err(CommandFailure::usage(problem).with("nothing was written"));
+        }
         progress.bar.set_message("merging");
     }
     loading.finish()?;

@@ -42,11 +42,15 @@ pub mod stream_content;
 #[cfg(feature = "server")]
 #[doc(hidden)]
 pub mod terminal;
+#[cfg(feature = "testing")]
+mod test_sites;
 pub mod trace;
 
 pub use bytes::Bytes;
 pub use cluster::{Cluster, ClusterBuilder, Reloaded, SinkOptions};
 pub use config::{ClusterConfig, Peer};
+#[cfg(feature = "testing")]
+pub use test_sites::TestSites;
 pub use tidewire_core::causal::VersionVector;
 pub use tidewire_core::cross_tree::{CommittedBatch, FailedPart};
 pub use tidewire_core::cursors::ReaderInfo;
@@ -59,9 +63,9 @@ pub use tidewire_core::record::{CrossTree, Interest, InterestError, Kind, TreeTa
 pub use tidewire_core::tree::{
     Append, Appended, Batch, BatchPart, Change, Changes, Claimed, Committed, Condition, Consumer,
     ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Difference, Digest, Effects,
-    Event, Fork, ForkPart, ForkedFrom, Handling, KeyDifference, KeySource, Lease, NamedChanges, NamedStart,
-    ObservedWrite, Observer, Observing, Operation, Outcome, Page, PutOptions, ReadPosition, Row, SkippedItem,
-    Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
+    Event, Fork, ForkPart, ForkedFrom, Handling, ItemHandler, KeyDifference, KeySource, Lease, NamedChanges,
+    NamedStart, ObservedWrite, Observer, Observing, Operation, Outcome, Page, PutOptions, ReadPosition, Row,
+    SkippedItem, Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
     StreamProducer, StreamReader, StreamStart, StuckStream, Token, Tree, TreeHome, TreeSize, Value,
     ValueUsage, Verified,
 };
@@ -71,6 +75,7 @@ pub use tidewire_core::tree::{
 };
 pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
 pub use tidewire_core::tree::{DeletedKeys, KeySelection, ValueFilter};
+pub use tidewire_core::tree::{Destination, Feed, Step, Typed, Update};
 pub use tidewire_core::tree::{ELEMENT_SEPARATOR, MergedChange};
 pub use tidewire_core::tree::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 pub use tidewire_core::tree::{ReplayMonitor, Saga, SagaInfo, SagaState};

@@ -30,8 +30,8 @@ pub use tidewire_core::transport::{
     StreamLinks, Transport, extend_timeout,
 };
 pub use tidewire_core::tree::{
-    ChangeView, Consistency, DestinationSink, Feature, Located, LogView, Progress, ResumePoint, SeedPartners, SeedPin,
-    SeedReader, Standing, TreeFeature, TreeIdentity,
+    ChangeView, Consistency, DestinationSink, Feature, Located, LogView, Progress, ResumePoint, SeedPartners,
+    SeedPin, SeedReader, Standing, TreeFeature, TreeIdentity,
 };
 pub use tidewire_core::wal::{
     Bounds, Completion, CopiedFile, Filter, FoundLog, GroupReader, LogIdentity, LogSource, LogStart, Mirror,

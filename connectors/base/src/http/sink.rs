@@ -22,9 +22,8 @@ use crate::tables::RenameGuard;
 ///
 /// ```
 /// # use tidewire_connectors_base as tidewire_connectors;
-/// use tidewire_connectors::http::{HttpConfig, HttpSink};
-/// use tidewire_core::sink::Sink;
-///
+/// # use tidewire_connectors::http::{HttpConfig, HttpSink};
+/// # use tidewire_core::sink::Sink;
 /// let config = HttpConfig { batch: 500, ..HttpConfig::new("https://hooks.example/orders?token=secret") };
 /// let sink = HttpSink::new(config)?;
 ///

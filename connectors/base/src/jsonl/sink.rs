@@ -23,10 +23,9 @@ use crate::tables::RenameGuard;
 ///
 /// ```
 /// # use tidewire_connectors_base as tidewire_connectors;
-/// use tidewire_connectors::format::FormatName;
-/// use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
-/// use tidewire_core::sink::Sink;
-///
+/// # use tidewire_connectors::format::FormatName;
+/// # use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
+/// # use tidewire_core::sink::Sink;
 /// // The path "-" selects standard output.
 /// let config = JsonlConfig { format: Some(FormatName::Flat), ..JsonlConfig::new("-") };
 /// let sink = JsonlSink::new(config)?;

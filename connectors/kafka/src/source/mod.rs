@@ -79,8 +79,7 @@ const ELECTION_LOOKUP_DELAY: Duration = Duration::from_secs(10);
 ///
 /// ```
 /// # mod tidewire_connectors { pub use tidewire_connectors_kafka as kafka; }
-/// use tidewire_connectors::kafka::{KafkaSource, KafkaSourceConfig, OnInvalidMessage};
-///
+/// # use tidewire_connectors::kafka::{KafkaSource, KafkaSourceConfig, OnInvalidMessage};
 /// let mut config = KafkaSourceConfig::new("127.0.0.1:9092", "orders");
 /// config.on_invalid = OnInvalidMessage::Skip;
 ///

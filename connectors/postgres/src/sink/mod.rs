@@ -44,9 +44,8 @@ enum Run {
 ///
 /// ```
 /// # mod tidewire_connectors { pub use tidewire_connectors_postgres as postgres; }
-/// use tidewire_connectors::postgres::{PostgresSink, PostgresSinkConfig};
-/// use tidewire_core::sink::Sink;
-///
+/// # use tidewire_connectors::postgres::{PostgresSink, PostgresSinkConfig};
+/// # use tidewire_core::sink::Sink;
 /// let mut config = PostgresSinkConfig::new("postgres://tidewire@127.0.0.1/shop", "orders");
 /// config.password_file = Some("/etc/tidewire/postgres.password".into());
 ///

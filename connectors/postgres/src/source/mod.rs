@@ -61,8 +61,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// # Examples
 /// ```
 /// # mod tidewire_connectors { pub use tidewire_connectors_postgres as postgres; }
-/// use tidewire_connectors::postgres::{PostgresSource, PostgresSourceConfig};
-///
+/// # use tidewire_connectors::postgres::{PostgresSource, PostgresSourceConfig};
 /// let config = PostgresSourceConfig::new("postgres://tidewire@localhost/shop", "orders", "tidewire_orders");
 /// assert!(PostgresSource::new(config).is_ok());
 /// ```

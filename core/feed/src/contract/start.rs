@@ -11,7 +11,8 @@ pub enum Start {
     Now,
     /// Resumes at a cursor. If the log does not contain every change since then, snapshot rows come first.
     ///
-    /// A cursor cannot detect that the tree was restored from a backup. To resume across restarts, save
-    /// `Changes::position` and pass it to `Tree::changes_from`.
+    /// A cursor does not say which seeds a reader has, so in a tree that was ever seeded, repaired or restored, the reader
+    /// gets those rows again. To resume without repeats, use `Tree::follow`, or pass `Changes::position` to
+    /// `Tree::changes_from`.
     At(Cursor),
 }

@@ -380,6 +380,12 @@ impl Readers {
         self.known.lock().get(name)?.stored.position.clone()
     }
 
+    /// Returns whether a reader was last opened with exactly this prefix, or `None` if it is unknown.
+    #[doc(hidden)]
+    pub fn has_prefix(&self, name: &ReaderName, key_prefix: &[u8]) -> Option<bool> {
+        Some(self.known.lock().get(name)?.stored.key_prefix == key_prefix.escape_ascii().to_string())
+    }
+
     fn hear(&self, name: &ReaderName) {
         self.known.lock().get_mut(name).into_iter().for_each(Known::hear);
     }

@@ -13,9 +13,8 @@ use crate::id::{Incarnation, Lsn};
 /// # Examples
 ///
 /// ```
-/// use tidewire_core_feed::feed::Cursor;
-/// use tidewire_core_log::id::{Incarnation, Lsn};
-///
+/// # use tidewire_core_feed::feed::Cursor;
+/// # use tidewire_core_log::id::{Incarnation, Lsn};
 /// let cursor = Cursor { incarnation: Incarnation::new(7), lsn: Lsn::new(42) };
 /// let saved = cursor.to_string();
 /// assert_eq!(saved.parse::<Cursor>().unwrap(), cursor);
@@ -33,6 +32,8 @@ impl fmt::Display for Cursor {
         write!(f, "c1-{:016x}-{:x}", self.incarnation.get(), self.lsn.get())
     }
 }
+
+tidewire_core_log::serde_as_text!(Cursor);
 
 impl FromStr for Cursor {
     type Err = Error;

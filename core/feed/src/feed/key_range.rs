@@ -7,8 +7,7 @@ use bytes::Bytes;
 /// # Examples
 ///
 /// ```
-/// use tidewire_core_feed::feed::KeyRange;
-///
+/// # use tidewire_core_feed::feed::KeyRange;
 /// let orders = KeyRange::with_prefix("order-");
 /// assert!(orders.contains(b"order-17"));
 /// assert!(!orders.after(b"order-17").contains(b"order-17"));

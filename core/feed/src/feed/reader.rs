@@ -41,8 +41,7 @@ pub enum FeedError {
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() {
 /// # #[cfg(feature = "test-util")] {
-/// use tidewire_core_feed::{contract::LogView, feed::FeedSource, sink::MemFeed};
-///
+/// # use tidewire_core_feed::{contract::LogView, feed::FeedSource, sink::MemFeed};
 /// let log = MemFeed::sample();
 /// let mut reader = log.feed(log.first());
 /// log.put("order-17", 100);

@@ -139,60 +139,9 @@ impl SinkContext {
 /// Durability is cumulative: a cursor acknowledges everything before it. Within a run, a sink must never take back a
 /// cursor that it has reported as durable.
 ///
-/// # Examples
-///
-/// A sink that prints each key. The `conformance` suite (feature `test-util`) tests a sink against the full contract.
-///
-/// ```
-/// use async_trait::async_trait;
-/// use tidewire_core_feed::feed::{Batch, Cursor};
-/// use tidewire_core_feed::sink::{Sink, SinkContext};
-/// use tidewire_core_log::error::SinkError;
-///
-/// #[derive(Default)]
-/// struct Printer {
-///     ctx: Option<SinkContext>,
-///     written: Option<Cursor>,
-///     reported: Option<Cursor>,
-/// }
-///
-/// #[async_trait]
-/// impl Sink for Printer {
-///     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-///         let start = Some(ctx.checkpoint);
-///         *self = Self { ctx: Some(ctx.clone()), written: start, reported: start };
-///         Ok(None) // start at the checkpoint
-///     }
-///
-///     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-///         let ctx = self.ctx.as_ref().expect("resume is called first");
-///         for change in ctx.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)? {
-///             println!("{:?}", change.key);
-///         }
-///         self.written = Some(batch.end());
-///         Ok(())
-///     }
-///
-///     async fn durable(&mut self) -> Result<Cursor, SinkError> {
-///         if self.written == self.reported {
-///             std::future::pending::<()>().await; // cancelled when the next batch arrives
-///         }
-///         self.sync().await
-///     }
-///
-///     async fn sync(&mut self) -> Result<Cursor, SinkError> {
-///         self.reported = self.written;
-///         Ok(self.written.expect("resume is called first"))
-///     }
-///
-///     async fn close(&mut self) -> Result<(), SinkError> {
-///         Ok(())
-///     }
-/// }
-///
-/// let sink: Box<dyn Sink> = Box::new(Printer::default());
-/// assert_eq!(sink.kind(), "custom");
-/// ```
+/// Most sinks are simpler to write as a `Destination`, which has one method. Implement this trait to keep several batches
+/// in flight, or to store the position with the data. The plugin template in `examples/plugin` does the latter, and runs
+/// the conformance suites.
 #[async_trait]
 pub trait Sink: Send {
     /// Returns the type of the sink, as it appears in the `type` setting and in the status.

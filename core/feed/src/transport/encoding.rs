@@ -17,8 +17,7 @@ impl Frame {
     /// # Examples
     ///
     /// ```
-    /// use tidewire_core_feed::transport::wire::{Frame, Hello, frame::Body};
-    ///
+    /// # use tidewire_core_feed::transport::wire::{Frame, Hello, frame::Body};
     /// let frame = Frame::new(7, Body::Hello(Hello::default()));
     /// assert_eq!(Frame::from_bytes(frame.to_bytes()).ok(), Some(frame));
     /// ```

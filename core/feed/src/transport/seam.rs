@@ -33,10 +33,9 @@ pub struct DialTarget {
 /// Sending a frame over the in-memory transport:
 ///
 /// ```
-/// use tidewire_core_feed::transport::wire::{Frame, Hello, frame::Body};
-/// use tidewire_core_feed::transport::{DialTarget, MemNetwork, Transport};
-/// use tidewire_core_log::{id::ClusterId, random::Random};
-///
+/// # use tidewire_core_feed::transport::wire::{Frame, Hello, frame::Body};
+/// # use tidewire_core_feed::transport::{DialTarget, MemNetwork, Transport};
+/// # use tidewire_core_log::{id::ClusterId, random::Random};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let network = MemNetwork::new(&Random::from_seed(1));

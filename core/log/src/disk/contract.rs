@@ -23,8 +23,7 @@ pub enum OpenMode {
 ///
 /// # Examples
 /// ```
-/// use tidewire_core_log::disk::{Disk, RealDisk, read_whole, write_atomically};
-///
+/// # use tidewire_core_log::disk::{Disk, RealDisk, read_whole, write_atomically};
 /// let dir = tempfile::tempdir()?;
 /// let path = dir.path().join("state");
 /// write_atomically(&RealDisk, &path, b"ready")?;

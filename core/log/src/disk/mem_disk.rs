@@ -22,7 +22,7 @@ use super::mem_names::{Files, NameChange, Names};
 /// # Examples
 /// ```
 /// use std::path::Path;
-/// use tidewire_core_log::disk::{Disk, MemDisk, read_whole, write_atomically};
+/// # use tidewire_core_log::disk::{Disk, MemDisk, read_whole, write_atomically};
 ///
 /// let disk = MemDisk::new();
 /// let path = Path::new("/state");

@@ -159,8 +159,7 @@ impl ErrorDetail {
 /// The library's error type. It is cheap to clone, so all callers that waited for a failed operation share one.
 ///
 /// ```
-/// use tidewire_core_log::error::{Error, ErrorKind};
-///
+/// # use tidewire_core_log::error::{Error, ErrorKind};
 /// let error = Error::condition_failed("the key has changed");
 /// assert_eq!((error.kind(), error.http_status()), (ErrorKind::Conflict, 412));
 /// ```

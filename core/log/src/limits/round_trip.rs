@@ -14,7 +14,7 @@ const LONGEST: Duration = Duration::from_hours(24);
 ///
 /// ```
 /// use std::time::Duration;
-/// use tidewire_core_log::limits::extend_timeout;
+/// # use tidewire_core_log::limits::extend_timeout;
 ///
 /// assert_eq!(extend_timeout(Duration::from_secs(5), Duration::from_secs(8)), Duration::from_secs(37));
 /// ```

@@ -54,8 +54,7 @@ impl MetaChange {
 ///
 /// # Examples
 /// ```
-/// use tidewire_core_log::meta::{MetaChange, MetaStore, RedbMeta};
-///
+/// # use tidewire_core_log::meta::{MetaChange, MetaStore, RedbMeta};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let dir = tempfile::tempdir()?;

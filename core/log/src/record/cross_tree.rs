@@ -32,9 +32,8 @@ pub fn is_saga_key(key: &[u8]) -> bool {
 ///
 /// # Examples
 /// ```
-/// use tidewire_core_log::id::TreeName;
-/// use tidewire_core_log::record::CrossTree;
-///
+/// # use tidewire_core_log::id::TreeName;
+/// # use tidewire_core_log::record::CrossTree;
 /// let (orders, stock) = (TreeName::new("orders")?, TreeName::new("stock")?);
 /// let batch = CrossTree::new([orders.tag(), stock.tag()]).expect("two trees");
 /// assert!(batch.trees().any(|tree| tree == stock.tag()));

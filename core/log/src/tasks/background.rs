@@ -32,8 +32,8 @@ pub(super) type ProblemSlot = Mutex<Option<LastingProblem>>;
 ///
 /// ```
 /// use std::time::Duration;
-/// use tidewire_core_log::health::{HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject};
-/// use tidewire_core_log::tasks::{Tasks, Threads};
+/// # use tidewire_core_log::health::{HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject};
+/// # use tidewire_core_log::tasks::{Tasks, Threads};
 ///
 /// const EXPORT_FAILING: ProblemKind = ProblemKind::new("export_failing", ProblemSeverity::Degraded);
 ///

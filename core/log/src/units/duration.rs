@@ -23,8 +23,7 @@ const UNITS: [(&str, u64); 6] = [
 ///
 /// # Examples
 /// ```
-/// use tidewire_core_log::units::HumanDuration;
-///
+/// # use tidewire_core_log::units::HumanDuration;
 /// let timeout: HumanDuration = "1h30m".parse()?;
 /// assert_eq!(timeout.get().as_secs(), 5400);
 /// # Ok::<(), String>(())

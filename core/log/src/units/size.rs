@@ -15,8 +15,7 @@ const DECIMAL_UNITS: [(&str, u64); 3] = [("GB", 1_000_000_000), ("MB", 1_000_000
 ///
 /// # Examples
 /// ```
-/// use tidewire_core_log::units::ByteSize;
-///
+/// # use tidewire_core_log::units::ByteSize;
 /// let size: ByteSize = "1.5 KiB".parse()?;
 /// assert_eq!(size.get(), 1536);
 /// # Ok::<(), String>(())

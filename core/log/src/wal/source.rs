@@ -68,10 +68,10 @@ impl std::fmt::Debug for LogStart {
 /// # Examples
 /// ```
 /// use std::sync::Arc;
-/// use tidewire_core_log::id::{ClusterId, Incarnation, Lsn, TreeName};
-/// use tidewire_core_log::tasks::{Tasks, Threads};
-/// use tidewire_core_log::wal::{LogIdentity, LogSource, file::FileSource};
-/// use tidewire_core_log::{disk::RealDisk, limits::Limits, record::MergeMode};
+/// # use tidewire_core_log::id::{ClusterId, Incarnation, Lsn, TreeName};
+/// # use tidewire_core_log::tasks::{Tasks, Threads};
+/// # use tidewire_core_log::wal::{LogIdentity, LogSource, file::FileSource};
+/// # use tidewire_core_log::{disk::RealDisk, limits::Limits, record::MergeMode};
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

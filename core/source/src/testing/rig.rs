@@ -84,8 +84,7 @@ impl RigSite {
 ///
 /// # Examples
 /// ```
-/// use tidewire_source::testing::{MemoryUpstream, SourceRig};
-///
+/// # use tidewire_source::testing::{MemoryUpstream, SourceRig};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() {
 /// let (mut rig, upstream) = (SourceRig::new().await, MemoryUpstream::new());

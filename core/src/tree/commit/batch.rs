@@ -41,11 +41,31 @@ type Appends = Vec<(Stream, Arc<Wanted>)>;
 impl Tree {
     /// Commits a batch atomically if all of its conditions hold. Returns once its writes are durable and visible.
     ///
+    /// A batch without writes only checks its conditions. If a key is put or deleted several times, the last write wins.
     /// If the future is dropped, the batch is written either completely or not at all. See [`Batch`] for an example.
     ///
     /// # Errors
-    /// Fails like [`batch_if`](Self::batch_if), and like [`Stream::append`] for each stream in the batch.
-    pub async fn commit(&self, batch: Batch) -> Result<Committed, Error> {
+    /// Fails like [`put_if`](Self::put_if), and like [`Stream::append`] for each stream in the batch. Returns `Invalid` if
+    /// a merge operation lies between two puts or deletes of its key, and `TooLarge` for more than 10,000 operations.
+    pub async fn commit(&self, batch: impl Into<Batch>) -> Result<Committed, Error> {
+        let mut batch = batch.into();
+        batch.drop_overwritten();
+        if !batch.is_empty() {
+            self.commit_strictly(batch).await
+        } else if batch.conditions.is_empty() {
+            self.check_open_for_writes()?;
+            Ok(Committed { version: self.last_local_version(), appended: Vec::new(), answers: Vec::new() })
+        } else {
+            self.commit_with(batch, None).await
+        }
+    }
+
+    /// Like [`commit`](Self::commit), with the rules of the HTTP API.
+    ///
+    /// # Errors
+    /// Also returns `Invalid` if the batch has no writes, or sets a key twice.
+    #[doc(hidden)]
+    pub async fn commit_strictly(&self, batch: Batch) -> Result<Committed, Error> {
         if batch.is_empty() {
             return Err(Error::new(ErrorKind::Invalid, "a batch needs at least one operation"));
         }
@@ -217,7 +237,7 @@ mod tests {
         let refused = tree.commit(batch).await.expect_err("the key is there");
         assert_eq!(refused.detail(), Some(ErrorDetail::ConditionFailed));
         assert_eq!(tree.stream("mail/eu").info().expect("readable").expect("there").last.number, 2);
-        tree.commit(Batch::new()).await.expect_err("nothing to do");
+        tree.commit_strictly(Batch::new()).await.expect_err("nothing to do");
         let close = crate::tree::Append { closes: true, ..Default::default() };
         tree.stream("log").write(close).await.expect("closed");
         let mut batch = Batch::new();

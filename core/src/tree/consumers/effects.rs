@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use serde::Serialize;
 
-use crate::error::Error;
 use crate::tree::merged::MergeOperation;
 use crate::tree::write::batch::Batch;
 
@@ -50,14 +48,6 @@ impl Effects {
         self.0.lock().put(key, value);
     }
 
-    /// Sets a key to the JSON form of `value`.
-    ///
-    /// # Errors
-    /// Returns `Invalid` if the value has no JSON form.
-    pub fn put_json(&self, key: impl AsRef<[u8]>, value: &(impl Serialize + ?Sized)) -> Result<(), Error> {
-        self.0.lock().put_json(key, value).map(drop)
-    }
-
     /// Deletes a key.
     pub fn delete(&self, key: impl Into<Bytes>) {
         self.0.lock().delete(key);
@@ -76,18 +66,6 @@ impl Effects {
     /// Appends an item to a stream of the same tree.
     pub fn append(&self, path: impl Into<String>, item: impl Into<Bytes>) {
         self.0.lock().append(path, item);
-    }
-
-    /// Appends the JSON form of `item` to a stream of the same tree.
-    ///
-    /// # Errors
-    /// Returns `Invalid` if the item has no JSON form.
-    pub fn append_json(
-        &self,
-        path: impl Into<String>,
-        item: &(impl Serialize + ?Sized),
-    ) -> Result<(), Error> {
-        self.0.lock().append_json(path, item).map(drop)
     }
 
     /// Gives access to the underlying [`Batch`], for example to add conditions.

@@ -107,6 +107,8 @@ impl fmt::Display for ReadPosition {
     }
 }
 
+tidewire_core_log::serde_as_text!(ReadPosition);
+
 impl FromStr for ReadPosition {
     type Err = Error;
 

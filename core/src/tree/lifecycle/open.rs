@@ -246,8 +246,6 @@ impl Tree {
         let (incarnation, own) = (recovered.identity.incarnation, config.cluster.tag());
         let known = Arc::new(KnownOrigins::new(recovered.identity));
         let (labels, unheld) = (vec![("tree", config.name.to_string())], recovered.state.unheld());
-        let passed_over = config.tree_metrics.passed_over.get_or_create(&labels).clone();
-        passed_over.inc_by(unheld.records);
         let log = Log::new(storage.clone(), config.limits.recent_bytes());
         let applied = Arc::new(AppliedState::new(recovered.state, recovered.start.lsn, log));
         let consumers = Arc::new(Consumers::new(&config.tree_metrics.consumers, &config.name));
@@ -266,12 +264,13 @@ impl Tree {
             known: known.clone(),
             own: (own, incarnation),
             conflicts: config.tree_metrics.conflicts.get_or_create(&labels).clone(),
-            passed_over,
+            passed_over: config.tree_metrics.passed_over.get_or_create(&labels).clone(),
             losses: LossNotes::default(),
             forgotten: AtomicU64::new(0),
         });
         let writer = Writer::new(config.writer(applier.clone()), recovered.start);
         let gauges = TreeGauges::new(&config.tree_metrics, &config.name);
+        applier.passed_over.inc_by(unheld.records);
         gauges.dropped.inc_by(unheld.keys);
         Self(opaque::share(TreeInner {
             values: ValueUpkeep::new(recovered.values, (&applied, &snapshots), &config.clock, mirror.clone()),
@@ -304,6 +303,7 @@ impl Tree {
             streams,
             consumers,
             readers: OnceLock::new(),
+            #[cfg(feature = "typed")]
             add_sink: OnceLock::new(),
             letters: config.letters,
             tasks: config.tasks,

@@ -197,8 +197,7 @@ impl Tree {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
-    /// use tidewire_core::tree::ListEnd;
-    ///
+    /// # use tidewire_core::tree::ListEnd;
     /// tree.push("recent", ListEnd::Back, ["a", "b", "c"]).await?;
     /// assert_eq!(tree.pop("recent", ListEnd::Front, 2).await?.value, ["a", "b"]);
     /// # Ok(())

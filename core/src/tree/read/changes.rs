@@ -12,7 +12,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
+use tokio::time::{Instant, sleep_until};
 
+use super::dependencies::DependencyLookup;
 use super::keys::expect_readable;
 use super::marks::ReaderMarks;
 use crate::causal::VersionVector;
@@ -32,7 +34,7 @@ use crate::tree::store::{HeldChanges, ReapGuard};
 const MARK_PAUSE: Duration = Duration::from_millis(500);
 
 /// The number of log bytes decoded at once. A reader holds several times this much until its caller takes the changes.
-const STEP_BYTES: usize = 64 * 1024;
+pub(super) const STEP_BYTES: usize = 64 * 1024;
 
 /// The maximum number of entries examined under one lock.
 const ROWS_AT_ONCE: usize = if cfg!(test) { 5 } else { 1_024 };
@@ -54,7 +56,8 @@ pub enum Event {
     },
 }
 
-/// A reader that follows the changes to a tree, in the order of this site's log.
+/// A reader that follows the changes to a tree, in the order of this site's log. To keep a copy of the tree, a
+/// [`Feed`](crate::tree::Feed) is simpler.
 ///
 /// If the log does not contain everything that the reader needs, the reader first receives *snapshot rows*. A row is a
 /// change without a dot. Rows arrive in key order and include deletes. Resuming from a row's cursor restarts the rows,
@@ -64,8 +67,7 @@ pub enum Event {
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::{Event, Start};
-///
+/// # use tidewire_core::tree::{Event, Start};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
@@ -90,6 +92,7 @@ pub struct Changes {
     /// Records below this position have already been delivered.
     from: Lsn,
     waiting: HeldChanges,
+    dependencies: DependencyLookup,
     /// Rows that are not in `waiting` yet.
     rows: Option<RowsLeft>,
     /// Set if dead letters were replayed that the reader has not received: the position that includes them.
@@ -99,6 +102,8 @@ pub struct Changes {
     /// The position after the last delivered event.
     reached: ReadPosition,
     marked: bool,
+    /// When the reader began to wait for the log. It is kept across cancelled calls.
+    idle_since: Option<Instant>,
     marks: ReaderMarks,
     ranges: RangeNeeds,
 }
@@ -126,10 +131,8 @@ impl Tree {
         self.changes_from(match start {
             Start::Beginning => self.cursor_at(Lsn::ZERO).into(),
             Start::Now => self.position_at(self.0.applied.shown().next_lsn),
-            // This is the cursor of a row or of the first record, so the reader needs everything.
-            Start::At(cursor) if cursor.lsn == Lsn::ZERO => cursor.into(),
-            // A cursor carries no seed number. Assume that the reader has the data of the latest seed.
-            Start::At(cursor) => ReadPosition { seed: self.0.seeds.joined(), ..cursor.into() },
+            // A cursor carries no seed number, so the reader gets the rows of any seed again.
+            Start::At(cursor) => cursor.into(),
         })
     }
 
@@ -157,11 +160,13 @@ impl Tree {
                 reader,
                 from: reached.cursor.lsn,
                 waiting: HeldChanges::default(),
+                dependencies: DependencyLookup::default(),
                 rows: reached.rows.clone(),
                 replayed: latest.filter(|latest| latest.seed > reached.seed),
                 reading: None,
                 reached,
                 marked: false,
+                idle_since: None,
                 marks: ReaderMarks::default(),
             };
         }
@@ -173,8 +178,14 @@ impl Tree {
         !self.0.applied.read().remembers(lsn)
     }
 
+    /// Returns whether the tree may have forgotten keys that a range delete removed.
+    pub(in crate::tree) fn has_forgotten_range(&self, range: &Change) -> bool {
+        let state = self.0.applied.read();
+        range.version.hlc <= state.progress().reaped && !state.remembers(range.lsn)
+    }
+
     /// Decodes a batch, and reads no file.
-    fn held_changes(&self, batch: &Batch, from: Lsn) -> HeldChanges {
+    pub(super) fn held_changes(&self, batch: &Batch, from: Lsn) -> HeldChanges {
         let mut changes = Vec::with_capacity(usize::try_from(batch.records()).unwrap_or(0));
         decode_rows(batch, &mut changes);
         let known_log = self.0.known.get();
@@ -244,8 +255,13 @@ impl Tree {
         (ReadPosition { cursor, seed, rows: Some(RowsLeft { which, after: None }) }, Some(latest))
     }
 
-    /// Returns the next snapshot rows for a reader that has reached `reached`, and the key after which to continue.
-    fn rows_left(&self, left: &RowsLeft, reached: &ReadPosition) -> (HeldChanges, Option<Bytes>) {
+    /// Returns the next snapshot rows in `keys` for a reader that has reached `reached`, and the key after which to continue.
+    pub(super) fn rows_left(
+        &self,
+        left: &RowsLeft,
+        reached: &ReadPosition,
+        keys: KeyRange,
+    ) -> (HeldChanges, Option<Bytes>) {
         let (place, after) = (reached.cursor, &left.after);
         // Entries that are not in the log count as being at its first position.
         let logged = Lsn::ZERO.next();
@@ -259,7 +275,8 @@ impl Tree {
             // A replayed value may be newer than records that are still to come, so it follows them.
             within.start = within.start.max(logged);
         }
-        let found = state.joined_rows(within, &behind(after.as_deref()), (ROWS_AT_ONCE, ROWS_BYTES), now);
+        let found =
+            state.joined_rows(within, &behind(keys, after.as_deref()), (ROWS_AT_ONCE, ROWS_BYTES), now);
         let (last, mut deletes) = (found.after.clone(), Vec::new());
         if left.which == WhichRows::AllAndNoOther {
             // No reaped entry is newer than this version.
@@ -312,10 +329,12 @@ impl Changes {
     ///
     /// # Errors
     /// - `Conflict` if the start position belongs to another log or is past the end of this one. Start a new reader.
-    /// - `NotFound` if the tree was deleted.
+    /// - `NotFound` if the tree was deleted, and `Unavailable` if the site has stopped.
     /// - `Corrupt` or `Unavailable` if the next value is on disk and cannot be read. The next call tries again.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
+            tokio::task::consume_budget().await;
+            self.tree.check_open()?;
             if self.ranges.is_unable && self.misses_deletes() {
                 let message = "the tree has forgotten deleted keys that this reader has not received, and its format \
                                cannot express a range of keys; resume in the json format, or discard your copy and \
@@ -327,9 +346,11 @@ impl Changes {
             }
             if let Some(change) = self.waiting.pop().transpose()? {
                 self.reached.pass(&change);
+                self.dependencies.pass(&change);
                 self.marks.examine_change(&self.tree, &change);
                 return Ok(Event::Change(change));
             }
+            self.dependencies = DependencyLookup::default();
             if let Some(left) = self.rows.take() {
                 self.take_rows(left);
                 if self.waiting.is_empty() {
@@ -350,18 +371,22 @@ impl Changes {
             if let Some(mark) = due.and_then(|outlook| self.mark(outlook)) {
                 return Ok(mark);
             }
+            let mark_at = *self.idle_since.get_or_insert_with(Instant::now) + MARK_PAUSE;
             tokio::select! {
                 biased;
                 batch = self.reader.next() => {
                     match batch {
-                        Ok(batch) => self.waiting.append(self.tree.held_changes(&batch, self.from)),
+                        Ok(batch) => {
+                            self.waiting.append(self.tree.held_changes(&batch, self.from));
+                            self.dependencies = DependencyLookup::of(batch);
+                        }
                         Err(FeedError::FellOff { .. } | FeedError::Seeded) => self.begin_again(),
                         Err(error) => return Err(refused(error)),
                     }
-                    self.marked = false;
+                    (self.marked, self.idle_since) = (false, None);
                 }
                 gone = self.tree.gone() => return Err(gone),
-                () = tokio::time::sleep(MARK_PAUSE), if !self.marked => {
+                () = sleep_until(mark_at), if !self.marked => {
                     let outlook = Outlook::of(&self.tree).await;
                     self.marked = true;
                     if let Some(mark) = self.mark(outlook) {
@@ -402,6 +427,12 @@ impl Changes {
         &self.reached
     }
 
+    /// Returns the writes that the last change depends on, as [`Change::dependencies`] describes them. Ask before you
+    /// call [`next`](Self::next) again. Returns `None` after a snapshot row or an [`Event::Resolved`].
+    pub fn dependencies(&self) -> Option<VersionVector> {
+        self.dependencies.of_last_change()
+    }
+
     /// Falls back to snapshot rows when the reader cannot continue from the log.
     fn begin_again(&mut self) {
         self.reached.reach(self.reader.cursor());
@@ -430,9 +461,7 @@ impl Changes {
     /// Returns whether the reader needs deletes of forgotten keys, either before its position or in the next change.
     fn misses_deletes(&self) -> bool {
         let is_forgotten = |range: &Change| {
-            let state = self.tree.0.applied.read();
-            let hlc = range.version.hlc;
-            self.ranges.harmless_until < hlc && hlc <= state.progress().reaped && !state.remembers(range.lsn)
+            self.ranges.harmless_until < range.version.hlc && self.tree.has_forgotten_range(range)
         };
         let range = self.waiting.next_range().filter(|next| next.dot.is_some());
         self.ranges.has_missed || range.is_some_and(is_forgotten)
@@ -442,7 +471,7 @@ impl Changes {
         let tree = self.tree.clone();
         tree.0.applied.settle();
         self.reading.get_or_insert_with(|| tree.0.applied.read().begin_reading());
-        let (changes, after) = tree.rows_left(&left, &self.reached);
+        let (changes, after) = tree.rows_left(&left, &self.reached, KeyRange::default());
         if tree.0.seeds.imported() > self.reached.seed {
             // A seed was just merged, and its rows belong after a later log position. Recompute the position.
             let marks = std::mem::take(&mut self.marks);
@@ -519,7 +548,7 @@ impl ChangeView for Tree {
     }
 
     fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
-        self.try_rows_of(&behind(after), below)
+        self.try_rows_of(&behind(KeyRange::default(), after), below)
     }
 
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
@@ -564,8 +593,8 @@ impl ChangeView for Tree {
     }
 }
 
-fn behind(key: Option<&[u8]>) -> KeyRange {
-    key.map_or_else(KeyRange::default, |key| KeyRange::default().after(key))
+fn behind(keys: KeyRange, key: Option<&[u8]>) -> KeyRange {
+    if let Some(key) = key { keys.after(key) } else { keys }
 }
 
 fn refused(error: FeedError) -> Error {

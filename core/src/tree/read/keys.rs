@@ -133,8 +133,15 @@ impl Tree {
         Ok(self.fetch_typed(key).await?.map(|(value, _)| value))
     }
 
-    /// Reads the same page as [`page`](Self::page), without blocking the async runtime. Reading a page can be slow,
-    /// because it first sorts the keys that were added since the previous read.
+    /// Reads a page of live rows whose keys start with `prefix`, in key order. If `after` is set, the page starts
+    /// after that key.
+    ///
+    /// The page ends after `limit` rows, or once its keys and values total at least `bytes`. A limit of 0 counts as 1,
+    /// so a page with [`more`](Page::more) always has a last row to continue from.
+    ///
+    /// All rows are read at the same point in time, so a page never shows part of an atomic batch's effect. Writes wait
+    /// while the page is copied, so request a few MiB at most. A read first sorts the keys that were added since the
+    /// previous one, which can be slow.
     ///
     /// # Errors
     /// Returns `Unavailable` if the read cannot run because the process is stopping, if another node may have
@@ -239,18 +246,11 @@ impl Tree {
         self.key_reader().scan(prefix, after, limit)
     }
 
-    /// Returns a page of live rows whose keys start with `prefix`, in key order. If `after` is set, the page starts
-    /// after that key.
-    ///
-    /// The page ends after `limit` rows, or once its keys and values total at least `bytes`. A limit of 0 counts as 1,
-    /// so a page with [`more`](Page::more) always has a last row to continue from.
-    ///
-    /// All rows are read at the same point in time, so a page never shows part of an atomic batch's effect, unless a
-    /// seed is being merged. Writes wait while the page is copied, so request a few MiB at most. See
-    /// [`fetch_page`](Self::fetch_page) for an example.
+    /// Like [`fetch_page`](Self::fetch_page), but blocks, and may show part of a batch while a seed is being merged.
     ///
     /// # Panics
     /// Blocks while it reads a value from disk, and panics if that fails. [`fetch_page`](Self::fetch_page) does neither.
+    #[doc(hidden)]
     pub fn page(&self, prefix: &[u8], after: Option<&[u8]>, (limit, bytes): (usize, usize)) -> Page {
         expect_readable(self.held_page(prefix, after, (limit, bytes)).read()).0
     }

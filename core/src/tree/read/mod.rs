@@ -1,7 +1,10 @@
 //! The read path: keys and pages of keys, read-your-writes tokens, and the log as a feed of changes.
 
+#[cfg(feature = "typed")]
+pub(super) mod change_pages;
 pub(super) mod changes;
 pub(super) mod conflicts;
+mod dependencies;
 mod feed_source;
 pub(super) mod filtered_feed;
 pub(super) mod keys;

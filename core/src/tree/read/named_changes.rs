@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use super::changes::{Changes, Event};
+use crate::causal::VersionVector;
 use crate::contract::Start;
 use crate::cursors::{OpenReader, ReaderInfo, Readers};
 use crate::error::{Error, ErrorKind};
@@ -49,6 +50,11 @@ impl NamedChanges {
     /// Returns the position after the last delivered event.
     pub fn position(&self) -> &ReadPosition {
         self.changes.position()
+    }
+
+    /// Returns the writes that the last change depends on. See [`Changes::dependencies`].
+    pub fn dependencies(&self) -> Option<VersionVector> {
+        self.changes.dependencies()
     }
 
     /// Acknowledges all delivered events. When this returns, the position is durable and the events are not delivered
@@ -183,7 +189,7 @@ impl Tree {
         })
     }
 
-    fn check_position(&self, position: &ReadPosition) -> Result<(), Error> {
+    pub(in crate::tree) fn check_position(&self, position: &ReadPosition) -> Result<(), Error> {
         match self.check_cursor(position.cursor) {
             Err(error @ FeedError::Foreign { .. }) => Err(Error::new(ErrorKind::Conflict, error.to_string())),
             // A trimmed position is valid: the missing data is delivered as snapshot rows.

@@ -50,6 +50,8 @@ impl fmt::Display for Token {
     }
 }
 
+tidewire_core_log::serde_as_text!(Token);
+
 impl FromStr for Token {
     type Err = Error;
 

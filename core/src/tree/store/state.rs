@@ -17,6 +17,8 @@ mod joined_rows;
 pub(super) mod loss_watch;
 mod merging;
 pub(super) mod prefetch;
+#[cfg(feature = "typed")]
+mod range_effect;
 mod range_scan;
 mod reaping;
 mod reclaimable;

@@ -23,8 +23,7 @@ use crate::tree::handle::Tree;
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::StreamStart;
-///
+/// # use tidewire_core::tree::StreamStart;
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use foldhash::HashMap;
 
 use super::conditions::Condition;
 use super::key_changes::BatchedMerge;
@@ -13,8 +14,7 @@ use crate::tree::merged::MergeOperation;
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::{Batch, Condition};
-///
+/// # use tidewire_core::tree::{Batch, Condition};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
@@ -99,5 +99,36 @@ impl Batch {
     /// Returns whether the batch has no writes. Conditions are not counted.
     pub fn is_empty(&self) -> bool {
         self.operations.is_empty() && self.merges.is_empty() && self.appends.is_empty()
+    }
+
+    /// Drops each put or delete that a later one replaces, because a batch has one version and can set a key only once.
+    /// Keeps those that a merge operation reads.
+    pub(in crate::tree) fn drop_overwritten(&mut self) {
+        if self.operations.len() < 2 {
+            return;
+        }
+        let last: HashMap<&[u8], usize> =
+            self.operations.iter().map(|(operation, _)| operation.key()).zip(0..).collect();
+        if last.len() == self.operations.len() {
+            return;
+        }
+        let is_needed = |index: &usize| {
+            let key = self.operations[*index].0.key();
+            let until_last = index + 1..=last[key];
+            until_last.is_empty()
+                || self.merges.iter().any(|merge| until_last.contains(&merge.after) && merge.key == key)
+        };
+        let kept: Vec<usize> = (0..self.operations.len()).filter(is_needed).collect();
+        self.operations = kept.iter().map(|index| self.operations[*index].clone()).collect();
+        for merge in &mut self.merges {
+            merge.after = kept.partition_point(|index| *index < merge.after);
+        }
+    }
+}
+
+/// Copies the batch, so that a chain of calls can be passed to [`Tree::commit`](crate::tree::Tree::commit).
+impl From<&mut Self> for Batch {
+    fn from(batch: &mut Self) -> Self {
+        batch.clone()
     }
 }

@@ -62,6 +62,7 @@ impl Tree {
     ///
     /// # Errors
     /// Fails like [`put`](Self::put), and returns `Invalid` if the batch is empty or contains a key twice.
+    #[doc(hidden)]
     pub async fn batch(&self, operations: Vec<Operation>) -> Result<Version, Error> {
         self.write(self.mutations(operations.into_iter().map(|operation| (operation, None)))?).await
     }
@@ -74,6 +75,7 @@ impl Tree {
     /// # Errors
     /// Fails like [`batch`](Self::batch), and returns `Invalid` for a deadline on a delete or on a value that also has
     /// a time to live.
+    #[doc(hidden)]
     pub async fn batch_until(&self, operations: Vec<(Operation, Option<u64>)>) -> Result<Version, Error> {
         self.write(self.mutations(operations.into_iter())?).await
     }

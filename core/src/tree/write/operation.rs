@@ -12,7 +12,7 @@ use crate::record::Mutation;
 /// # Examples
 /// ```
 /// use std::time::Duration;
-/// use tidewire_core::tree::PutOptions;
+/// # use tidewire_core::tree::PutOptions;
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -47,6 +47,11 @@ pub enum Operation {
 }
 
 impl Operation {
+    pub(in crate::tree) fn key(&self) -> &[u8] {
+        let (Self::Set(key, _) | Self::SetWith(key, ..) | Self::Delete(key)) = self;
+        key
+    }
+
     /// Converts the operation to a log mutation. `now` returns the current time, from which a time to live counts.
     pub(crate) fn mutation(self, now: impl FnOnce() -> u64) -> Result<Mutation, Error> {
         match self {

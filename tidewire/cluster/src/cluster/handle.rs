@@ -425,6 +425,7 @@ impl Cluster {
     ///
     /// Afterwards, readers and waits fail with an error for which [`Error::is_shutting_down`] is true. The data directory
     /// and the address are free, even if handles still exist. Further calls wait for the first, and return its result.
+    /// The shutdown continues if the future is dropped.
     ///
     /// The waits share `limits.drain_budget`. If a stuck handler uses it up, each later step still gets a few seconds.
     ///
@@ -434,7 +435,7 @@ impl Cluster {
     pub async fn shutdown(&self) -> Result<(), Error> {
         match &self.0.tenure {
             Some(tenure) => tenure.hand_over(None).await,
-            None => self.stop_cleanly().await,
+            None => self.stop_in_own_task().await,
         }
     }
 

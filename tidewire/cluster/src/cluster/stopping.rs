@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, join, join_all};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::{CloseCause, Tree, watch_runtime};
 use tokio::time::{Instant, timeout};
 
@@ -81,6 +82,14 @@ impl Cluster {
                 site.abandon(CloseCause::RuntimeGone);
             }
         });
+    }
+
+    /// Finishes the shutdown even if the caller is gone. It waits for the site's tasks, so it cannot be one of them.
+    #[inline(never)]
+    pub(super) fn stop_in_own_task(&self) -> BoxFuture<'static, Result<(), Error>> {
+        let site = self.clone();
+        let stops = async move { site.stop_cleanly().await };
+        Box::pin(async move { Tasks::new(Threads::Inline).finish("shutdown", stops).await })
     }
 
     #[inline(never)]

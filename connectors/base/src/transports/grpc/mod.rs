@@ -50,9 +50,8 @@ pub use config::{
 ///
 /// ```
 /// # use tidewire_connectors_base as tidewire_connectors;
-/// use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
-/// use tidewire_core::transport::Transport;
-///
+/// # use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
+/// # use tidewire_core::transport::Transport;
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// // Port 0 picks a free port.

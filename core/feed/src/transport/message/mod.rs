@@ -100,7 +100,7 @@ pub trait MessageSocket: Send + Sync + 'static {
 ///
 /// use async_trait::async_trait;
 /// use bytes::Bytes;
-/// use tidewire_core_feed::transport::{MessageLinks, MessageSocket};
+/// # use tidewire_core_feed::transport::{MessageLinks, MessageSocket};
 ///
 /// struct Radio;
 ///

@@ -67,9 +67,8 @@ const CLOSE_GRACE: Duration = Duration::from_secs(1);
 /// # Examples
 ///
 /// ```
-/// use tidewire_core_feed::transport::StreamLinks;
-/// use tidewire_core_feed::transport::wire::{Frame, Hello, frame::Body};
-///
+/// # use tidewire_core_feed::transport::StreamLinks;
+/// # use tidewire_core_feed::transport::wire::{Frame, Hello, frame::Body};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let links = StreamLinks::new();

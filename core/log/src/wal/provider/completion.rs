@@ -15,8 +15,7 @@ type OnAnswer = Box<dyn FnOnce(Result<(), StorageError>, bool) + Send>;
 ///
 /// # Examples
 /// ```
-/// use tidewire_core_log::wal::Completion;
-///
+/// # use tidewire_core_log::wal::Completion;
 /// let (sender, result) = std::sync::mpsc::channel();
 /// let done = Completion::new(move |outcome| sender.send(outcome).unwrap());
 ///

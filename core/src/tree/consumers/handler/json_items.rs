@@ -97,7 +97,14 @@ impl Consumer {
 async fn outcome_of(call: serde_json::Result<BoxFuture<'static, Result<(), BoxError>>>) -> Outcome {
     let handled = match call {
         Ok(call) => call.await,
-        Err(error) => return Outcome::failed(format!("cannot decode the item: {error}")),
+        Err(error) => {
+            // The reason appears in health, and serde's own message may quote the item.
+            let cause = if error.is_data() { "it does not fit the handler's type" } else { "it is not JSON" };
+            let (line, column) = (error.line(), error.column());
+            return Outcome::failed(format!(
+                "cannot decode the item: {cause} (line {line}, column {column})"
+            ));
+        }
     };
     handled.map_or_else(|error| Outcome::failed(error.to_string()), |()| Outcome::Ack)
 }

@@ -75,8 +75,7 @@ pub enum ConflictEvent {
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::{ConflictEvent, Start};
-///
+/// # use tidewire_core::tree::{ConflictEvent, Start};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));

@@ -160,6 +160,15 @@ impl HeldChanges {
         Ok(())
     }
 
+    /// Reads all values without blocking.
+    #[cfg(feature = "typed")]
+    pub(crate) async fn fetch_all(mut self) -> Result<Vec<Change>, Error> {
+        while self.unread.iter().any(Option::is_some) {
+            self.fetch_some().await?;
+        }
+        Ok(self.changes.into())
+    }
+
     /// Reads all values, and blocks if some are on disk.
     pub(crate) fn read(mut self) -> Result<Vec<Change>, Error> {
         for (change, unread) in self.changes.iter_mut().zip(self.unread) {

@@ -14,8 +14,7 @@ const MAX_PREFIX_BYTES: usize = 200;
 ///
 /// # Examples
 /// ```
-/// use tidewire_core::tree::{Append, KeySource, StreamOptions, StreamStart};
-///
+/// # use tidewire_core::tree::{Append, KeySource, StreamOptions, StreamStart};
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));

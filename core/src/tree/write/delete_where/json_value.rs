@@ -1,6 +1,6 @@
 //! Finds a field in JSON text and compares it by value. All input must already be known to be valid JSON.
 //!
-//! This crate cannot link `serde_json`, which would also round large numbers.
+//! `serde_json` is optional in this crate, and would round large numbers.
 
 use std::collections::BTreeMap;
 

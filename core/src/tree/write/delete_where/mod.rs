@@ -72,8 +72,7 @@ impl Tree {
     ///
     /// # Examples
     /// ```
-    /// use tidewire_core::tree::{KeySelection, ValueFilter};
-    ///
+    /// # use tidewire_core::tree::{KeySelection, ValueFilter};
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));

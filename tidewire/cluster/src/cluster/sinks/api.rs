@@ -1,6 +1,7 @@
 //! The [`Cluster`] methods that manage sinks.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tidewire_connectors::KeyPrefixes;
@@ -15,8 +16,11 @@ use super::selection::check_streams;
 use crate::cluster::handle::Cluster;
 use crate::config::{self, SinkConfig};
 
+/// The time that a program has to add its sinks after a start, before a missing one causes a warning.
+const ADD_AGAIN_WITHIN: Duration = Duration::from_secs(60);
+
 impl Cluster {
-    /// Starts delivering the changes of `tree` to `sink`.
+    /// Starts delivering the changes of `tree` to `sink`, and creates the tree if needed. [`Tree::deliver_to`] is simpler.
     ///
     /// The sink's position is stored under `name` and kept across restarts. The sink resumes from that position, or
     /// starts at the beginning of the retained log if it has never run. See [`plugin`](crate::plugin) for how to
@@ -49,6 +53,23 @@ impl Cluster {
         let collecting = self.collecting(&tree);
         let _turn = collecting.lock().await;
         self.0.sinks.add(&self.0.random, (&tree, cursors), name, Box::new(sink), options).await
+    }
+
+    /// Lets [`Tree::deliver_to`] start sinks on this site.
+    pub(in crate::cluster) fn accept_destinations(&self, tree: &Tree) {
+        let (site, tree_name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
+        tree.add_sinks_with(Box::new(move |name, sink| {
+            let (site, tree) = (site.upgrade().map(Self), tree_name.clone());
+            Box::pin(async move {
+                // A destination is a copy of the tree, so a second snapshot does it no harm.
+                let mut options = SinkOptions::default();
+                options.settings.expiry_deletes = true;
+                options.settings.on_position_lost = OnPositionLost::Resnapshot;
+                site.ok_or_else(Error::shutting_down)?
+                    .add_sink_with(tree.as_str(), &name, sink, options)
+                    .await
+            })
+        }));
     }
 
     /// Runs a sink command to completion even if the caller is gone, so that it is never left half done.
@@ -266,19 +287,27 @@ impl Cluster {
         }
         self.recall_sinks().await?;
         self.watch_missed_deletes();
+        let site = Arc::downgrade(&self.0);
+        self.0.tasks.spawn_until_stopped("look for sinks that were not added again", async move {
+            tokio::time::sleep(ADD_AGAIN_WITHIN).await;
+            site.upgrade().map(Self).inspect(Self::warn_of_idle_sinks);
+        });
+        Ok(())
+    }
+
+    fn warn_of_idle_sinks(&self) {
         for tree in self.trees() {
-            let name = tree.identity().tree.clone();
-            let cursors = self.0.links.cursors(&name)?;
-            for sink in self.0.sinks.idle_consumers(&name, &cursors) {
+            let name = &tree.identity().tree;
+            let Ok(cursors) = self.0.links.cursors(name) else { continue };
+            for sink in self.0.sinks.idle_consumers(name, &cursors) {
                 tracing::warn!(
                     tree = %name,
                     sink,
                     "a sink from an earlier run is not running but still holds the log; \
-                     add it again, or run `tidewire sinks remove`"
+                     add it again, or run `tidewire sinks remove` (`Cluster::remove_sink`)"
                 );
             }
         }
-        Ok(())
     }
 
     pub(super) async fn start_sink(&self, sink: &SinkConfig) -> Result<(), Error> {

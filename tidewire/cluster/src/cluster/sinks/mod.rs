@@ -244,8 +244,8 @@ impl Sinks {
         }
         self.runs_while_idle.lock().insert(place.clone(), sink.delivers_while_idle());
         self.gaps.note_started(&place, &mut *sink);
-        // The only built-in sink without a state is the one for tests.
-        let is_stateless = sink.stateful().is_none() && sink.kind() != "memory";
+        // The only built-in sink without a state is the one for tests. A `Destination` has no way to provide one.
+        let is_stateless = sink.stateful().is_none() && !matches!(sink.kind(), "memory" | "destination");
         let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
         let cause = "cannot detect an emptied or replaced destination";
         handle.findings().set_notice(
