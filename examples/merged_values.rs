@@ -3,27 +3,25 @@
 //! `cargo run -p tidewire-examples --example merged_values`
 #![expect(clippy::print_stdout, reason = "an example prints its results")]
 
-use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
 
-use tidewire::{Cluster, ClusterConfig, Peer};
+use tidewire::prelude::*;
 
 /// Opens a site called `name` that listens on a free loopback port.
-async fn open(name: &str, dir: &Path) -> Result<Cluster, Box<dyn Error>> {
-    let mut config = ClusterConfig::new(name, dir.join(name));
-    config.listen.replication = "127.0.0.1:0".parse()?;
-    Ok(Cluster::open(config).await?)
+async fn open(name: &str, dir: &Path) -> Result<Cluster, BoxError> {
+    let config = ClusterConfig::new(name, dir.join(name));
+    Ok(Cluster::builder(config).listen("127.0.0.1:0".parse()?).open().await?)
 }
 
 /// Returns the peer entry that other sites use to reach `cluster`.
-fn as_peer(cluster: &Cluster) -> Result<Peer, Box<dyn Error>> {
+fn as_peer(cluster: &Cluster) -> Result<Peer, BoxError> {
     let address = cluster.replication_address().ok_or("the site has no replication address")?;
     Ok(Peer::new(cluster.id().as_str(), format!("http://{address}")))
 }
 
 #[tokio::main]
-pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
+pub(crate) async fn main() -> Result<(), BoxError> {
     let dir = tempfile::tempdir()?;
     let (europe, america) = (open("eu-west", dir.path()).await?, open("us-east", dir.path()).await?);
     let (here, there) = (europe.tree("shop").await?, america.tree("shop").await?);

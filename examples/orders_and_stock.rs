@@ -3,19 +3,17 @@
 //! `cargo run -p tidewire-examples --example orders_and_stock`
 #![expect(clippy::print_stdout, reason = "an example prints its results")]
 
-use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
 
-use tidewire::{Batch, Cluster, ClusterConfig, Condition, Peer};
+use tidewire::prelude::*;
 
 const WAIT: Duration = Duration::from_secs(10);
 
 /// Opens a site with both trees. Also returns the peer entry that the other site uses to reach it.
-async fn open(name: &str, dir: &Path) -> Result<(Cluster, Peer), Box<dyn Error>> {
-    let mut config = ClusterConfig::new(name, dir.join(name));
-    config.listen.replication = "127.0.0.1:0".parse()?;
-    let cluster = Cluster::open(config).await?;
+async fn open(name: &str, dir: &Path) -> Result<(Cluster, Peer), BoxError> {
+    let config = ClusterConfig::new(name, dir.join(name));
+    let cluster = Cluster::builder(config).listen("127.0.0.1:0".parse()?).open().await?;
     cluster.tree("orders").await?;
     cluster.tree("stock").await?;
     let address = cluster.replication_address().ok_or("the site has no replication address")?;
@@ -31,7 +29,7 @@ fn order(key: &'static str, books: i64) -> [(&'static str, Batch); 2] {
 }
 
 #[tokio::main]
-pub(crate) async fn main() -> Result<(), Box<dyn Error>> {
+pub(crate) async fn main() -> Result<(), BoxError> {
     let dir = tempfile::tempdir()?;
     let (europe, to_europe) = open("eu-west", dir.path()).await?;
     let (america, to_america) = open("us-east", dir.path()).await?;
