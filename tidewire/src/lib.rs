@@ -44,6 +44,24 @@
 //! | check the health of a site | [`Cluster::problems`] and [`status`] |
 //! | write a transport, a source or a log provider | [`plugin`] |
 //!
+//! # Commands and their methods
+//!
+//! The manual and some messages advise a command of the server. A program calls the method instead.
+//!
+//! | Command | Method |
+//! |---|---|
+//! | `status`, `peers list`, `sinks list` | [`Cluster::status`] |
+//! | `peers VERB`, `sinks VERB`, `sources VERB`, `trees VERB` | Most are named like [`Cluster::resume_peer`] and [`Cluster::accept_sink`] |
+//! | `peers retire`, `peers reseed` | [`Cluster::retire_peers`], [`Cluster::reseed`] |
+//! | `sinks takeover`, `sinks skip` | [`Cluster::take_over_sink`], [`Cluster::skip_sink_record`] |
+//! | `trees accept-loss` | [`Cluster::accept_loss`] |
+//! | `verify`, `verify --repair` | [`Tree::verify`], [`Cluster::repair`] |
+//! | `dead-letters list` | [`Tree::dead_letters`], or [`Cluster::dead_letters`] for a sink |
+//! | `streams failover`, `consumers failover` | [`Cluster::take_streams_over`], [`Cluster::take_consumer_over`] |
+//! | `streams VERB`, `consumers VERB` | The methods of [`Stream`] and [`Consumer`] |
+//! | `sagas list` | [`Cluster::open_sagas`] |
+//! | `serve --rejoin`, `serve --accept-clock` | [`ClusterBuilder::rejoin`], [`ClusterBuilder::accept_clock`] |
+//!
 //! # Feature flags
 //!
 //! | Feature | Default | Enables |

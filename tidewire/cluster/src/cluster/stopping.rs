@@ -87,9 +87,14 @@ impl Cluster {
     /// Finishes the shutdown even if the caller is gone. It waits for the site's tasks, so it cannot be one of them.
     #[inline(never)]
     pub(super) fn stop_in_own_task(&self) -> BoxFuture<'static, Result<(), Error>> {
-        let site = self.clone();
-        let stops = async move { site.stop_cleanly().await };
-        Box::pin(async move { Tasks::new(Threads::Inline).finish("shutdown", stops).await })
+        let (site, tasks) = (self.clone(), Tasks::new(Threads::Inline));
+        // Dropping the last handle of a set aborts its tasks.
+        let kept = tasks.clone();
+        let stops = async move {
+            let _kept = kept;
+            site.stop_cleanly().await
+        };
+        Box::pin(async move { tasks.finish("shutdown", stops).await })
     }
 
     #[inline(never)]
