@@ -159,6 +159,7 @@ impl Consumer {
             let (key, seen) = (self.keys.checkpoint(&path), self.checkpoint(&path)?.1);
             let conditions = vec![(self.key(), Some(bytes)), (key.clone(), seen)];
             let item = self.read_claimed(&path, item).await?;
+            let _granting = self.slot.granting.clone();
             if self
                 .write_if(conditions, vec![(self.key(), write(&record)), (key, write(&checkpoint))])
                 .await?
@@ -286,10 +287,14 @@ impl Consumer {
     /// Returns whether the worker was active recently. Activity before a restart of this node is unknown, so such a
     /// lease gets its full duration again.
     pub(super) fn is_alive(&self, record: &ConsumerRecord) -> bool {
-        let life = *self.slot.life.lock();
+        let (life, is_granting) = {
+            let life = self.slot.life.lock();
+            (*life, Arc::strong_count(&self.slot.granting) > 1)
+        };
         match life.filter(|life| life.epoch == record.epoch) {
             Some(Life { until, .. }) => until.is_none_or(|until| Instant::now() < until),
-            None if record.holder.starts_with(TASK) => false,
+            // A task does not survive a restart, but its new lease is visible before its claim returns.
+            None if record.holder.starts_with(TASK) => is_granting,
             None => {
                 self.lives(record);
                 true

@@ -48,6 +48,8 @@ pub(super) struct Slot {
     /// Changes when an item arrives or an operator changes the consumer.
     pub(super) moved: Latest<u64>,
     pub(super) life: Mutex<Option<Life>>,
+    /// Each claim holds a clone from before it writes its lease until it has set `life`.
+    pub(super) granting: Arc<()>,
     /// The leases of a shared consumer, by stream.
     pub(super) leases: Mutex<BTreeMap<Arc<str>, StreamLease>>,
     /// The last worker that left a shared consumer, and the time in milliseconds since 1970.
@@ -74,6 +76,7 @@ impl Slot {
             looked: Mutex::default(),
             moved: Latest::new(0),
             life: Mutex::default(),
+            granting: Arc::default(),
             leases: Mutex::default(),
             last_worker: Mutex::default(),
             placement: Mutex::default(),

@@ -1,15 +1,16 @@
-//! Tests that the options of a consumer outlast a home of version 0.3.
+//! Tests that the options of a consumer outlast a home of version 0.3, and that only real failures count.
 
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use crate::id::ClusterId;
+use crate::tree::consumers::claims::TASK;
 use crate::tree::consumers::position_tests::created;
 use crate::tree::consumers::records::{ConsumerRecord, read};
 use crate::tree::consumers::tests::{append, opened};
 use crate::tree::streams::write;
-use crate::tree::{Consumer, Source};
+use crate::tree::{Claimed, Consumer, Source};
 
 fn webhook() -> Source {
     Source::stream("s").with_webhook("https://worker.example", true)
@@ -92,4 +93,19 @@ async fn options_of_a_rival_from_the_same_millisecond_do_not_change_the_consumer
     let options = vec![(consumer.options_key(), write(&rival.newer_options()))];
     assert!(consumer.write_if(Vec::new(), options).await.expect("written"));
     assert_eq!(source_of(&consumer), Source::stream("s"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_that_has_not_seen_its_new_lease_yet_has_not_disappeared() {
+    let (_site, _disk, tree) = opened(1).await;
+    let (consumer, handler) = (created(&tree, Source::stream("s").retry_forever()).await, format!("{TASK}1"));
+    append(&tree, "s", 0..1).await;
+    let mut first = consumer.claim_as(&handler);
+    while consumer.existing_record().expect("it exists").0.holder.is_empty() {
+        assert!(futures::poll!(&mut first).is_pending());
+        sleep(Duration::from_millis(50)).await;
+    }
+    let second = consumer.claim("another worker").await;
+    assert!(matches!(second, Ok(Claimed::Held { .. })), "{second:?}");
+    assert!(matches!(first.await, Ok(Claimed::Leased(_))));
 }
