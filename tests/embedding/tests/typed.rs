@@ -16,7 +16,7 @@ async fn shop() -> Result<(TestSites, Tree), BoxError> {
 async fn concurrent_updates_all_count_and_keep_the_deadline() -> Result<(), BoxError> {
     let (_sites, shop) = shop().await?;
     let stock = shop.typed::<u32>("stock/");
-    shop.commit(Batch::new().put_for(stock.key("book"), "0", Duration::from_secs(60))).await?;
+    stock.put_for("book", &0, Duration::from_secs(60)).await?;
     let mut tasks = tokio::task::JoinSet::new();
     for stock in vec![stock.clone(); 30] {
         tasks.spawn(async move { stock.update("book", |count| *count += 1).await.unwrap() });

@@ -1,6 +1,6 @@
 //! Types for reading a tree's log through a filter or by partition offset, and for its dead letters.
 //!
-//! [`Tree::changes`](crate::Tree::changes) is the simplest way to follow a tree.
+//! A [`Feed`](crate::Feed) is the simplest way to follow a tree.
 //! [`Tree::feed_with`](crate::Tree::feed_with) skips the records that a [`Filter`] excludes without reading their
 //! values, and [`Tree::read_partition`](crate::Tree::read_partition) looks up records by offset.
 

@@ -1,4 +1,5 @@
 //! Runs a site on several nodes that share a store, so that losing a machine loses no acknowledged write.
+//! A site on one machine needs only [`Cluster`](crate::Cluster).
 //!
 //! One node owns the site and runs its [`Cluster`](crate::Cluster). The others stand by, and one of them takes over when
 //! the owner stops. A configuration with [`site`](crate::ClusterConfig::site) settings turns this on, and

@@ -28,6 +28,8 @@ use crate::tree::write::batch::Batch;
 
 /// The retry delay after a log error, or while another worker holds the lease.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
+/// Claims also fail while the home restarts, so only this many failures in a row cause a warning.
+const CLAIMS_BEFORE_WARNING: u64 = 30;
 /// The delay after a handler has released an item. It doubles up to [`TRY_AGAIN`] until an item is completed.
 const FIRST_RELEASE_DELAY: Duration = Duration::from_millis(100);
 /// The longest retry delay while the consumer's effects are refused because another site is the home of the tree.
@@ -148,7 +150,7 @@ async fn run<F, W>(
     W: Future<Output = Outcome>,
 {
     let mut moved = consumer.slot.moved.follow();
-    let (mut release_delay, mut was_failing) = (Duration::ZERO, false);
+    let (mut release_delay, mut failed_claims) = (Duration::ZERO, 0_u64);
     while !stop.is_cancelled() {
         moved.mark_seen();
         let claimed = tokio::select! {
@@ -156,7 +158,7 @@ async fn run<F, W>(
             claimed = consumer.claim_as(holder) => claimed,
             () = give_up_claim(consumer, stop) => return,
         };
-        let is_repeated_failure = std::mem::replace(&mut was_failing, claimed.is_err());
+        failed_claims = if claimed.is_err() { failed_claims + 1 } else { 0 };
         let pause = match claimed {
             Ok(Claimed::Leased(lease)) => {
                 let epoch = lease.epoch;
@@ -197,7 +199,7 @@ async fn run<F, W>(
             }
             Err(error) if error.kind() == ErrorKind::NotFound => return,
             Err(error) => {
-                if !is_repeated_failure {
+                if failed_claims == CLAIMS_BEFORE_WARNING {
                     tracing::warn!(consumer = %consumer.name, %error, "a consumer could not acquire its lease; retrying");
                 }
                 // Wait for the full delay, because new items do not fix the error.

@@ -31,18 +31,19 @@ const CALL_BYTES: usize = 1024 * 1024;
 ///
 /// # Examples
 /// ```
-/// # use bytes::Bytes;
 /// # use tidewire_core::{error::BoxError, tree::{Destination, Update}};
-/// #[derive(Default)]
-/// struct Cache(std::collections::HashMap<Bytes, Bytes>);
-///
-/// impl Destination for Cache {
+/// # struct SearchClient(usize);
+/// # impl SearchClient {
+/// #     async fn index(&mut self, _: &[u8], _: &[u8]) -> std::io::Result<()> { Ok(self.0 += 1) }
+/// #     async fn remove(&mut self, _: &[u8]) -> std::io::Result<()> { Ok(self.0 -= 1) }
+/// # }
+/// impl Destination for SearchClient {
 ///     async fn apply(&mut self, updates: Vec<Update>) -> Result<(), BoxError> {
 ///         for update in updates {
 ///             match update {
-///                 Update::Put { key, value, .. } => self.0.insert(key, value),
-///                 Update::Delete { key, .. } => self.0.remove(&key),
-///             };
+///                 Update::Put { key, value, .. } => self.index(&key, &value).await?,
+///                 Update::Delete { key, .. } => self.remove(&key).await?,
+///             }
 ///         }
 ///         Ok(())
 ///     }
@@ -50,10 +51,10 @@ const CALL_BYTES: usize = 1024 * 1024;
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), BoxError> {
-/// // A program calls `shop.deliver_to("cache", cache)`. A unit test can call the method itself.
-/// let mut cache = Cache::default();
-/// cache.apply(vec![Update::put("order/17", "paid".into()), Update::delete("order/16")]).await?;
-/// assert_eq!(cache.0.len(), 1);
+/// # let mut search = SearchClient(0);
+/// // A program calls `shop.deliver_to("search", search)`. A unit test can call the method itself.
+/// search.apply(vec![Update::put("order/17", "paid".into())]).await?;
+/// # assert_eq!(search.0, 1);
 /// # Ok(())
 /// # }
 /// ```

@@ -1,5 +1,7 @@
 //! [`Typed`]: reads and writes of JSON values under a prefix.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde::Serialize;
@@ -11,7 +13,7 @@ use super::json_writes::to_json;
 use super::keyspace::Keyspace;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Version;
-use crate::tree::{Batch, Condition, Operation, ReadPosition, Row, Tree, ValueType};
+use crate::tree::{Batch, Condition, Operation, PutOptions, ReadPosition, Row, Tree, ValueType};
 
 /// The rows and bytes that a scan reads at once.
 const SCAN_PAGE: (usize, usize) = (1_024, 256 * 1024);
@@ -110,6 +112,16 @@ impl<T: Serialize> Typed<T> {
         let key = self.key(key);
         let json = self.encode(&key, value)?;
         self.tree.put(key, json).await
+    }
+
+    /// Sets a key to a value that expires after `ttl`.
+    ///
+    /// # Errors
+    /// Fails like [`put`](Self::put), and returns `Invalid` if `ttl` is less than a millisecond.
+    pub async fn put_for(&self, key: impl AsRef<[u8]>, value: &T, ttl: Duration) -> Result<Version, Error> {
+        let key = self.key(key);
+        let json = self.encode(&key, value)?;
+        self.tree.put_with(key, json, PutOptions::ttl(ttl)).await
     }
 
     /// Changes an existing value, and returns the result. The value keeps its deadline, but loses any fields that `T`

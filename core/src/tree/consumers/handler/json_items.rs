@@ -86,25 +86,33 @@ impl Consumer {
         F: AsyncFn(T, Effects) -> Result<(), BoxError> + ItemHandler<T>,
     {
         self.check_names_home(&source)?;
+        let name = self.name.clone();
         let decoding = move |delivery: Delivery, effects: Effects| {
-            let item = serde_json::from_slice(&delivery.item.value);
+            let item = serde_json::from_slice(&delivery.item.value).map_err(|error| {
+                let reason = undecodable(std::any::type_name::<T>(), &error);
+                if delivery.attempt == 1 {
+                    tracing::warn!(consumer = %name, reason, "an item holds up its stream; see `Consumer::skip_in`");
+                }
+                reason
+            });
             outcome_of(item.map(|item| handler.call_clone(item, effects)))
         };
         Handling::start(self.clone(), source.retry_forever(), decoding).await
     }
 }
 
-async fn outcome_of(call: serde_json::Result<BoxFuture<'static, Result<(), BoxError>>>) -> Outcome {
-    let handled = match call {
-        Ok(call) => call.await,
-        Err(error) => {
-            // The reason appears in health, and serde's own message may quote the item.
-            let cause = if error.is_data() { "it does not fit the handler's type" } else { "it is not JSON" };
-            let (line, column) = (error.line(), error.column());
-            return Outcome::failed(format!(
-                "cannot decode the item: {cause} (line {line}, column {column})"
-            ));
-        }
-    };
-    handled.map_or_else(|error| Outcome::failed(error.to_string()), |()| Outcome::Ack)
+/// Explains a decoding error for health and the log. Most of serde's own messages may quote the item.
+fn undecodable(wanted: &str, error: &serde_json::Error) -> String {
+    let mut cause = error.to_string();
+    if error.is_data() && !cause.starts_with("missing field") {
+        cause = format!("unexpected data at line {} column {}", error.line(), error.column());
+    }
+    format!("cannot decode the item as {wanted}: {cause}")
+}
+
+async fn outcome_of(call: Result<BoxFuture<'static, Result<(), BoxError>>, String>) -> Outcome {
+    match call {
+        Ok(call) => call.await.map_or_else(|error| Outcome::failed(error.to_string()), |()| Outcome::Ack),
+        Err(reason) => Outcome::failed(reason),
+    }
 }
