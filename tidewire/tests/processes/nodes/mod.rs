@@ -14,6 +14,7 @@ mod versions;
 
 use std::process::Command;
 
+use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
@@ -43,18 +44,13 @@ impl SharedStore {
     /// Makes every request to the store fail during `outage`, by replacing its directory with a link to itself.
     fn away_during(&self, outage: impl FnOnce()) {
         let (path, moved) = (self.0.path(), self.0.path().with_extension("away"));
-        std::fs::rename(path, &moved).expect("renamed");
-        // A node that writes in between creates the directory again.
-        eventually("the link exists", 10, || {
-            let _absent = std::fs::remove_dir_all(path);
-            std::os::unix::fs::symlink(path, path).ok()
-        });
+        // The swap is atomic. An owner that found no directory would take the store for lost, and resign.
+        let swap = || renameat_with(CWD, path, CWD, &moved, RenameFlags::EXCHANGE).expect("swapped");
+        std::os::unix::fs::symlink(path, &moved).expect("linked");
+        swap();
         outage();
-        std::fs::remove_file(path).expect("removed");
-        eventually("the directory is back", 10, || {
-            let _absent = std::fs::remove_dir_all(path);
-            std::fs::rename(&moved, path).ok()
-        });
+        swap();
+        std::fs::remove_file(&moved).expect("removed");
     }
 
     /// Starts the owner `a` and the standby `b` of a new cluster.
