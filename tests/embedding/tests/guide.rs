@@ -3,6 +3,7 @@
     dead_code,
     unreachable_pub,
     clippy::print_stdout,
+    clippy::print_stderr,
     reason = "the guide's code is a program with a `main`"
 )]
 
