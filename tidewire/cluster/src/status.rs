@@ -4,13 +4,15 @@
 //! bytes and seconds are numbers.
 
 mod batches;
+pub mod causes;
 mod comparisons;
 mod consumers;
 mod homes;
 mod listen;
 mod mailbox;
 mod node;
-pub mod problem_kinds;
+#[doc(hidden)]
+pub mod problem_starts;
 mod problems;
 mod retention;
 mod shared_settings;
@@ -42,7 +44,9 @@ pub use site_link::SiteLink;
 pub use sources::{SourceStatus, SourceTableStatus, SourceTakeover};
 pub use stable::StableStatus;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcInputs, GcReport, Holder};
-pub use tidewire_core::health::{HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject};
+pub use tidewire_core::health::{
+    Cause, Ending, HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject, problem_kinds,
+};
 pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::{Bounds, LogSaturation};

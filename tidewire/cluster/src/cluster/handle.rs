@@ -30,19 +30,18 @@ use super::builder::ClusterBuilder;
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
+use super::health::stall_timers::StallTimers;
+use super::health::stalls::Delivery;
 use super::homes::TreeHomes;
 use super::log_ends::LogEnds;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
-use super::problem_starts::ProblemStarts;
 use super::retirement::Retirements;
 use super::shutdowns::ShutdownHistory;
 use super::sinks::Sinks;
 use super::site::Tenure;
 use super::sources::Sources;
-use super::stall_timers::StallTimers;
-use super::stalls::Delivery;
 use super::stopping::StopState;
 use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
@@ -52,6 +51,7 @@ use super::trees::verification::ScheduledComparisons;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
 use crate::status::HealthProblem;
+use crate::status::problem_starts::ProblemStarts;
 
 /// The metadata store, and whether the cluster must close it.
 pub(super) enum Meta {

@@ -14,18 +14,12 @@ mod consumers;
 mod cross_tree;
 mod directory;
 mod directory_watch;
-#[cfg(feature = "server")]
-mod gaps;
 mod handle;
 mod health;
-mod health_metrics;
 mod homes;
 mod log_ends;
-mod losses;
 mod owned_work;
 mod peers;
-#[doc(hidden)]
-pub mod problem_starts;
 mod redis_port;
 mod reload;
 mod retirement;
@@ -34,12 +28,8 @@ pub(crate) mod shutdowns;
 mod sinks;
 pub(crate) mod site;
 mod sources;
-mod stall_timers;
-mod stalls;
 mod stopping;
 pub(crate) mod trees;
-mod unchecked_sites;
-mod value_files;
 
 pub use builder::ClusterBuilder;
 pub use handle::Cluster;

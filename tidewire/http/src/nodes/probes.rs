@@ -6,8 +6,8 @@ use axum::http::header::ALLOW;
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
-use tidewire_cluster::cluster::problem_starts::ProblemStarts;
 use tidewire_cluster::forwarding::OwnerReadiness;
+use tidewire_cluster::status::problem_starts::ProblemStarts;
 use tidewire_cluster::status::{HealthProblem, NodeRole, Readiness, problem_kinds};
 
 use super::NodeApi;

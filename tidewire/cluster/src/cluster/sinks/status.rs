@@ -10,7 +10,7 @@ use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::stalls::sink_letters_reason;
+use crate::cluster::health::stalls::sink_letters_reason;
 use crate::status::{HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds};
 
 /// How long a sink waits for other sites before its status says so. A standby hears from the owner every few seconds.

@@ -10,7 +10,7 @@ use tidewire_core::tree::{LogView, Tree};
 
 use super::{SinkKey, Sinks};
 use crate::cluster::handle::Cluster;
-use crate::cluster::stalls::sink_letters_reason;
+use crate::cluster::health::stalls::sink_letters_reason;
 use crate::status::{Lag, SinkStatus};
 
 #[derive(Clone)]

@@ -21,9 +21,9 @@ use tokio::time::Instant;
 use super::gauges::NodeGauges;
 use super::tenure::{Lifecycle, Tenure};
 use crate::cluster::handle::Inner;
-use crate::cluster::problem_starts::ProblemStarts;
 use crate::cluster::{Cluster, ClusterBuilder};
 use crate::status::NodeRole;
+use crate::status::problem_starts::ProblemStarts;
 
 /// The shortest pause after a failed attempt to take over.
 const RETRY_AFTER: Duration = Duration::from_secs(1);

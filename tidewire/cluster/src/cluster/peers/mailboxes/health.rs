@@ -5,8 +5,8 @@ use std::time::Duration;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::units::HumanDuration;
 
+use crate::cluster::health::stalls::link_subject;
 use crate::cluster::peers::links::Links;
-use crate::cluster::stalls::link_subject;
 use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
 
 impl Links {

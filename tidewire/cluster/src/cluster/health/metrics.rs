@@ -1,6 +1,6 @@
 //! Shows a site's health in its metrics, so that one alert covers every kind of problem.
 
-use super::handle::Cluster;
+use crate::cluster::handle::Cluster;
 use crate::status::{Health, HealthState, problem_kinds};
 
 const STATES: [(HealthState, &str); 3] =
@@ -8,7 +8,7 @@ const STATES: [(HealthState, &str); 3] =
 
 impl Cluster {
     /// Updates the gauges that are derived from the site's problems.
-    pub(super) fn show_health(&self) {
+    pub(in crate::cluster) fn show_health(&self) {
         let (problems, metrics) = (self.problems(), &self.0.metrics);
         // Gauge by state. The states are `ok`, `degraded` and `failing`. See docs/reference/monitoring.md#health.
         let health = metrics.gauges("tidewire_health", "1 for the site's health, and 0 for the other states");

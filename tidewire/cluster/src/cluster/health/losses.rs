@@ -7,12 +7,12 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{LossKind, Tree};
 
-use super::handle::Cluster;
-use super::log_ends::damaged_log_end;
+use crate::cluster::handle::Cluster;
+use crate::cluster::log_ends::damaged_log_end;
 use crate::status::{HealthProblem, ProblemKind, ProblemSubject, problem_kinds};
 
 /// Returns a problem for each kind of loss that a tree has noted.
-pub(super) fn noted_losses(tree: &Tree) -> Vec<HealthProblem> {
+pub(in crate::cluster) fn noted_losses(tree: &Tree) -> Vec<HealthProblem> {
     tree.loss_notes().all().iter().map(|(kind, keys)| describe(tree, *kind, keys)).collect()
 }
 
@@ -24,7 +24,7 @@ fn describe(tree: &Tree, loss: LossKind, keys: &str) -> HealthProblem {
 }
 
 /// Returns a problem while the program relies on an observer that is no longer called.
-pub(super) fn panicked_observer(tree: &Tree) -> Option<HealthProblem> {
+pub(in crate::cluster) fn panicked_observer(tree: &Tree) -> Option<HealthProblem> {
     let name = &tree.identity().tree;
     tree.has_panicked_observer().then(|| {
         let description = format!("tree {name}: an observer has panicked, and has missed all writes since");
@@ -34,7 +34,7 @@ pub(super) fn panicked_observer(tree: &Tree) -> Option<HealthProblem> {
 }
 
 /// Returns a notice while a tree lacks the effect of dropped dead letters.
-pub(super) fn dropped_writes(tree: &Tree) -> Option<HealthProblem> {
+pub(in crate::cluster) fn dropped_writes(tree: &Tree) -> Option<HealthProblem> {
     describe_drops(tree, &tree.unaccepted_drops())
 }
 
@@ -153,7 +153,7 @@ fn explain(name: &TreeName, loss: LossKind, keys: &str) -> (ProblemKind, String,
 
 impl Cluster {
     /// Reports and removes the site's unreadable entries about a tree that is being opened. The tree checks its own.
-    pub(super) async fn discard_damaged_records(&self, tree: &Tree) -> Result<(), Error> {
+    pub(in crate::cluster) async fn discard_damaged_records(&self, tree: &Tree) -> Result<(), Error> {
         let (meta, name) = (self.0.meta.store(), &tree.identity().tree);
         let (mailboxes, end, refusal) = try_join3(
             tidewire_mailbox::damaged_keys(meta.as_ref(), name),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// For each component with pending work, its position and the time at which it was first seen there.
-pub(super) struct StallTimers<K>(BTreeMap<K, (u64, Instant)>);
+pub(in crate::cluster) struct StallTimers<K>(BTreeMap<K, (u64, Instant)>);
 
 impl<K> Default for StallTimers<K> {
     fn default() -> Self {
@@ -19,7 +19,7 @@ impl<K: Ord> StallTimers<K> {
     ///
     /// A component's timer restarts when its position changes, or after a call that does not include it. A position of
     /// zero is not a change: a link or sink that an operator has restarted counts from zero again.
-    pub(super) fn observe(
+    pub(in crate::cluster) fn observe(
         &mut self,
         pending: impl IntoIterator<Item = (K, u64)>,
         now: Instant,

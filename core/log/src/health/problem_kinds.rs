@@ -3,8 +3,8 @@
 //! Select a problem with [`HealthProblem::is`](super::HealthProblem::is). The page `docs/reference/monitoring.md` lists the parts
 //! of the subject that each kind sets.
 
-use tidewire_core::health::ProblemKind;
-use tidewire_core::health::ProblemSeverity::{Degraded, Failing, Notice};
+use super::ProblemKind;
+use super::ProblemSeverity::{Degraded, Failing, Notice};
 
 /// Declares each kind as a constant, and lists it in [`ALL`].
 macro_rules! problem_kinds {
@@ -46,6 +46,8 @@ problem_kinds! {
     TASK_PANICKED = "task_panicked", Failing;
     /// A batch across trees cannot be finished.
     BATCH_STUCK = "batch_stuck", Failing;
+    /// The latest backups have failed.
+    BACKUPS_FAILING = "backups_failing", Degraded;
     /// The last reload could not apply everything.
     RELOAD_FAILED = "reload_failed", Degraded;
     /// A certificate has expired or expires soon.

@@ -2,12 +2,12 @@
 
 use tidewire_core::tree::Tree;
 
-use super::handle::Cluster;
+use crate::cluster::handle::Cluster;
 
 impl Cluster {
     /// Returns the names of those reasons, as listed in `docs/reference/http.md`. Ordinary replication lag is not among them.
     /// Every page of a scan asks, so this looks only at the one tree.
-    pub(super) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
+    pub(in crate::cluster) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
         let (name, links) = (&tree.identity().tree, &self.0.links);
         let (is_restoring, first_catch_up) = (self.catching_up().is_some(), self.first_catch_up_gap(tree));
         let gaps = [

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{Tree, ValueUsage};
 
-use super::handle::Cluster;
+use crate::cluster::handle::Cluster;
 use crate::config::ValueStorage;
 use crate::status::{HealthProblem, ProblemSubject, ValueStatus, problem_kinds};
 
@@ -23,14 +23,14 @@ impl Cluster {
         self.trees().into_iter().filter(Tree::has_values_on_disk)
     }
 
-    pub(super) fn value_statuses(&self) -> BTreeMap<String, ValueStatus> {
+    pub(in crate::cluster) fn value_statuses(&self) -> BTreeMap<String, ValueStatus> {
         self.trees_with_value_files()
             .map(|tree| (tree.identity().tree.to_string(), status_of(&tree)))
             .collect()
     }
 
     /// Updates the metrics of a tree's values. They exist with either setting.
-    pub(super) fn show_values(&self, tree: &Tree) {
+    pub(in crate::cluster) fn show_values(&self, tree: &Tree) {
         let (usage, labels) = (tree.value_usage(), vec![("tree", tree.identity().tree.to_string())]);
         let gauges = [
             // Gauge by tree. The overhead of each key does not count.
@@ -66,7 +66,7 @@ impl Cluster {
         }
     }
 
-    pub(super) fn value_problems(&self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn value_problems(&self) -> Vec<HealthProblem> {
         let (mut problems, mut files) = (Vec::new(), 0);
         for tree in self.trees_with_value_files() {
             let (name, usage) = (&tree.identity().tree, tree.value_usage());
@@ -91,7 +91,7 @@ impl Cluster {
     }
 
     /// Describes full memory, and names the tree that would free the most by moving its values to disk.
-    pub(super) fn full_memory_problem(&self, cause: String) -> HealthProblem {
+    pub(in crate::cluster) fn full_memory_problem(&self, cause: String) -> HealthProblem {
         let problem = HealthProblem::new(problem_kinds::MEMORY_FULL, ProblemSubject::site(), cause);
         let movable = self.trees().into_iter().filter_map(|tree| {
             let usage = tree.value_usage();

@@ -1,5 +1,14 @@
 //! Builds the [`Status`] of a cluster. Collects the problems of its components, and derives health and readiness from them.
 
+#[cfg(feature = "server")]
+mod gaps;
+mod losses;
+mod metrics;
+pub(super) mod stall_timers;
+pub(super) mod stalls;
+mod unchecked_sites;
+mod value_files;
+
 use std::collections::BTreeMap;
 
 use tidewire_core::causal::VersionVector;
@@ -7,11 +16,11 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
+use self::stalls::link_subject;
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
 use super::peers::site_links::{LinksByTree, links_by_tree};
 use super::site::Tenure;
-use super::stalls::link_subject;
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
@@ -162,14 +171,14 @@ impl Cluster {
             problems.extend(self.0.directory.lost_metadata());
             problems.extend(self.damage_problems());
             problems.extend(self.unreadable_trees());
-            problems.extend(self.trees().iter().filter_map(super::losses::panicked_observer));
+            problems.extend(self.trees().iter().filter_map(losses::panicked_observer));
             problems.extend(self.value_problems());
             problems.extend(self.shortened_logs());
             problems.extend(self.split_batches());
-            problems.extend(self.trees().iter().flat_map(super::losses::noted_losses));
-            problems.extend(self.trees().iter().filter_map(super::losses::dropped_writes));
+            problems.extend(self.trees().iter().flat_map(losses::noted_losses));
+            problems.extend(self.trees().iter().filter_map(losses::dropped_writes));
             problems.extend(self.unchecked_seals().notices(self));
-            problems.extend(super::unchecked_sites::unchecked_sites(&self.trees()));
+            problems.extend(unchecked_sites::unchecked_sites(&self.trees()));
             problems.extend(self.unapplied_interests());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());

@@ -11,9 +11,9 @@ use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
-use super::consumers::with_stuck_consumers;
-use super::cross_tree::long_partial_seed;
-use super::handle::Cluster;
+use crate::cluster::consumers::with_stuck_consumers;
+use crate::cluster::cross_tree::long_partial_seed;
+use crate::cluster::handle::Cluster;
 use crate::status::{
     Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds,
 };
@@ -36,7 +36,7 @@ const SLOWED_AFTER: Duration = Duration::from_secs(15);
 
 /// A link, a sink or an origin whose writes a site lacks, by its tree and its name, or a partially seeded tree.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Delivery {
+pub(in crate::cluster) enum Delivery {
     Send(String, String),
     Receive(String, String),
     Sink(String, String),
@@ -47,7 +47,7 @@ pub(super) enum Delivery {
 
 impl Cluster {
     /// Starts the tasks that sample progress and that retry a failed renewal of the clock's ceiling.
-    pub(super) fn watch_progress(&self) {
+    pub(in crate::cluster) fn watch_progress(&self) {
         self.watch_rolled_back_items();
         let (inner, clock) = (Arc::downgrade(&self.0), self.0.clock.clone());
         let sampling = async move {
@@ -89,7 +89,11 @@ impl Cluster {
     }
 
     /// Takes a sample, and returns a health problem for everything that is stalled.
-    pub(super) fn stalls(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn stalls(
+        &self,
+        links: &[PeerStatus],
+        sinks: &[SinkStatus],
+    ) -> Vec<HealthProblem> {
         let mut problems = Vec::new();
         for tree in self.trees() {
             problems.extend(failing_consumers(&tree));
@@ -330,7 +334,7 @@ impl Cluster {
     }
 
     /// Returns a health problem for each tree and sink with dead letters, which wait for an operator.
-    pub(super) fn dead_letter_problems(&self, sinks: &[SinkStatus]) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn dead_letter_problems(&self, sinks: &[SinkStatus]) -> Vec<HealthProblem> {
         let of_trees = self.trees().into_iter().filter_map(|tree| self.tree_letters_problem(&tree));
         let of_sinks = sinks.iter().filter(|sink| sink.dead_letters > 0).filter_map(|sink| {
             sink_letters_problem(&sink.tree, &sink.name, sink.dead_letters, self.0.sinks.delivers_items(sink))
@@ -339,7 +343,7 @@ impl Cluster {
     }
 
     /// Describes the dead letters of a tree, if it has any.
-    pub(super) fn tree_letters_problem(&self, tree: &Tree) -> Option<HealthProblem> {
+    pub(in crate::cluster) fn tree_letters_problem(&self, tree: &Tree) -> Option<HealthProblem> {
         let (name, letters) = (&tree.identity().tree, tree.dead_letters());
         let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
         let of_stream = letters.iter().find_map(Tree::stream_of_letter).map_or_else(String::new, |path| {
@@ -369,13 +373,18 @@ impl Cluster {
 }
 
 /// Returns the subject of a problem with this link.
-pub(super) fn link_subject(link: &PeerStatus) -> ProblemSubject {
+pub(in crate::cluster) fn link_subject(link: &PeerStatus) -> ProblemSubject {
     let direction = if link.direction == Direction::Send { "send" } else { "receive" };
     ProblemSubject::of_tree(&link.tree).peer(&link.id).direction(direction)
 }
 
 /// Returns the health reason about the dead letters of a sink, if it has any.
-pub(super) fn sink_letters_reason(tree: &str, name: &str, count: u64, are_items: bool) -> Option<String> {
+pub(in crate::cluster) fn sink_letters_reason(
+    tree: &str,
+    name: &str,
+    count: u64,
+    are_items: bool,
+) -> Option<String> {
     sink_letters_problem(tree, name, count, are_items).map(|problem| problem.to_string())
 }
 

@@ -3,10 +3,16 @@
 //! A site collects the problems of its components, and derives its health and its readiness from them. Programs
 //! recognize a problem by its kind and its subject. Its wording is meant for people, and may change.
 
+mod cause;
+pub mod problem_kinds;
+
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+
+pub use self::cause::{Cause, CauseId, Ending, Facts};
+pub use crate::causes;
 
 /// How a problem affects the health of a site. Ordered from least to most severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, Serialize)]
@@ -69,6 +75,11 @@ macro_rules! problem_subject {
                 }
             )*
 
+            /// Returns the name and the value of each part that is set.
+            pub fn parts(&self) -> impl Iterator<Item = (&'static str, &str)> {
+                [$(self.$part.as_deref().map(|value| (stringify!($part), value))),*].into_iter().flatten()
+            }
+
             /// Returns whether every part that is set in `other` has the same value here.
             pub fn includes(&self, other: &Self) -> bool {
                 $((other.$part.is_none() || self.$part == other.$part))&&*
@@ -130,6 +141,12 @@ impl ProblemSubject {
 pub struct HealthProblem {
     /// The name of the problem's [`ProblemKind`]. Later versions add kinds.
     pub kind: String,
+    /// What `tidewire problems accept` takes. A further occurrence of a loss has another ID. Empty from older releases.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub id: String,
+    /// The ID of the problem's [`Cause`]. `None` from older releases, and for the kinds that a program declares.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
     /// What the problem is about.
     pub subject: ProblemSubject,
     /// The effect on the site's health.
@@ -144,6 +161,9 @@ pub struct HealthProblem {
     /// What to do about it. `None` if there is nothing to do, or if the cause in the description already says so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<String>,
+    /// The commands that the advice names, in its order. Words in capitals are for the operator to fill in.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub actions: Vec<String>,
     /// How long the problem had lasted when it was described. Components measure durations, and most have no wall clock.
     #[serde(skip)]
     lasted: Duration,
@@ -154,6 +174,9 @@ impl HealthProblem {
     pub fn new(kind: ProblemKind, subject: ProblemSubject, description: impl Into<String>) -> Self {
         Self {
             kind: kind.name.to_owned(),
+            id: problem_id(kind.name, &subject, 0),
+            cause: None,
+            actions: Vec::new(),
             subject,
             severity: kind.severity,
             blocks_readiness: kind.blocks_readiness,
@@ -167,7 +190,21 @@ impl HealthProblem {
     /// Adds what to do about the problem.
     #[must_use]
     pub fn with_advice(self, advice: impl Into<String>) -> Self {
-        Self { advice: Some(advice.into()), ..self }
+        let advice = advice.into();
+        let quoted = advice.split('`').skip(1).step_by(2);
+        let actions = quoted.filter(|text| text.starts_with("tidewire ")).map(str::to_owned).collect();
+        Self { advice: Some(advice), actions, ..self }
+    }
+
+    /// Names the cause, which this version need not know, and derives the ID from it, the subject and the revision.
+    #[must_use]
+    pub fn caused_by(self, cause: &str, revision: u64) -> Self {
+        Self { id: problem_id(cause, &self.subject, revision), cause: Some(cause.to_owned()), ..self }
+    }
+
+    /// Returns whether the problem has this cause.
+    pub fn has_cause(&self, cause: &Cause) -> bool {
+        self.cause.as_deref() == Some(cause.id)
     }
 
     /// Records how long the problem has lasted so far, if the component knows that.
@@ -199,6 +236,13 @@ impl HealthProblem {
     pub fn is_about(&self, kind: ProblemKind, subject: &ProblemSubject) -> bool {
         self.is(kind) && self.subject.includes(subject)
     }
+}
+
+/// Ten hexadecimal digits, which are the same after a restart and on every node.
+fn problem_id(cause: &str, subject: &ProblemSubject, revision: u64) -> String {
+    let parts = subject.parts().flat_map(|(name, value)| [name, value]);
+    let identity = parts.chain([cause]).collect::<Vec<_>>().join("\n");
+    format!("{:010x}", xxhash_rust::xxh3::xxh3_64_with_seed(identity.as_bytes(), revision) >> 24)
 }
 
 impl fmt::Display for HealthProblem {
