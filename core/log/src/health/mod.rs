@@ -5,6 +5,7 @@
 
 mod cause;
 pub mod problem_kinds;
+mod register;
 
 use std::fmt;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub use self::cause::{Cause, CauseId, Ending, Facts};
+pub use self::register::{Finding, FindingId, FindingRegister};
 pub use crate::causes;
 
 /// How a problem affects the health of a site. Ordered from least to most severe.

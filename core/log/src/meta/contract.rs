@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 
 use crate::error::MetaError;
+use crate::health::FindingRegister;
 
 /// One operation in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,6 +28,14 @@ pub enum MetaChange {
         /// The expected value, or `None` if the key must not exist.
         value: Option<Bytes>,
     },
+}
+
+impl FindingRegister {
+    /// Returns the change that stores the register under `key`.
+    pub fn change(&self, key: String) -> MetaChange {
+        let stored = self.encode();
+        if stored.is_empty() { MetaChange::delete(key) } else { MetaChange::put(key, stored) }
+    }
 }
 
 impl MetaChange {
