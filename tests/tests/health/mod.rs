@@ -1,5 +1,6 @@
 //! Health reports all work that is stuck, with its cause, and nothing else.
 
+mod backups;
 mod batches;
 mod clones;
 mod damaged_trees;

@@ -164,7 +164,7 @@ async fn write_at_once(client: Client) -> Result<Option<Event>, Error> {
     Ok(None)
 }
 
-async fn back_up(cluster: Cluster) -> Result<Option<Event>, Error> {
+pub(super) async fn back_up(cluster: Cluster) -> Result<Option<Event>, Error> {
     while cluster.backup("latest").await?["done"] != true {}
     Ok(Some(Event::Backup))
 }

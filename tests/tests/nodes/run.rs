@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, join_all};
-use tidewire_cluster::status::HealthState;
+use tidewire_cluster::status::{HealthState, problem_kinds};
 use tidewire_cluster::{Cluster, ConsumerOptions, Source};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::LogView;
@@ -281,6 +281,10 @@ impl Run {
         if owner.cluster.find_tree(SCRATCH).is_some() {
             self.ledger.lock().scratch.known = None;
             owner.cluster.delete_tree(SCRATCH, true).await.expect("the scratch tree is deleted");
+        }
+        // The report of failed backups outlives their faults, until one succeeds.
+        if owner.cluster.problems().iter().any(|problem| problem.is(problem_kinds::BACKUPS_FAILING)) {
+            super::commands::back_up(owner.cluster.clone()).await.expect("a backup works again");
         }
         let cluster = self.wait_for(Self::settled_owner).await;
         let mut ledger = self.ledger.lock();

@@ -7,8 +7,8 @@ use std::io::Write;
 
 use serde::Deserialize;
 use tidewire_cluster::status::{
-    Direction, HealthProblem, HealthState, HomeStatus, Lag, PeerState, PeerStatus, ProblemSeverity,
-    RefusedStatus, Status, TreeStatus, ValueStatus, problem_kinds,
+    BackupStatus, DetailedStatus, Direction, HealthProblem, HealthState, HomeStatus, Lag, MemoryStatus,
+    PeerState, PeerStatus, ProblemSeverity, RefusedStatus, Status, TreeStatus, problem_kinds,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -20,7 +20,7 @@ use super::{nodes, sinks};
 
 #[derive(Debug, clap::Args)]
 pub struct StatusArgs {
-    /// List every tree and link, even if there are more than 20 trees
+    /// List every tree and link, including those that need no attention
     #[arg(long)]
     full: bool,
     /// Print one line for each site of the profile
@@ -35,13 +35,25 @@ pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     if args.all {
         return super::setup::all_sites::status(connection, out);
     }
-    let (mut raw, mut status) = fetch(connection)?;
+    let (raw, status) = fetch(connection)?;
     if connection.json {
         writeln!(out, "{raw}")?;
         return Ok(());
     }
-    let totals = (!args.full && status.trees.len() > summary::MANY_TREES)
-        .then(|| summary::shorten(&mut status, &mut raw));
+    // A later release may send details that this one cannot read.
+    let mut detailed =
+        DetailedStatus::deserialize(&raw).unwrap_or_else(|_| DetailedStatus::new(status, Vec::new()));
+    let totals = (!args.full && detailed.status.trees.len() > summary::MANY_TREES)
+        .then(|| summary::shorten(&mut detailed));
+    write_health(&detailed, totals.is_some(), out)?;
+    write_vitals(&detailed, out)?;
+    write_notes(&detailed, out)?;
+    write_tables(&detailed, args.full, totals.as_deref(), out)
+}
+
+/// Prints the first line, the problems and the notices.
+fn write_health(detailed: &DetailedStatus, is_summary: bool, out: &mut dyn Write) -> std::io::Result<()> {
+    let DetailedStatus { status, problems, .. } = detailed;
     let uptime = seconds_for_people(status.uptime_seconds);
     let health = serde_json::to_value(status.health.state).unwrap_or_default();
     writeln!(
@@ -58,6 +70,46 @@ pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
         writeln!(out, "! the reasons are shown only with a token for all trees")?;
     }
+    for notice in notices(problems, is_summary) {
+        writeln!(out, "note: {}", on_one_line(&notice))?;
+    }
+    // Earlier releases give their problems no IDs.
+    if problems.iter().any(|problem| !problem.id.is_empty()) {
+        writeln!(out, "For IDs and causes, run `tidewire problems`.\n")?;
+    }
+    Ok(())
+}
+
+/// Prints the memory, the last backup and the request latency, as far as the server reports them.
+fn write_vitals(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Result<()> {
+    if let Some(MemoryStatus { used_bytes, limit_bytes, .. }) = detailed.memory {
+        let limit = limit_bytes.map_or_else(
+            || "(no limit)".to_owned(),
+            |limit| {
+                format!("of {} ({:.0}%)", bytes_for_people(limit), 100.0 * used_bytes as f64 / limit as f64)
+            },
+        );
+        writeln!(out, "memory {} {limit}", bytes_for_people(used_bytes))?;
+    }
+    if let Some(BackupStatus { age_seconds, failures, .. }) = detailed.backup {
+        let last = age_seconds.map_or_else(
+            || "no backup yet".to_owned(),
+            |age| format!("last backup {} ago", seconds_for_people(age)),
+        );
+        let failed = (failures > 0).then(|| format!("  {}", counted(failures, "failed attempt")));
+        writeln!(out, "{last}{}", failed.unwrap_or_default())?;
+    }
+    for (protocol, latency) in &detailed.latency {
+        let requests = counted(latency.requests, &format!("{} request", on_one_line(protocol)));
+        let (median, p99) = (latency.median_seconds * 1e3, latency.p99_seconds * 1e3);
+        writeln!(out, "latency median {median:.2} ms  p99 {p99:.2} ms  ({requests} in the last 5m)")?;
+    }
+    Ok(())
+}
+
+/// Prints the addresses, and the facts that have no table.
+fn write_notes(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Result<()> {
+    let status = &detailed.status;
     let address = |bound: &Option<String>| bound.as_deref().map_or_else(|| "off".to_owned(), on_one_line);
     writeln!(
         out,
@@ -73,22 +125,19 @@ pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     if let Some(report) = &status.last_shutdown {
         writeln!(out, "the last shutdown abandoned {}", report.abandoned)?;
     }
-    print_tree_notes(&raw, out)?;
+    print_tree_notes(detailed, out)?;
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
         let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
         writeln!(out, "refused: {}", on_one_line(&said))?;
     }
-    for notice in notices(&raw, totals.is_some()) {
-        writeln!(out, "note: {}", on_one_line(&notice))?;
-    }
-    write_tables(&status, &unfit_nodes(&raw), totals.as_deref(), out)
+    Ok(())
 }
 
-/// Returns the notices in the JSON of a status, which are not among the reasons of its health.
-fn notices(raw: &serde_json::Value, is_summary: bool) -> Vec<String> {
-    let mut problems = Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default();
-    problems.retain(|problem| problem.severity == ProblemSeverity::Notice && !problem.blocks_readiness);
+/// Returns the notices, which are not among the reasons of the site's health.
+fn notices(problems: &[HealthProblem], is_summary: bool) -> Vec<String> {
+    let mut problems = problems.to_vec();
+    problems.retain(|problem| problem.severity == ProblemSeverity::Notice);
     let mut lines = problems.iter().map(ToString::to_string).collect();
     if is_summary {
         summary::shorten_reasons(&mut lines, &problems);
@@ -96,36 +145,38 @@ fn notices(raw: &serde_json::Value, is_summary: bool) -> Vec<String> {
     lines
 }
 
-/// Returns the unfit nodes in the JSON of a status. The health reasons above the table say why they are unfit.
-fn unfit_nodes(raw: &serde_json::Value) -> BTreeMap<String, String> {
-    let problems = Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default();
-    let unfit = problems.into_iter().filter(|problem| problem.is(problem_kinds::NODE_UNFIT));
-    unfit.filter_map(|problem| Some((problem.subject.node?, "see above".to_owned()))).collect()
+/// Returns the unfit nodes. The health reasons above the table say why they are unfit.
+fn unfit_nodes(problems: &[HealthProblem]) -> BTreeMap<String, String> {
+    let unfit = problems.iter().filter(|problem| problem.is(problem_kinds::NODE_UNFIT));
+    unfit.filter_map(|problem| Some((problem.subject.node.clone()?, "see above".to_owned()))).collect()
 }
 
 /// `totals` is set if the status was shortened.
 fn write_tables(
-    status: &Status,
-    unfit: &BTreeMap<String, String>,
+    detailed: &DetailedStatus,
+    is_full: bool,
     totals: Option<&str>,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
+    let (status, unfit) = (&detailed.status, unfit_nodes(&detailed.problems));
+    if !status.peers.is_empty() {
+        let mut links = status.peers.clone();
+        links.sort_by_key(|link| link.state.is_flowing());
+        let text =
+            if is_full { peers_table(&links).to_string() } else { summary::links(&links, totals.is_some()) };
+        write!(out, "\n{text}{}", mailbox_lines(&links))?;
+    }
     if let Some(node) = &status.node {
-        write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys, unfit))?;
+        write!(
+            out,
+            "\n{}",
+            nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys, &unfit)
+        )?;
     }
     write!(out, "\n{}{}", totals.unwrap_or_default(), trees_table(&status.trees))?;
     write!(out, "{}", retention_lines(&status.trees))?;
-    if !status.peers.is_empty() {
-        let joined = totals.map(|_| summary::joined_links(&status.peers));
-        write!(
-            out,
-            "\n{}{}",
-            peers_table(joined.as_ref().unwrap_or(&status.peers)),
-            mailbox_lines(&status.peers)
-        )?;
-    }
-    if status.trees.iter().any(is_shared) {
-        write!(out, "\n{}", stable_table(&status.trees))?;
+    if let Some(table) = stable_table(&status.trees, is_full) {
+        write!(out, "\n{table}")?;
     }
     write!(out, "{}{}", feature_lines(&status.trees), log_lines(&status.trees))?;
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
@@ -159,12 +210,12 @@ pub(super) fn fetch(connection: &Connection) -> Result<(serde_json::Value, Statu
 }
 
 /// Names the homes of trees, their value files, the sites that evict, and the sites that have to be upgraded.
-fn print_tree_notes(raw: &serde_json::Value, out: &mut dyn Write) -> std::io::Result<()> {
-    for HomeStatus { tree, home, waiting, .. } in Vec::deserialize(&raw["homes"]).unwrap_or_default() {
-        let note = waiting.map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();
+fn print_tree_notes(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Result<()> {
+    for HomeStatus { tree, home, waiting, .. } in &detailed.homes {
+        let note = waiting.as_ref().map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();
         writeln!(out, "{}", on_one_line(&format!("the home of tree {tree} is {home}{note}")))?;
     }
-    for (tree, values) in BTreeMap::<String, ValueStatus>::deserialize(&raw["values"]).unwrap_or_default() {
+    for (tree, values) in &detailed.values {
         let [memory, disk, reclaimable] =
             [values.memory_bytes, values.disk_bytes, values.reclaimable_bytes].map(bytes_for_people);
         let line = format!(
@@ -172,15 +223,13 @@ fn print_tree_notes(raw: &serde_json::Value, out: &mut dyn Write) -> std::io::Re
         );
         writeln!(out, "{}", on_one_line(&line))?;
     }
-    let caches = BTreeMap::<String, BTreeMap<String, u64>>::deserialize(&raw["evicting_sites"]);
-    for (tree, budgets) in caches.unwrap_or_default() {
+    for (tree, budgets) in &detailed.evicting_sites {
         for (site, budget) in budgets {
-            let line = format!("{site} evicts keys of tree {tree} above {}", bytes_for_people(budget));
+            let line = format!("{site} evicts keys of tree {tree} above {}", bytes_for_people(*budget));
             writeln!(out, "{}", on_one_line(&line))?;
         }
     }
-    let awaited = BTreeMap::<String, Vec<String>>::deserialize(&raw["awaited_upgrades"]).unwrap_or_default();
-    for (tree, sites) in awaited {
+    for (tree, sites) in &detailed.awaited_upgrades {
         let line = format!(
             "tree {tree} merges deadlines once these sites are upgraded and connected: {}",
             sites.join(", ")
@@ -290,18 +339,25 @@ fn is_shared(tree: &TreeStatus) -> bool {
     tree.stable.len() > 1 || tree.stable.values().any(|stable| stable.held_by.is_some())
 }
 
-/// Builds the table of stable frontiers.
-fn stable_table(trees: &[TreeStatus]) -> Table {
-    let mut table = Table::new(["WRITES OF", "TREE", "STABLE", "HELD BACK BY"]);
+/// Builds the table of the stable frontiers that lag, or of all. Returns `None` if it would be empty.
+fn stable_table(trees: &[TreeStatus], is_full: bool) -> Option<Table> {
+    let mut table = None;
     for tree in trees.iter().filter(|tree| is_shared(tree)) {
         for (origin, stable) in &tree.stable {
+            let lacks_report =
+                stable.held_by.as_ref().is_some_and(|site| tree.sites_without_report.contains(site));
+            if !is_full && !lacks_report && stable.age_seconds < summary::NOTABLE_LAG_SECONDS {
+                continue;
+            }
             let (state, site) = match &stable.held_by {
                 None => ("all".to_owned(), "-".to_owned()),
                 Some(site) => {
-                    let note = if tree.sites_without_report.contains(site) { " (no report yet)" } else { "" };
+                    let note = if lacks_report { " (no report yet)" } else { "" };
                     (format!("{} behind", seconds_for_people(stable.age_seconds)), format!("{site}{note}"))
                 }
             };
+            let table =
+                table.get_or_insert_with(|| Table::new(["WRITES OF", "TREE", "STABLE", "HELD BACK BY"]));
             table.row([origin.clone(), tree.name.clone(), state, site]);
         }
     }
@@ -459,9 +515,9 @@ mod tests {
         let mut problems =
             ["a", "b", "c", "d"].map(|tree| problem(problem_kinds::WRITES_DROPPED, tree)).to_vec();
         problems.push(problem(problem_kinds::DEAD_LETTERS, "e"));
-        let raw = serde_json::json!({ "problems": problems });
-        assert_eq!(notices(&raw, false), ["a", "b", "c", "d"]);
-        assert_eq!(notices(&raw, true), ["a", "b", "c", "and 1 more of the same kinds"]);
+        problems[0].blocks_readiness = true;
+        assert_eq!(notices(&problems, false), ["a", "b", "c", "d"]);
+        assert_eq!(notices(&problems, true), ["a", "b", "c", "and 1 more of the same kinds"]);
     }
 
     #[test]

@@ -5,6 +5,8 @@ use std::path::Path;
 use tidewire_core::limits::MemoryBound;
 use tidewire_core::metrics::Metrics;
 
+use crate::status::MemoryStatus;
+
 /// Returns 90% of the memory available to this process, from its control group or the machine, or `None` if neither is
 /// known.
 #[cfg(any(test, feature = "server"))]
@@ -40,6 +42,14 @@ pub(crate) fn buffer_bytes(bound: &MemoryBound, usual: u64, divisor: u64) -> u64
         0 => usual,
         most => usual.min((most / divisor).max(MIN_BYTES)),
     }
+}
+
+/// Returns the usage and the limit, or `None` if the usage cannot be measured.
+pub(crate) fn status(bound: &MemoryBound) -> Option<MemoryStatus> {
+    Some(MemoryStatus {
+        used_bytes: bound.usage()?,
+        limit_bytes: Some(bound.most()).filter(|most| *most > 0),
+    })
 }
 
 fn available_bytes() -> Option<u64> {

@@ -23,6 +23,7 @@ mod sources;
 mod stable;
 mod tombstones;
 mod values;
+mod vitals;
 mod waiting;
 
 use std::collections::BTreeMap;
@@ -52,6 +53,7 @@ pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, Sna
 pub use tidewire_core::wal::{Bounds, LogSaturation};
 pub use tombstones::DeadStatus;
 pub use values::ValueStatus;
+pub use vitals::{BackupStatus, LatencyStatus, MemoryStatus};
 pub use waiting::{ComesFrom, WaitingPins, WaitingStatus, WaitsFor};
 
 use crate::config::{Peer, TreeConfig};

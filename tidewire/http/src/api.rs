@@ -17,6 +17,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Tree;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 
 use super::access::authorize;
 use super::body::discard;
@@ -33,7 +34,7 @@ use super::path::Resource;
 use super::preconditions::{check_guarantees, check_write, host_of, special};
 use super::query::Query;
 use super::server::request_line::TruncatedTarget;
-use super::streams::{PUBLIC_KEYS, serve_webhooks};
+use super::streams::{PUBLIC_KEYS, is_reserved, serve_webhooks};
 use super::ui::{Ui, check_page};
 
 /// The header that controls which pages may embed a response.
@@ -195,7 +196,12 @@ impl Api {
         }
         // Found before the read, because a site may catch up while it reads.
         let gaps = self.gaps(&resource, caller, parts);
-        let mut response = self.respond(resource, caller, parts, special, body).await?;
+        let began = is_timed(&resource, query).then(Instant::now);
+        let result = self.respond(resource, caller, parts, special, body).await;
+        if let Some((began, latencies)) = began.zip(self.site.latencies()) {
+            latencies.http.record(began);
+        }
+        let mut response = result?;
         if let Some(gaps) = gaps {
             response.headers_mut().insert(INCOMPLETE, gaps);
         }
@@ -385,6 +391,23 @@ pub(super) fn preflight_of(parts: &Parts, config: &HttpConfig) -> Option<Respons
         answer.headers_mut().insert(ALLOW, allowed(methods));
         Some(answer)
     })
+}
+
+/// Returns whether a request counts towards the latency in the status. Probes would dilute it, and long polls, claims and
+/// work on a whole tree take long by design.
+fn is_timed(resource: &Resource, query: Option<&str>) -> bool {
+    match resource {
+        Resource::Key(..)
+        | Resource::Keys(_)
+        | Resource::Elements(..)
+        | Resource::Batch(_)
+        | Resource::CrossTreeBatch
+        | Resource::Sagas(_) => true,
+        Resource::Stream(_, path) => {
+            !is_reserved(path) && !query.unwrap_or_default().split('&').any(|part| part.starts_with("live="))
+        }
+        _ => false,
+    }
 }
 
 /// Returns whether a request is a write whose handler reads no body. Admin commands check their own.

@@ -1,4 +1,4 @@
-//! `status` on a site with many trees.
+//! What `status` shows first, and what it summarizes.
 
 use super::eventually;
 use super::server::Server;
@@ -23,4 +23,36 @@ fn the_status_of_many_trees_starts_with_the_problems_and_is_short() {
     let json: serde_json::Value =
         serde_json::from_str(&server.tidewire(&["status", "--json"]).1).expect("JSON");
     assert_eq!(json["trees"].as_array().map(Vec::len), Some(25));
+}
+
+#[test]
+fn broken_links_come_first_and_working_ones_share_a_line() {
+    let [a, _b, mut c] = Server::mesh(["a", "b", "c"]);
+    let shown = |line: &str| {
+        eventually(line, 60, || Some(a.tidewire(&["status"]).1).filter(|text| text.contains(line)))
+    };
+    assert!(!shown("4 links caught up with b, c").contains("DIRECTION"));
+    c.kill();
+    let text = shown("2 links caught up with b ");
+    assert!(text.contains("\nc ") && !text.contains("\nb "), "{text}");
+    let full = a.tidewire(&["status", "--full"]).1;
+    assert!(full.find("\nc ") < full.find("\nb "), "{full}");
+}
+
+#[test]
+fn the_status_shows_memory_and_the_latency_of_requests_that_do_not_wait() {
+    let mut server = Server::new("a");
+    server.configure(&[], "max_memory_bytes = '2GiB'");
+    server.start();
+    assert!(server.api().wrote("k", "v"));
+    for path in ["/healthz", "/v1/status", "/v1/stream/s?offset=-1&live=long-poll", "/v1/stream/s"] {
+        server.api().admin("GET", path);
+    }
+    // Without a place for backups, these requests are mistakes.
+    for _ in 0..3 {
+        assert_ne!(server.tidewire(&["backup"]).0, Some(0));
+    }
+    let text = server.tidewire(&["status"]).1;
+    assert!(text.contains(" of 2.0 GiB (") && text.contains("(2 http requests"), "{text}");
+    assert!(text.contains("health ok") && !text.contains("backup"), "{text}");
 }

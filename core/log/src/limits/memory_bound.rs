@@ -84,10 +84,16 @@ impl MemoryBound {
         self.most.store(wanted.most(), Ordering::Relaxed);
     }
 
+    /// Returns the memory usage of the process in bytes, if it is known. Unlike [`look`](Self::look), this has no effect
+    /// on which writes are rejected.
+    pub fn usage(&self) -> Option<u64> {
+        self.usage.get().and_then(|usage| usage())
+    }
+
     /// Measures and returns the memory usage of the process in bytes.
     pub fn look(&self) -> u64 {
         self.taken.store(0, Ordering::Relaxed);
-        let used = self.usage.get().and_then(|usage| usage()).unwrap_or(0);
+        let used = self.usage().unwrap_or(0);
         self.used.store(used, Ordering::Relaxed);
         used
     }

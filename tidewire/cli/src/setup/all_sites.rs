@@ -14,7 +14,7 @@ use super::survey::{SiteReport, Survey, SurveyDepth};
 use crate::client::{Connection, Profile};
 use crate::table::{Table, counted};
 
-/// Prints one line for each site, followed by the problems.
+/// Prints one line for each site, followed by the problems and notices.
 pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let survey = Survey::take(&Profile::required_by("--all")?, connection, SurveyDepth::Status);
     if connection.json {
@@ -43,6 +43,9 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     }
     for (site, failure) in &survey.failures {
         writeln!(out, "! {}: {failure}", site.name)?;
+    }
+    for notice in super::findings::notices(&survey) {
+        writeln!(out, "note: {}", on_one_line(&notice))?;
     }
     verdict(&survey, "cannot read the status of")
 }

@@ -21,13 +21,13 @@ pub struct DoctorArgs {
 pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let profile = Profile::required_by("doctor")?;
     let survey = Survey::take(&profile, &Connection::default(), SurveyDepth::Trees);
-    let findings = findings::all(&profile, &survey);
+    let (findings, notices) = (findings::all(&profile, &survey), findings::notices(&survey));
     let checked: Vec<&str> = survey.reports.iter().map(|report| report.site.name.as_str()).collect();
     if args.json {
         writeln!(
             out,
             "{}",
-            serde_json::json!({"checked": checked, "retired": survey.retired, "findings": findings})
+            serde_json::json!({"checked": checked, "retired": survey.retired, "findings": findings, "notices": notices})
         )?;
     } else {
         for name in &survey.retired {
@@ -35,6 +35,9 @@ pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailu
         }
         for finding in &findings {
             writeln!(out, "! {}\n  fix: {}", on_one_line(&finding.problem), on_one_line(&finding.fix))?;
+        }
+        for notice in &notices {
+            writeln!(out, "note: {}", on_one_line(notice))?;
         }
         if findings.is_empty() && !checked.is_empty() {
             writeln!(out, "no problems found on {}", checked.join(", "))?;

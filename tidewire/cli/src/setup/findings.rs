@@ -1,6 +1,7 @@
 //! Compares the reports of all sites, and says how to fix each difference. Does no I/O.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 use tidewire_cluster::config::{ByteSize, Forward, Peer, TreeConfig};
@@ -43,6 +44,21 @@ pub(super) fn all(profile: &Profile, survey: &Survey) -> Vec<Finding> {
     findings.extend(clock_differences(survey));
     findings.extend(survey.reports.iter().flat_map(|report| own_problems(profile, report)));
     findings
+}
+
+/// Returns one line for each site that has notices. It quotes the one that keeps the site from being ready, or else the first.
+pub(super) fn notices(survey: &Survey) -> Vec<String> {
+    let describe = |SiteReport { site, detailed, .. }: &SiteReport| {
+        let notices = detailed.problems.iter().filter(|problem| problem.severity == ProblemSeverity::Notice);
+        let first = notices.clone().min_by_key(|notice| !notice.blocks_readiness)?;
+        let (name, state) = (&site.name, if first.blocks_readiness { " is not ready" } else { "" });
+        let more = match notices.count() - 1 {
+            0 => String::new(),
+            others => format!(" (and {others} more: tidewire status --at {name})"),
+        };
+        Some(format!("{name}{state}: {}{more}", first.description))
+    };
+    survey.reports.iter().filter_map(describe).collect()
 }
 
 fn unreadable(profile: &Profile, survey: &Survey, site: &ProfileSite, failure: &CommandFailure) -> Finding {
@@ -340,7 +356,7 @@ fn clock_differences(survey: &Survey) -> Vec<Finding> {
     findings
 }
 
-/// Returns the site's first expiring certificate, and the first of its other health problems.
+/// Returns the site's first expiring certificate, and its first health problem of each other kind.
 fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
     let site = &report.site;
     let problems =
@@ -359,7 +375,8 @@ fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
             renewal(profile, &site.name, ""),
         )
     });
-    let health = others.first().map(|problem| {
+    let mut kinds = BTreeSet::new();
+    let health = others.into_iter().filter(|problem| kinds.insert(problem.kind.clone())).map(|problem| {
         let fix = health_fix(problem, &site.name);
         Finding::new("health", site, &format!("reports: {}", problem.description), fix)
     });

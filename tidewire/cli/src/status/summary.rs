@@ -1,14 +1,13 @@
-//! Shortens the status of a site with many trees to totals and the trees that need attention.
+//! Shortens a status to totals, and the links and trees that need attention.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use serde::Deserialize;
-use serde_json::Value;
-use tidewire_cluster::status::{HealthProblem, PeerStatus, Status, TreeStatus};
+use tidewire_cluster::status::{DetailedStatus, HealthProblem, PeerState, PeerStatus, TreeStatus};
+use tidewire_cluster::terminal::on_one_line;
 use tidewire_core::small_map::SmallMap;
 
-use super::has_open_batches;
+use super::{has_open_batches, peers_table};
 use crate::table::{bytes_for_people, counted};
 
 /// The number of trees up to which the status is complete.
@@ -17,11 +16,15 @@ pub(super) const MANY_TREES: usize = 20;
 const LISTED_TREES: usize = 10;
 /// The number of problems of each kind that a summary lists.
 const LISTED_PROBLEMS: usize = 3;
+/// The number of trees that a row of joined links names.
+const NAMED_TREES: usize = 3;
+/// A shorter lag is normal under load.
+pub(super) const NOTABLE_LAG_SECONDS: u64 = 5;
 
-/// Removes most trees from a status and its JSON, and returns the lines that stand for them.
-pub(super) fn shorten(status: &mut Status, raw: &mut Value) -> String {
-    let problems = Vec::<HealthProblem>::deserialize(&raw["problems"]).unwrap_or_default();
-    shorten_reasons(&mut status.health.reasons, &problems);
+/// Removes most trees from a status, and returns the lines that stand for them.
+pub(super) fn shorten(detailed: &mut DetailedStatus) -> String {
+    let DetailedStatus { status, problems, .. } = detailed;
+    shorten_reasons(&mut status.health.reasons, problems);
     let mut counts = SmallMap::<&str, usize>::new();
     for tree in problems.iter().filter_map(|problem| problem.subject.tree.as_deref()) {
         *counts.entry(tree).or_default() += 1;
@@ -39,16 +42,8 @@ pub(super) fn shorten(status: &mut Status, raw: &mut Value) -> String {
         trees.iter().filter(|tree| urgency(tree) > 0).count(),
     );
     trees.sort_by_key(|tree| Reverse((urgency(tree), tree.entries)));
-    trees.truncate(LISTED_TREES);
-    let is_listed = |name: &str| trees.iter().any(|tree| tree.name == name);
-    if let Some(Value::Array(homes)) = raw.get_mut("homes") {
-        homes.retain(|home| home["tree"].as_str().is_some_and(is_listed));
-    }
-    for field in ["values", "evicting_sites", "awaited_upgrades"] {
-        if let Some(Value::Object(by_tree)) = raw.get_mut(field) {
-            by_tree.retain(|tree, _| is_listed(tree));
-        }
-    }
+    let listed: BTreeSet<String> = trees.iter().take(LISTED_TREES).map(|tree| tree.name.clone()).collect();
+    detailed.retain_trees(&|tree| listed.contains(tree));
     totals
 }
 
@@ -77,19 +72,46 @@ pub(super) fn shorten_reasons(reasons: &mut Vec<String>, problems: &[HealthProbl
     }
 }
 
-/// Joins the links that have the same peer, direction and state. The result has the reason of the first one.
-pub(super) fn joined_links(links: &[PeerStatus]) -> Vec<PeerStatus> {
-    let mut joined: Vec<(PeerStatus, u64)> = Vec::new();
-    for link in links {
+/// Returns a table of the links that are broken, lag or use a mailbox, and one line for all others.
+pub(super) fn links(links: &[PeerStatus], has_many_trees: bool) -> String {
+    let (healthy, notable): (Vec<_>, Vec<_>) = links.iter().partition(|link| {
+        let keeps_up = link.state == PeerState::Streaming && link.lag.seconds < NOTABLE_LAG_SECONDS as f64;
+        (keeps_up || link.state == PeerState::CaughtUp) && link.mailbox.is_none() && link.reason.is_none()
+    });
+    let table =
+        (!notable.is_empty()).then(|| peers_table(&joined_links(&notable, has_many_trees)).to_string());
+    let line = (!healthy.is_empty()).then(|| {
+        let peers: BTreeSet<&str> = healthy.iter().map(|link| link.id.as_str()).collect();
+        let is_idle = healthy.iter().all(|link| link.state == PeerState::CaughtUp);
+        format!(
+            "{} {} with {} (--full lists every link)\n",
+            counted(healthy.len() as u64, "link"),
+            if is_idle { "caught up" } else { "keeping up" },
+            on_one_line(&Vec::from_iter(peers).join(", "))
+        )
+    });
+    table.into_iter().chain(line).collect()
+}
+
+/// Joins the links that differ only in their tree and lag. With many trees, their reasons and bundles may differ too, and
+/// the result has the first reason.
+fn joined_links(links: &[&PeerStatus], has_many_trees: bool) -> Vec<PeerStatus> {
+    let mut joined: Vec<(PeerStatus, usize)> = Vec::new();
+    for &link in links {
         let alike = joined.iter_mut().find(|(first, _)| {
-            first.id == link.id && first.direction == link.direction && first.state == link.state
+            (&first.id, first.direction, first.state) == (&link.id, link.direction, link.state)
+                && (has_many_trees || first.reason == link.reason && link.mailbox.is_none())
         });
         let Some((first, count)) = alike else {
             joined.push((link.clone(), 1));
             continue;
         };
         *count += 1;
-        first.tree = counted(*count, "tree");
+        first.tree = if *count > NAMED_TREES {
+            format!("{count} trees")
+        } else {
+            format!("{}, {}", first.tree, link.tree)
+        };
         first.lag.entries += link.lag.entries;
         first.lag.bytes += link.lag.bytes;
         first.lag.seconds = first.lag.seconds.max(link.lag.seconds);

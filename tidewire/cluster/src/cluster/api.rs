@@ -31,6 +31,7 @@ use crate::admin::trees::{self, ChangedTree, CreatedTree, DeletedTree, TreeList}
 use crate::config::{ConfigError, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::client_links::ClientLinks;
+use crate::frontend::latency::RequestLatencies;
 use crate::frontend::site::Site;
 use crate::retirement::{ReturnMode, ReturnSummary};
 use crate::status::{DetailedStatus, HomeMove, Member, PeerSource, Readiness, Status};
@@ -220,6 +221,10 @@ impl Site for Cluster {
 
     fn memory_limit(&self) -> Option<u64> {
         Some(self.0.limits.memory.most())
+    }
+
+    fn latencies(&self) -> Option<&RequestLatencies> {
+        Some(&self.0.latencies)
     }
 
     fn count_abandoned_connection(&self, has_request: bool) {

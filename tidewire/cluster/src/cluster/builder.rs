@@ -395,6 +395,8 @@ impl ClusterBuilder {
             certificates,
             #[cfg(feature = "server")]
             backups: BackupJobs::default(),
+            #[cfg(feature = "server")]
+            latencies: crate::frontend::latency::RequestLatencies::default(),
             restored: RestoreState::default(),
             rejoin: Rejoin::new(self.rejoin && tenure.is_none()),
             retirements: Retirements::default(),

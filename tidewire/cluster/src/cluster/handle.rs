@@ -108,6 +108,8 @@ pub(super) struct Inner {
     pub(super) certificates: CertificateWatch,
     #[cfg(feature = "server")]
     pub(super) backups: BackupJobs,
+    #[cfg(feature = "server")]
+    pub(super) latencies: crate::frontend::latency::RequestLatencies,
     pub(super) restored: RestoreState,
     pub(super) rejoin: Rejoin,
     pub(super) retirements: Retirements,

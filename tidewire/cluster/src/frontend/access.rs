@@ -102,33 +102,8 @@ impl Caller<'_> {
 
     /// Removes everything from a status that could name a tree outside the caller's access.
     pub fn narrow(&self, detailed: &mut DetailedStatus) {
-        let DetailedStatus { status, problems, homes, awaited_upgrades, evicting_sites, values, .. } =
-            detailed;
         if self.is_limited() {
-            status.trees.retain(|tree| self.sees(&tree.name));
-            for tree in &mut status.trees {
-                tree.held_parts.retain(|held| self.sees(&held.partner));
-                tree.sagas.retain(|saga| saga.trees.iter().all(|name| self.sees(name)));
-                if let Some(cause) = &mut tree.stuck_batch {
-                    "the cause is shown only with a token for all trees".clone_into(cause);
-                }
-            }
-            status.peers.retain(|peer| self.sees(&peer.tree));
-            status.sinks.retain(|sink| self.sees(&sink.tree));
-            status.sources.retain(|source| self.sees(&source.tree));
-            homes.retain(|home| self.sees(&home.tree));
-            status.members.clear();
-            detailed.settings = None;
-            detailed.joined_peers.clear();
-            detailed.sink_streams.retain(|tree, _| self.sees(tree));
-            status.node = None;
-            status.last_shutdown = None;
-            status.listen.refused.clear();
-            status.health.reasons.clear();
-            problems.clear();
-            evicting_sites.retain(|tree, _| self.sees(tree));
-            values.retain(|tree, _| self.sees(tree));
-            awaited_upgrades.retain(|tree, _| self.sees(tree));
+            detailed.restrict_to(&|tree| self.sees(tree));
         }
     }
 }

@@ -14,6 +14,7 @@ pub mod admin_command;
 pub mod client_links;
 pub mod connection_budget;
 pub mod drain;
+pub mod latency;
 pub mod listener;
 pub mod site;
 pub mod tls;

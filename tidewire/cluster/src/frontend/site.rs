@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
 use super::client_links::ClientLinks;
+use super::latency::RequestLatencies;
 use crate::retirement::{ReturnMode, ReturnSummary};
 use crate::status::{DetailedStatus, HomeMove, Readiness, Status};
 use crate::trace::KeyTrace;
@@ -191,6 +192,12 @@ pub trait Site: Send + Sync + 'static {
     /// Returns the current memory limit in bytes, or `None` if the site does not report one.
     #[doc(hidden)]
     fn memory_limit(&self) -> Option<u64> {
+        None
+    }
+
+    /// Returns where the servers record the durations of requests, or `None` if the site does not report them.
+    #[doc(hidden)]
+    fn latencies(&self) -> Option<&RequestLatencies> {
         None
     }
 

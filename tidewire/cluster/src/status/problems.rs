@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Health, HealthProblem, HealthState, HomeStatus, ProblemSeverity, SharedSettings, Status, ValueStatus,
+    BackupStatus, Health, HealthProblem, HealthState, HomeStatus, LatencyStatus, MemoryStatus,
+    ProblemSeverity, SharedSettings, Status, ValueStatus,
 };
 
 /// A [`Status`] with the problems from which its health is derived, as returned by
@@ -43,6 +44,15 @@ pub struct DetailedStatus {
     /// The peers that have answered this site since they were added, including before a restart. Sorted by name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub joined_peers: Vec<String>,
+    /// The memory of the process, if it is measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory: Option<MemoryStatus>,
+    /// The latest backups, if the site has a place for them or has made any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
+    /// The latency of recent requests, for each of the protocols `http` and `redis` that has had any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub latency: BTreeMap<String, LatencyStatus>,
 }
 
 impl DetailedStatus {
@@ -59,7 +69,45 @@ impl DetailedStatus {
             evicting_sites: BTreeMap::new(),
             sink_streams: BTreeMap::new(),
             values: BTreeMap::new(),
+            memory: None,
+            backup: None,
+            latency: BTreeMap::new(),
         }
+    }
+
+    /// Keeps only the chosen trees and their details. Links, sinks, sources and problems stay.
+    pub fn retain_trees(&mut self, is_kept: &dyn Fn(&str) -> bool) {
+        self.status.trees.retain(|tree| is_kept(&tree.name));
+        self.homes.retain(|home| is_kept(&home.tree));
+        self.awaited_upgrades.retain(|tree, _| is_kept(tree));
+        self.evicting_sites.retain(|tree, _| is_kept(tree));
+        self.sink_streams.retain(|tree, _| is_kept(tree));
+        self.values.retain(|tree, _| is_kept(tree));
+    }
+
+    /// Removes everything that a caller who sees only some trees must not learn.
+    #[cfg(feature = "server")]
+    pub(crate) fn restrict_to(&mut self, sees: &dyn Fn(&str) -> bool) {
+        self.retain_trees(sees);
+        (self.settings, self.memory, self.backup) = (None, None, None);
+        self.joined_peers.clear();
+        self.latency.clear();
+        self.problems.clear();
+        let status = &mut self.status;
+        for tree in &mut status.trees {
+            tree.held_parts.retain(|held| sees(&held.partner));
+            tree.sagas.retain(|saga| saga.trees.iter().all(|name| sees(name)));
+            if let Some(cause) = &mut tree.stuck_batch {
+                "the cause is shown only with a token for all trees".clone_into(cause);
+            }
+        }
+        status.peers.retain(|peer| sees(&peer.tree));
+        status.sinks.retain(|sink| sees(&sink.tree));
+        status.sources.retain(|source| sees(&source.tree));
+        (status.node, status.last_shutdown) = (None, None);
+        status.members.clear();
+        status.listen.refused.clear();
+        status.health.reasons.clear();
     }
 }
 

@@ -28,7 +28,7 @@ pub(super) use subscriptions::may_show_a_claim;
 use tidewire_cluster::stream_content::{OCTETS, essence, is_json};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{StreamInfo, StreamOptions, StreamPosition, Tree};
-pub(super) use urls::stream_path;
+pub(super) use urls::{is_reserved, stream_path};
 pub use webhooks::WebhookConfig;
 pub(super) use webhooks::{PUBLIC_KEYS, serve_webhooks};
 
@@ -65,11 +65,11 @@ impl Api {
         parts: &Parts,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        let is_trim = parts.method == Method::DELETE && !urls::is_reserved(path);
+        let is_trim = parts.method == Method::DELETE && !is_reserved(path);
         if !parts.method.is_safe() && !is_trim {
             Query::parse(parts.uri.query(), &[])?;
         }
-        if urls::is_reserved(path) {
+        if is_reserved(path) {
             return self.subscription(tree, path, parts, body).await;
         }
         let stream = tree.stream(stream_path(tree, path)?);

@@ -19,7 +19,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use self::executor::{BlockedCommand, Executor, Progress};
 use self::input::InputBuffer;
@@ -72,6 +72,8 @@ pub(crate) struct Connection {
     executor: Executor,
     /// How many bytes of the buffered replies have been sent.
     sent: usize,
+    /// When the current batch of commands began. The time up to the end of a blocking command does not count.
+    began: Option<Instant>,
 }
 
 impl Connection {
@@ -83,6 +85,7 @@ impl Connection {
             parser: RequestParser::default(),
             executor: Executor::new(session, protocol),
             sent: 0,
+            began: None,
         }
     }
 
@@ -98,6 +101,12 @@ impl Connection {
                 return Box::pin(self.pass_on(*moved, close)).await;
             }
             self.commit(close).await?;
+            if let Some(began) = self.began.take()
+                && let Some(latencies) =
+                    self.executor.session.server.open.get().and_then(|open| open.site.latencies())
+            {
+                latencies.redis.record(began);
+            }
             if self.executor.session.subscriptions.is_some() {
                 self.deliver_messages().await?;
             }
@@ -134,6 +143,7 @@ impl Connection {
                     break;
                 }
             };
+            self.began.get_or_insert_with(Instant::now);
             if let Some(error) = self.parser.take_refusal() {
                 self.commit(close).await?;
                 if close.is_set() {
@@ -275,6 +285,7 @@ impl Connection {
     async fn wait_for(&mut self, mut blocked: BlockedCommand, close: &CloseRequest) {
         let server = self.executor.session.server.clone();
         let is_blocked = blocked.command.has(flags::BLOCKING);
+        self.began.take_if(|_| is_blocked);
         let _counted = is_blocked.then(|| Counted::new(&server.blocked_clients));
         let result = poll_fn(|cx| {
             // A disconnect shows only after all earlier input, so a client that fills the buffer is given up too.

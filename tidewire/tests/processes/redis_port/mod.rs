@@ -108,6 +108,12 @@ fn bad_redis_input_harms_only_its_connection_and_shutdown_closes_the_others() {
     server.await_metric("tidewire_redis_commands_total", 10);
     server.await_metric("tidewire_redis_connections", 1);
     assert!(server.tidewire(&["status"]).1.contains(&format!("redis 127.0.0.1:{port}  connections 1")));
+    let timed =
+        || server.api().json("/v1/status").expect("a status")["latency"]["redis"]["requests"].as_u64();
+    let before = timed().expect("commands were timed");
+    client.call("BLPOP nothing 0.01");
+    client.call("GET k");
+    assert_eq!(timed(), Some(before + 1), "a blocking command does not count");
 
     let (rival, mut command) = (Server::new("b"), Command::new(env!("CARGO_BIN_EXE_tidewire")));
     command

@@ -65,6 +65,19 @@ fn doctor_finds_each_mistake_and_its_commands_fix_them() {
     operator.until("tidewire doctor || true", "b has no link to a, which is running");
 }
 
+#[test]
+fn doctor_reports_backups_that_cannot_even_start() {
+    let mut operator = Operator::new();
+    operator.run("tidewire init shop a=$a --tree t; start a");
+    operator.until("tidewire backup daily", "backed up");
+    operator.run(r"crash a; sed -i '/^dir = /d' machines/a/tidewire.toml; start a");
+    for _ in 0..2 {
+        operator.until("tidewire doctor", "no problems found");
+        operator.run("tidewire backup daily || true");
+    }
+    assert!(operator.finding("health", "a").contains("`tidewire backup daily`"));
+}
+
 /// Answers every request with the same JSON, until a client sends nothing.
 fn imitate(listener: &TcpListener, status: &Value) {
     let body = status.to_string();

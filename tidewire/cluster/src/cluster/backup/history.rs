@@ -1,68 +1,118 @@
-//! [`BackupHistory`]: when the site was last backed up, and whether the last attempt failed. It is shown in the metrics.
-
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+//! [`BackupHistory`]: when the site was last backed up, and which attempts have failed. Health, the status and the metrics
+//! show it.
 
 use bytes::Bytes;
+use parking_lot::Mutex;
+use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::meta::MetaChange;
 
+use super::failures::BackupFailures;
 use crate::cluster::handle::Cluster;
+use crate::status::{BackupStatus, HealthProblem};
 
 /// The metadata key of the time at which the last complete backup began.
 const LAST_BACKUP: &str = "backup/last";
-/// The metadata key that is present while the last attempt has failed.
+/// The metadata key of the [`BackupFailures`], while there are any.
 pub(super) const FAILING_KEY: &str = "backup/failing";
 /// The metadata key of the time from which the age counts if attempts have failed before any backup was complete.
 const AWAITED_SINCE: &str = "backup/awaited";
 
 #[derive(Default)]
 pub(super) struct BackupHistory {
-    /// The time from which the age counts, in milliseconds since the Unix epoch. Zero before the first attempt.
-    last_began_ms: AtomicU64,
-    is_failing: AtomicBool,
+    outcomes: Mutex<BackupOutcomes>,
+    /// Held from a change until it is stored, because backups of different names may end at the same time.
+    storing: tokio::sync::Mutex<()>,
+}
+
+/// The values of the three metadata keys. Times are in milliseconds since the Unix epoch.
+#[derive(Clone, Default)]
+struct BackupOutcomes {
+    last_ms: Option<u64>,
+    awaited_since_ms: Option<u64>,
+    failures: BackupFailures,
+}
+
+impl BackupOutcomes {
+    fn changes(&self) -> Vec<MetaChange> {
+        let decimal = |time: Option<u64>| time.map(|ms| Bytes::from(ms.to_string()));
+        let failures = Some(Bytes::from(self.failures.encode_to_vec())).filter(|bytes| !bytes.is_empty());
+        [
+            (LAST_BACKUP, decimal(self.last_ms)),
+            (AWAITED_SINCE, decimal(self.awaited_since_ms)),
+            (FAILING_KEY, failures),
+        ]
+        .map(|(key, value)| {
+            value.map_or_else(|| MetaChange::delete(key), |value| MetaChange::put(key, value))
+        })
+        .into()
+    }
 }
 
 impl Cluster {
-    /// Reads the time of the last backup and the outcome of the last attempt from the metadata.
+    /// Reads the time of the last backup and the failed attempts from the metadata.
     pub(in crate::cluster) async fn recall_last_backup(&self) -> Result<(), Error> {
-        let (meta, history) = (self.0.meta.store(), &self.0.backups.history);
-        let stored = meta.get(LAST_BACKUP).await?.or(meta.get(AWAITED_SINCE).await?);
-        let began_ms = stored.and_then(|text| std::str::from_utf8(&text).ok()?.parse().ok());
-        history.last_began_ms.fetch_max(began_ms.unwrap_or(0), Ordering::Relaxed);
-        history.is_failing.store(meta.get(FAILING_KEY).await?.is_some(), Ordering::Relaxed);
+        let meta = self.0.meta.store();
+        let time = |text: Bytes| std::str::from_utf8(&text).ok()?.parse::<u64>().ok();
+        let outcomes = BackupOutcomes {
+            last_ms: meta.get(LAST_BACKUP).await?.and_then(time),
+            awaited_since_ms: meta.get(AWAITED_SINCE).await?.and_then(time),
+            failures: meta
+                .get(FAILING_KEY)
+                .await?
+                .as_deref()
+                .map(BackupFailures::from_stored)
+                .unwrap_or_default(),
+        };
+        *self.0.backups.history.outcomes.lock() = outcomes;
         Ok(())
     }
 
-    /// Runs a backup, and records its outcome.
+    /// Runs the backup `name`, and records its outcome.
     pub(super) async fn record_backup<T>(
         &self,
+        name: &str,
         backup: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
         let (history, began_ms) = (&self.0.backups.history, self.0.clock.wall_millis());
         let result = backup.await;
-        history.is_failing.store(result.is_err(), Ordering::Relaxed);
-        let count_from = |key: &'static str, time_ms: u64| {
-            history.last_began_ms.store(time_ms, Ordering::Relaxed);
-            MetaChange::put(key, Bytes::from(time_ms.to_string()))
-        };
-        let changes = if result.is_ok() {
-            vec![
-                count_from(LAST_BACKUP, began_ms),
-                MetaChange::delete(FAILING_KEY),
-                MetaChange::delete(AWAITED_SINCE),
-            ]
-        } else if history.last_began_ms.load(Ordering::Relaxed) == 0 {
-            let uptime_ms = u64::try_from(self.0.started.elapsed().as_millis()).unwrap_or(u64::MAX);
-            let started_ms = self.0.clock.wall_millis().saturating_sub(uptime_ms);
-            vec![count_from(AWAITED_SINCE, started_ms), MetaChange::put(FAILING_KEY, Bytes::new())]
+        // On a site that has never had a place for backups, only the request was wrong.
+        if result.is_err() && self.backup_status().is_none() {
+            return result;
+        }
+        let _storing = history.storing.lock().await;
+        let mut outcomes = history.outcomes.lock().clone();
+        if let Err(error) = &result {
+            let now_ms = self.0.clock.wall_millis();
+            outcomes.failures.note_failure(name, &error.to_string(), now_ms);
+            if outcomes.last_ms.is_none() {
+                let uptime_ms = u64::try_from(self.0.started.elapsed().as_millis()).unwrap_or(u64::MAX);
+                outcomes.awaited_since_ms.get_or_insert(now_ms.saturating_sub(uptime_ms));
+            }
         } else {
-            vec![MetaChange::put(FAILING_KEY, Bytes::new())]
-        };
-        // This affects only the metrics after a restart, so it does not fail the backup.
+            outcomes.failures.note_success(name);
+            (outcomes.last_ms, outcomes.awaited_since_ms) = (Some(began_ms), None);
+        }
+        let changes = outcomes.changes();
+        *history.outcomes.lock() = outcomes;
+        // This affects only what the site reports after a restart, so it does not fail the backup.
         if let Err(error) = self.0.meta.store().commit(changes).await {
             tracing::warn!(%error, "cannot store the outcome of the backup");
         }
         result
+    }
+
+    pub(in crate::cluster) fn backup_problems(&self) -> Vec<HealthProblem> {
+        self.0.backups.history.outcomes.lock().failures.problems()
+    }
+
+    /// Returns `None` if the site has no place for backups, and has never made one.
+    pub(in crate::cluster) fn backup_status(&self) -> Option<BackupStatus> {
+        let (config, now_ms) = (self.0.config(), self.0.clock.wall_millis());
+        let outcomes = self.0.backups.history.outcomes.lock();
+        let age_seconds = outcomes.last_ms.map(|began_ms| now_ms.saturating_sub(began_ms) / 1_000);
+        (config.backup.dir.is_some() || config.backup.store.is_some() || age_seconds.is_some())
+            .then_some(BackupStatus { age_seconds, failures: outcomes.failures.in_a_row })
     }
 
     /// Updates the gauges about backups, if the site has a place for them.
@@ -78,11 +128,12 @@ impl Cluster {
             failing.clear();
             return;
         }
-        let seconds = match history.last_began_ms.load(Ordering::Relaxed) {
-            0 => self.0.started.elapsed().as_secs(),
-            began_ms => self.0.clock.wall_millis().saturating_sub(began_ms) / 1_000,
+        let outcomes = history.outcomes.lock();
+        let seconds = match outcomes.last_ms.or(outcomes.awaited_since_ms) {
+            None => self.0.started.elapsed().as_secs(),
+            Some(began_ms) => self.0.clock.wall_millis().saturating_sub(began_ms) / 1_000,
         };
         age.get_or_create(&Vec::new()).set(i64::try_from(seconds).unwrap_or(i64::MAX));
-        failing.get_or_create(&Vec::new()).set(i64::from(history.is_failing.load(Ordering::Relaxed)));
+        failing.get_or_create(&Vec::new()).set(i64::from(outcomes.failures.in_a_row > 0));
     }
 }

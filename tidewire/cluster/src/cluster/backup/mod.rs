@@ -11,6 +11,8 @@ mod catch_up;
 #[cfg(feature = "server")]
 mod directory_backup;
 #[cfg(feature = "server")]
+mod failures;
+#[cfg(feature = "server")]
 mod history;
 #[cfg(feature = "server")]
 mod jobs;

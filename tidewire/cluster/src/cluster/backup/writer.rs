@@ -57,7 +57,10 @@ impl Cluster {
         Box::pin(async move {
             // Apply the rules for tree names, so that the name cannot be a path.
             let name = TreeName::new(name)?.to_string();
-            let destination = self.backup_destination(&name)?;
+            let destination = match self.backup_destination(&name) {
+                Ok(destination) => destination,
+                Err(error) => return self.record_backup(&name, async { Err(error) }).await,
+            };
             let (job, assignment) = self.0.backups.assign(&name);
             let resumed = matches!(assignment, Assignment::Resume);
             if let Assignment::Run(earlier) = assignment {
@@ -65,7 +68,8 @@ impl Cluster {
                 self.0.tasks.spawn(format!("backup {name}"), async move {
                     let path = destination.location();
                     let backup = async {
-                        cluster.record_backup(cluster.write_backup(&name, destination)).await.inspect_err(|error| {
+                        let written = cluster.write_backup(&name, destination);
+                        cluster.record_backup(&name, written).await.inspect_err(|error| {
                             tracing::error!(%path, %error, "backup failed; the previous backup is intact");
                         })
                     };

@@ -72,6 +72,11 @@ impl Cluster {
             evicting_sites: self.evicting_sites(),
             sink_streams: self.sink_streams(),
             values: self.value_statuses(),
+            memory: crate::memory::status(&self.0.limits.memory),
+            #[cfg(feature = "server")]
+            backup: self.backup_status(),
+            #[cfg(feature = "server")]
+            latency: self.0.latencies.status(),
             ..DetailedStatus::new(status, problems)
         }
     }
@@ -198,6 +203,8 @@ impl Cluster {
             problems.extend(sources.iter().filter_map(paused_divergence));
             problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
+            #[cfg(feature = "server")]
+            problems.extend(self.backup_problems());
             problems.extend(self.comparison_problems());
             let redis = self.0.redis.lock().clone();
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));

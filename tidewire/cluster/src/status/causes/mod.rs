@@ -1,9 +1,11 @@
 //! The catalogue of the [`Cause`]s that a site reports. Later versions add more.
 
+pub(crate) mod backups;
+
 use super::Cause;
 
 /// The modules that declare causes.
-static MODULES: &[&[&Cause]] = &[];
+static MODULES: &[&[&Cause]] = &[backups::ALL];
 
 /// Returns every cause that this build knows.
 pub fn all() -> impl Iterator<Item = &'static Cause> {
