@@ -1,7 +1,7 @@
 // Injects one fault per test and checks that the Overview page names its cause without scrolling.
 
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -25,10 +25,10 @@ async function site(id) {
   return made;
 }
 
-/** The only card on the first screen. */
+/** The only card on the first screen. The node reports some faults only once they have lasted. */
 async function theCause(page) {
   const card = page.locator('.causes .card');
-  await card.first().waitFor();
+  await card.first().waitFor({ timeout: 90_000 });
   assert.equal(await card.count(), 1, await page.locator('.causes').innerText());
   assert.ok((await card.boundingBox()).y < 400, 'it is on the first screen');
   return card;
@@ -42,9 +42,7 @@ test('a link that was cut names the site behind it', async () => {
   await page.getByText('No problems').waitFor();
   wire.cut();
   await near.put('orders', 'order-1', 'paid');
-  const card = await theCause(page);
-  await card.getByRole('heading', { name: 'us-east is unreachable' }).waitFor();
-  await card.getByText('1 record behind (').waitFor();
+  await page.locator('.down').getByRole('row', { name: /^us-east orders connecting.*1 record behind/ }).waitFor();
   await picture(page, 'cut');
 });
 
@@ -55,8 +53,8 @@ test('a broker that is away is named with its sink', async () => {
   await near.put('orders', 'order-1', 'paid');
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: 'Sink to-kafka is not delivering' }).waitFor();
-  await card.getByText(broker).waitFor();
+  await card.getByRole('heading', { name: /^Sink .*: to-kafka/ }).waitFor();
+  await card.getByText(broker).first().waitFor();
 });
 
 test('a file that cannot be written names the sink', async () => {
@@ -67,7 +65,7 @@ test('a file that cannot be written names the sink', async () => {
   await near.put('orders', 'order-1', 'paid');
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  assert.match(await card.getByRole('heading').innerText(), /^Sink to-file /);
+  assert.match(await card.getByRole('heading').innerText(), /^Sink .*: to-file/);
   assert.ok((await card.innerText()).includes(file), 'with the reason of the destination');
   await picture(page, 'sink');
 });
@@ -80,9 +78,7 @@ test('a peer that is gone and holds a gigabyte of the log is named with what it 
   const value = 'x'.repeat(1_000_000);
   for (let number = 0; number < 1_000; number += 1) await near.put('orders', `order-${number % 10}`, value);
   const { page } = await openPage(browser, near.url);
-  const card = await theCause(page);
-  await card.getByRole('heading', { name: /^us-east is unreachable and is retaining 95\d MiB of log$/ }).waitFor();
-  await card.getByRole('button', { name: 'Seal site' }).click();
+  await page.locator('.down').getByRole('row', { name: /^us-east .* 95\d MiB/ }).getByRole('button', { name: 'Seal site' }).click();
   await page.getByText(`tidewire peers seal us-east --url ${near.url}`).waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Seal site' }).click();
   await page.getByText('Done.').waitFor();
@@ -101,8 +97,9 @@ test('a record that is refused is named by its origin, and can be given up', asy
   await until('it is set aside', async () => (await near.status()).peers.some((link) => link.dead_letters));
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: '1 record from us-east could not be applied' }).waitFor();
-  await card.getByRole('link', { name: /^Details/ }).click();
+  await card.getByRole('heading', { name: 'Dead letters: orders' }).waitFor();
+  await card.getByText('us-east').first().waitFor();
+  await page.getByRole('link', { name: 'Replication and delivery' }).click();
   const row = page.getByRole('row', { name: /large/ });
   await row.getByText('max_record_bytes').waitFor();
   await picture(page, 'letters');
@@ -124,7 +121,7 @@ test('a record that the destination of a sink refuses names the sink', async (co
   await near.put('orders', 'order-1', 'paid');
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: 'Sink to-shop has halted' }).waitFor();
+  await card.getByRole('heading', { name: 'Sink halted: to-shop' }).waitFor();
   assert.match(await card.innerText(), /422/);
   assert.equal(await page.locator('.map .destination').innerText(), `127.0.0.1:${port}`);
   assert.doesNotMatch(await page.locator('body').innerText(), /s3cret/);
@@ -155,6 +152,21 @@ test('a sink of stream items shows its patterns, and only a sink of keys offers 
     await letters.getByRole('button', { name: 'Drop' }).waitFor();
     assert.equal(await letters.getByRole('button', { name: 'Replay' }).count(), replays);
   }
+});
+
+test('backups that keep failing are shown with their cause, and can be accepted', async () => {
+  const near = await site('eu-west');
+  await near.start(`${ORDERS}[backup]\ndir = "${near.dir}/backups"\n`);
+  mkdirSync(join(near.dir, 'backups'), { recursive: true });
+  writeFileSync(join(near.dir, 'backups/daily'), '');
+  for (let attempt = 0; attempt < 2; attempt += 1) await fetch(`${near.url}/v1/admin/backup?name=daily`, { method: 'POST' });
+  const { page } = await openPage(browser, near.url);
+  const card = await theCause(page);
+  await card.getByText('tidewire problems explain backup.failing').waitFor();
+  await page.locator('.vitals').getByText('2 failed attempts').waitFor();
+  await card.getByRole('button', { name: 'Accept' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Accept' }).click();
+  await page.getByText('No problems').waitFor();
 });
 
 test('named readers that went away are shown with what they hold', async () => {

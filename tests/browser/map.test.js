@@ -51,7 +51,7 @@ test('the map of two sites shows a sink, the tables of a source, and the lag of 
   await sites[1].kill();
   await sites[0].put('orders', 'order-1', 'paid');
   await node(page, 'us-east').and(page.locator('.bad')).getByText(/records? behind/).waitFor();
-  await page.locator('button.danger', { hasText: 'Retire site' }).waitFor();
+  await page.locator('.down button.danger', { hasText: 'Retire site' }).waitFor();
   assert.equal(await page.locator('button.danger', { hasText: 'Reconnect' }).count(), 0);
 
   const tables = [{ name: 'public.orders', state: 'current' }, { name: 'public.items', state: 'copying', rows: 1200, estimated_rows: 5000 }];

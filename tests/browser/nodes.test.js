@@ -62,7 +62,7 @@ test('each problem of a node is listed once, and a missing standby is pointed ou
 
   Object.assign(status.node, { problems: [], standbys: [] });
   Object.assign(status, { health: { state: 'ok', reasons: [] }, problems: [] });
-  await page.getByRole('heading', { name: /has no standby/ }).waitFor();
+  await page.getByText('No standby').waitFor();
   assert.deepEqual(complaints, []);
   await context.close();
 });

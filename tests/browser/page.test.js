@@ -120,7 +120,7 @@ test('a sink shows where it writes', async () => {
 
 test('#/readers opens the Replication and delivery page', async () => {
   const { page, context } = await openPage(browser, `${site.url}/#/readers`);
-  await page.getByRole('heading', { name: 'Named readers' }).waitFor();
+  await page.getByRole('heading', { name: 'Sinks' }).waitFor();
   assert.equal(await page.locator('nav [aria-current]').innerText(), 'Replication and delivery');
   await context.close();
 });
@@ -261,7 +261,32 @@ test('the overview lists notices with their advice', async () => {
   const json = await (await fetch(`${site.url}/v1/status`)).json();
   json.problems = [{ kind: 'writes_dropped', severity: 'notice', subject: {}, description: 'writes were dropped', advice: 'repair the site' }];
   await page.route((url) => url.pathname === '/v1/status', (route) => route.fulfill({ json }));
-  await page.getByText('writes were dropped; repair the site').waitFor();
+  await page.locator('.notices').getByText('writes were dropped').waitFor();
+  await page.locator('.notices').getByText('repair the site').waitFor();
+  json.problems = [{ kind: 'catching_up', severity: 'notice', blocks_readiness: true, subject: {}, description: `up to ${BigInt(Date.now()) << 16n} ${MARKUP}` }];
+  await page.locator('.notices').getByText(/up to .*\d:\d\d\.\d{3} <img/).waitFor();
+  await page.locator('#state').getByText('Not ready').waitFor();
+  await context.close();
+});
+
+test('the overview shows memory and latency, and warns before a disk is full or a reader falls off', async () => {
+  await site.put('carts', 'timed', '1');
+  const [json, history] = [await site.status(), await (await fetch(`${site.url}/v1/status/history`)).json()];
+  json.trees[0].log.falls_off = [{ consumer: 'peer us-east', in_seconds: 7200, bytes: 9 }];
+  const { page, context } = await openPage(browser, 'about:blank');
+  await page.route('**/v1/status?*', (route) => route.fulfill({ json }));
+  await page.route('**/v1/status/history', (route) => route.fulfill({ json: { ...history, full_in_seconds: 10_800, free_bytes: 9 } }));
+  await page.goto(site.url);
+  for (const text of [/MiB of \d/, /s median/, 'in 3 h']) await page.locator('.vitals').getByText(text).waitFor();
+  await page.getByText('peer us-east falls off the log in 2 h').waitFor();
+  await context.close();
+});
+
+test('working links are folded into one line, and empty parts are left out', async () => {
+  const { page, context } = await openPage(browser, `${other.url}/#/delivery`);
+  await page.getByText('4 working links').click();
+  await page.getByRole('row', { name: /^eu-west carts outgoing/ }).waitFor();
+  assert.equal(await page.getByRole('heading', { name: /Sinks|Named readers|Dead letters/ }).count(), 0);
   await context.close();
 });
 

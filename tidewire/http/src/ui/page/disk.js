@@ -1,9 +1,9 @@
 // The Disk page: the size of each log, what retains it, and an estimate of when the disk will be full.
 
-import { growth, holders } from './causes.js';
+import { growth, holders } from './status.js';
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
-import { el, part, table } from './dom.js';
+import { el, figures, part, table } from './dom.js';
 import { collect, restartPeer, sealPeer } from './orders.js';
 import { stateOf } from './overview.js';
 import { shownState } from './topology.js';
@@ -37,7 +37,7 @@ function room(status, history) {
     ['Disk full (estimate)', forecast(history)],
   ];
   return part('room', 'Disk usage',
-    el('dl', { class: 'figures' }, facts.map(([name, value]) => el('div', null, el('dt', null, name), el('dd', null, value)))),
+    figures(facts),
     history?.all_trees && chart('Total log size', history.times_ms, history.all_trees.log_bytes, bytes));
 }
 

@@ -85,5 +85,9 @@ export const part = (name, title, ...children) =>
   el('section', { 'data-key': name, class: `part ${name}`, 'aria-labelledby': `h-${name}` },
     el('h2', { id: `h-${name}` }, title), children);
 
+/** Prominent figures, each given as a name, a value and an optional note. */
+export const figures = (all) => el('dl', { class: 'figures' }, all.filter(Boolean).map(([name, value, note]) =>
+  el('div', { 'data-key': name }, el('dt', null, name), el('dd', null, value, note && el('small', { class: 'quiet' }, note)))));
+
 /** A state as a word on its colour: good, busy, warn, bad or quiet. */
 export const badge = (level, text) => el('span', { class: `badge ${level}` }, text);

@@ -1,13 +1,13 @@
 // The dashboard's entry point: routes between pages, polls the node's status, and draws the header and footer.
 
-import { causes } from './causes.js';
 import { askForToken } from './dialog.js';
 import { badge, el, show } from './dom.js';
 import * as disk from './disk.js';
 import * as overview from './overview.js';
+import { problemGroups } from './problems.js';
 import * as readers from './readers.js';
 import * as records from './records.js';
-import { TREES, askConsumers, askJson, forgetToken, hasToken } from './server.js';
+import { askJson, forgetToken, hasToken } from './server.js';
 import * as trees from './trees.js';
 import { many, moment, sentence, span } from './words.js';
 
@@ -22,7 +22,7 @@ const PAGES = { '': overview, trees, records, delivery: readers, disk };
 const ALIASES = new Map([['readers', 'delivery']]);
 
 const place = (id) => document.getElementById(id);
-const data = { status: undefined, history: undefined, consumers: [], rates: new Map(), at: 0, trouble: '' };
+const data = { status: undefined, history: undefined, rates: new Map(), at: 0, trouble: '' };
 const samples = [];
 let page = { name: undefined };
 let timer;
@@ -58,7 +58,7 @@ function draw() {
 }
 
 function drawFrame() {
-  const { status, history, consumers, trouble } = data;
+  const { status, trouble } = data;
   show(place('nav'), Object.entries(PAGES).map(([name, { title }]) =>
     el('a', { href: `#/${name}`, 'aria-current': name === page.name ? 'page' : undefined }, title)));
   place('stale').hidden = !trouble;
@@ -67,13 +67,13 @@ function drawFrame() {
     show(place('stale'), `${trouble}${since} Retrying every ${span(EVERY / 1000)}.`);
   }
   if (!status) return;
-  const found = causes(status, history, consumers).filter(({ level }) => level !== 'quiet');
+  const found = problemGroups(status).alarms;
   document.title = `${found.length ? `(${found.length}) ` : ''}${status.cluster} \u00b7 Tidewire`;
   place('site').textContent = status.cluster;
-  const bad = status.health.state === 'failing' || found.some(({ level }) => level === 'bad');
   show(place('state'), trouble ? badge('bad', 'Not responding')
-    : found.length ? badge(bad ? 'bad' : 'warn', status.health.state === 'failing' ? 'Not accepting writes' : `Needs attention: ${found.length}`)
-      : badge('good', 'Healthy'));
+    : status.health.state === 'failing' ? badge('bad', 'Not accepting writes')
+      : found.length ? badge('warn', `Needs attention: ${found.length}`)
+        : overview.isReady(status) ? badge('good', 'Healthy') : badge('busy', 'Not ready'));
   show(place('foot'), `Tidewire ${status.version}, up for ${span(status.uptime_seconds)}. `,
     status.listen?.redis && `Redis clients connect to ${status.listen.redis} (${many(status.listen.redis_connections ?? 0, 'open connection')}). `,
     hasToken() && el('button', { type: 'button', onclick: () => { forgetToken(); location.reload(); } }, 'Sign out'));
@@ -111,7 +111,6 @@ async function poll() {
     const status = withoutRetired(await askJson('/v1/status?recent=true', { signal }));
     if (!data.history || Date.now() - askedHistory >= data.history.every_seconds * 1000) {
       data.history = await askJson('/v1/status/history', { signal });
-      data.consumers = (await askConsumers(status.trees.slice(0, TREES).map(({ name }) => name), signal)).found;
       askedHistory = Date.now();
     }
     Object.assign(data, { status, at: Date.now(), trouble: '' });

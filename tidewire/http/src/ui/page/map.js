@@ -26,9 +26,8 @@ export function mapPart(status) {
   const rest = Object.entries(MOST).filter(([kind, most]) => all[kind].length > most)
     .map(([kind, most]) => many(all[kind].length - most, `more ${kind.slice(0, -1)}`));
   const others = [...sites, ...sources, ...sinks];
-  return part('map', 'Map',
+  return others.length > 0 && part('map', 'Map',
     matchMedia(WIDE).matches ? drawing({ ...all, sites, sources, sinks }) : el('div', { class: 'nodes-list' }, box(all.here, true), others.map((place) => box(place))),
-    !others.length && el('p', { class: 'quiet' }, 'No peers, sources or sinks are configured.'),
     rest.length > 0 && el('p', null, el('a', { href: '#/delivery' }, rest.join(', '))));
 }
 

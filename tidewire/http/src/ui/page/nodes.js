@@ -50,6 +50,8 @@ export function nodesPart(node, problems, again) {
   return part('nodes', 'Nodes',
     table('The owner serves the site, and standbys forward requests to it', ['Node', 'Role', 'State', 'URL', 'Last seen', 'Actions'],
       rows, rows.map(([name]) => name)),
+    !standbys.length && el('p', null, badge('quiet', 'No standby'),
+      ' If the owner stops, the site is down until a node starts. A second node needs the same settings, and its own site.node and site.url.'),
     el('p', null, `The data is in store ${node.store} (`, el('code', null, visible(node.location)),
       `), at epoch ${count(node.epoch)}. A takeover would replay ${many(node.journal_slots, 'journal slot')} (${bytes(node.journal_bytes)}).`),
     phases.length > 0 && el('p', { class: 'quiet' },

@@ -10,8 +10,8 @@ export function command(words, url = new URL('.', location.href).href.slice(0, -
   return ['tidewire', ...words, '--url', url].map(quoted).join(' ');
 }
 
-/** Whether an action can lose data or skip work permanently. */
-export const isDestructive = ({ words }) => words[0] !== 'gc' && ['seal', 'retire', 'skip', 'drop'].includes(words[1]);
+/** Whether an action can lose data, skip work or end a report permanently. */
+export const isDestructive = ({ words }) => words[0] !== 'gc' && ['seal', 'retire', 'skip', 'drop', 'accept'].includes(words[1]);
 
 const connectorOrder = (noun) => (verb, title, effect) => ({ name, tree }) => ({
   title: `${title} ${noun} ${name}`,
@@ -71,6 +71,15 @@ export const handOver = (node) => ({
   method: 'POST',
   path: `/v1/admin/nodes/handover?to=${part(node)}`,
   outcome: () => [`The handover has started. The list of nodes shows when ${node} is the owner.`],
+});
+
+export const acceptProblem = (id) => ({
+  title: `Accept problem ${id}`,
+  button: 'Accept',
+  effect: 'The report ends, but nothing is repaired. A later occurrence is reported again.',
+  words: ['problems', 'accept', id],
+  method: 'POST',
+  path: `/v1/admin/problems/${part(id)}/accept`,
 });
 
 export const collect = (tree) => ({

@@ -1,24 +1,26 @@
-// The Overview page: current problems, the map, recent lag, the trees and the nodes.
+// The Overview page: the main figures, current problems, broken links, the map, recent lag, the trees and the nodes.
 
-import { causes, remoteLinks } from './causes.js';
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
-import { badge, el, part, table } from './dom.js';
+import { badge, el, figures, part, table } from './dom.js';
 import { mapPart } from './map.js';
 import { nodesPart } from './nodes.js';
-import { levelOf, wordOf } from './topology.js';
-import { count, many, moment, span, visible, withTimes } from './words.js';
+import { restartPeer, resumePeer, retirePeer, sealPeer } from './orders.js';
+import { problemGroups, problemsPart } from './problems.js';
+import { behind, byPeer, remoteLinks, together } from './status.js';
+import { isDown, levelOf, shownState, wordOf } from './topology.js';
+import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
 import { largest, treeTable } from './trees.js';
 
 /** The maximum number of links and sinks with charts. Those with the highest lag are shown. */
 const CHARTED = 12;
-/** The maximum number of notices that are listed. */
-const NOTICES = 10;
-/** More problems than this would push the map off the first screen, so they then follow it. */
-const CAUSES_ABOVE_MAP = 2;
+/** From this share of its limit on, the use of memory is highlighted. */
+const HIGH_MEMORY = 0.8;
+/** A disk that will be full within this many seconds is highlighted. */
+const FULL_SOON = 3 * 86_400;
 /** The maximum number of trees on this page. Those with the largest logs are shown. */
 const TREES = 20;
-/** The maximum number of links between other sites on this page. Those that do not work are shown first. */
+/** The maximum number of broken links between other sites on this page. */
 const REMOTE_LINKS = 12;
 
 export const directionOf = (direction) => (direction === 'send' ? 'outgoing' : 'incoming');
@@ -33,18 +35,21 @@ export const linkState = ({ state, reason, since_ms: since, stale, reported_by: 
     : reason && el('p', { class: 'why' }, visible(withTimes(reason))),
 ];
 
-/** The links between other sites, at most `most` of them. Returns nothing if there are none. */
-export function remoteLinkPart(status, most = Infinity) {
-  const all = remoteLinks(status);
-  const links = all.slice(0, most);
-  const rows = links.map((link) => [
-    `${link.from} \u2192 ${link.to}`,
-    link.trees.length > 3 ? `${link.trees.slice(0, 3).join(', ')} and ${count(link.trees.length - 3)} more` : link.trees.join(', '),
-    linkState(link),
-    link.reported_by,
-  ]);
-  return links.length > 0 && part('remote', 'Links between other sites',
-    table('As reported by those sites, with a delay of a few seconds', ['Link', 'Trees', 'State', 'Reported by'], rows, links.map(({ key }) => key)),
+const treeNames = (trees) => (trees.length > 4 ? `${trees.slice(0, 3).join(', ')} and ${count(trees.length - 3)} more` : trees.join(', '));
+const isWorking = ({ state, stale }) => state === 'working' && !stale;
+
+/** Draws the links that need a look with `drawTable`, and folds the others into one line. */
+export function brokenFirst(links, isFine, drawTable) {
+  const [broken, fine] = [links.filter((link) => !isFine(link)), links.filter(isFine)];
+  return [broken.length > 0 && drawTable(broken),
+    fine.length > 0 && el('details', null, el('summary', null, many(fine.length, 'working link')), drawTable(fine))];
+}
+
+/** Links between other sites, at most `most` of them. Returns nothing if there are none. */
+export function remoteLinkPart(all, most = Infinity) {
+  const drawTable = (links) => table('As reported by those sites, with a delay of a few seconds', ['Link', 'Trees', 'State', 'Reported by'],
+    links.map((link) => [`${link.from} \u2192 ${link.to}`, treeNames(link.trees), linkState(link), link.reported_by]), links.map(({ key }) => key));
+  return all.length > 0 && part('remote', 'Links between other sites', brokenFirst(all.slice(0, most), isWorking, drawTable),
     all.length > most && el('p', null, el('a', { href: '#/delivery' }, many(all.length - most, 'more link'))));
 }
 
@@ -53,44 +58,72 @@ export const destinationOf = ({ destination }) => (destination ? el('code', { cl
 
 export const title = 'Overview';
 
-export function draw({ status, history, consumers, rates, again }) {
-  const found = causes(status, history, consumers);
-  const top = [causesPart(found, status, again), mapPart(status)];
+export const isReady = ({ problems = [] }) => !problems.some((problem) => problem.blocks_readiness);
+
+export function draw({ status, history, rates, again }) {
+  const { alarms, notices } = problemGroups(status);
+  const down = status.peers.filter((link) => isDown(link, status.problems));
   return [
-    found.length > CAUSES_ABOVE_MAP ? top.toReversed() : top,
-    noticesPart(status.problems ?? []),
+    el('section', { class: 'part vitals', 'data-key': 'vitals', 'aria-label': 'Main figures' }, vitals(status, history, down)),
+    problemsPart('causes', 'Needs attention', alarms, again),
+    downLinksPart(status, down, again),
+    problemsPart('notices', 'Notices', notices, again),
+    mapPart(status),
+    remoteLinkPart(remoteLinks(status).filter((link) => !isWorking(link)), REMOTE_LINKS),
     history && lagPart(status, history),
     part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
       status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`))),
     nodesPart(status.node, status.problems ?? [], again),
-    remoteLinkPart(status, REMOTE_LINKS),
   ];
 }
 
-function causesPart(found, status, again) {
-  if (!found.length) {
-    return part('causes', 'Health', el('p', { class: 'fine' }, badge('good', 'No problems'),
-      ` ${status.cluster} is accepting writes, and its peers and sinks are keeping up.`));
-  }
-  return part('causes', `Needs attention: ${found.length}`, el('ul', { class: 'cards' }, found.map((cause) =>
-    el('li', { class: `card ${cause.level}`, 'data-key': cause.about },
-      el('h3', null, visible(cause.title)),
-      cause.why && el('p', { class: 'why' }, visible(cause.why)),
-      cause.facts.map((fact) => el('p', null, fact)),
-      (cause.orders.length || cause.page) && el('div', { class: 'buttons' },
-        cause.orders.map((order) => orderButton(order, again)),
-        cause.page && el('a', { href: cause.page, 'aria-label': `Details: ${visible(cause.title)}` }, 'Details'))))));
+const duration = (seconds) => (seconds < 1 ? `${Number((seconds * 1000).toPrecision(2))} ms` : span(seconds));
+
+function memoryFigure({ used_bytes: used, limit_bytes: limit }) {
+  if (!limit) return ['Memory', bytes(used), 'no limit'];
+  return ['Memory', `${bytes(used)} of ${bytes(limit)}`,
+    el('meter', { value: used / limit, high: HIGH_MEMORY, 'aria-label': 'Share of the memory limit' })];
 }
 
-/**
- * Lists the risks and hints that leave health ok. Returns nothing if there are none.
- * @param {{severity: string, blocks_readiness: boolean, description: string, advice?: string}[]} problems
- */
-function noticesPart(problems) {
-  const notices = problems.filter((problem) => problem.severity === 'notice' && !problem.blocks_readiness);
-  return notices.length > 0 && part('notices', `Notices: ${notices.length}`,
-    notices.slice(0, NOTICES).map(({ description, advice }) => el('p', null, visible(advice ? `${description}; ${advice}` : description))),
-    notices.length > NOTICES && el('p', null, el('code', null, 'tidewire status --full'), ' lists all.'));
+/** What operators look for first. Figures that the node does not report are left out. */
+function vitals(status, history, down) {
+  const { health: { state }, peers, memory, backup, latency = {} } = status;
+  const fullIn = history?.full_in_seconds ?? Infinity;
+  return figures([
+    ['Health', state === 'ok' ? badge('good', 'No problems') : badge(state === 'failing' ? 'bad' : 'warn', state), !isReady(status) && 'not ready'],
+    peers.length > 0 && ['Links', down.length ? badge('bad', `${count(down.length)} of ${count(peers.length)} down`) : `${count(peers.length)} working`,
+      el('a', { href: '#/delivery' }, many(byPeer(peers).size, 'peer'))],
+    memory && memoryFigure(memory),
+    backup && ['Last backup', backup.age_seconds === null ? 'none yet' : `${span(backup.age_seconds)} ago`,
+      backup.failures > 0 && badge('warn', many(backup.failures, 'failed attempt'))],
+    ...Object.entries(latency).map(([protocol, { median_seconds: median, p99_seconds: p99 }]) =>
+      [`${protocol === 'redis' ? 'Redis' : protocol.toUpperCase()} latency, 5 min`, `${duration(median)} median`, `${duration(p99)} at p99`]),
+    fullIn < FULL_SOON && ['Disk full (estimate)', badge('bad', `in ${span(fullIn)}`), el('a', { href: '#/disk' }, `${bytes(history.free_bytes)} free`)],
+  ]);
+}
+
+/** The actions for a peer whose worst link is `link`. The node refuses to retire or seal a site with which it has a working link. */
+export function peerOrders({ peers }, { id, state, mailbox }) {
+  if (state === 'paused') return [resumePeer(id)];
+  const isUnreachable = state === 'connecting' && !mailbox && peers.every((link) => link.id !== id || isDown(link));
+  return isUnreachable ? [restartPeer(id), retirePeer(id), sealPeer(id)] : [restartPeer(id)];
+}
+
+/** One row for each peer with links that are down. A link becomes a problem only once work has been stuck on it. */
+function downLinksPart(status, down, again) {
+  const rows = [...byPeer(down)].map(([id, links]) => {
+    // Of equally bad links the first is shown, and an outgoing one knows why it cannot connect.
+    const link = together(links.toSorted((a, b) => b.direction.localeCompare(a.direction)));
+    return [
+      id,
+      treeNames([...new Set(links.map(({ tree }) => tree))]),
+      stateOf({ state: shownState(link, status.problems), reason: link.reason && withTimes(link.reason) }),
+      link.lag.entries ? `${behind(link.lag)}, ${bytes(link.lag.bytes)}` : 'none',
+      el('div', { class: 'buttons' }, peerOrders(status, link).map((order) => orderButton(order, again))),
+    ];
+  });
+  return rows.length > 0 && part('down', 'Links that are down',
+    table('The worst state of each peer', ['Peer', 'Trees', 'State', 'Lag', 'Actions'], rows, rows.map(([id]) => id)));
 }
 
 /** Charts for the links and sinks that have lagged recently. Returns nothing if none has. */

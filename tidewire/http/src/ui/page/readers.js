@@ -1,21 +1,23 @@
 // The Replication and delivery page: links, sinks, sources, named readers, consumers, streams and dead letters.
 
-import { deadLettersOf, namedReaders, remedyOf, withoutWorker } from './causes.js';
+import { deadLettersOf, namedReaders, remoteLinks, withoutWorker } from './status.js';
 import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
-  pauseSource, replaySinkLetter, resumePeer, resumeSink, skipInStream, skipItem, takeOverSink,
+  pauseSource, replaySinkLetter, resumePeer, resumeSink, resumeSource, skipInStream, skipItem, takeOverSink, takeOverSource,
 } from './orders.js';
-import { destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
+import { brokenFirst, destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
-import { levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
+import { isDown, levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
 import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
 
 export const title = 'Replication and delivery';
 
 const STREAMS = 100;
 const SOURCE_TABLES = 50;
+/** A shorter lag, in seconds, is normal under load. */
+const NOTABLE_LAG = 5;
 const NONE = '\u2014';
 
 /** How often this page polls the consumers, in milliseconds, and for how many of them it fetches the progress. */
@@ -66,20 +68,20 @@ async function readStreams(tree, after, redraw) {
 export function draw({ status, again, redraw }) {
   if (Date.now() - askedConsumers >= CONSUMERS_EVERY) readConsumers(status, redraw);
   const isAside = status.trees.some(deadLettersOf) || status.sinks.some((sink) => sink.dead_letters);
-  const selected = streams.size < status.trees.length ? ' in the selected trees' : '';
-  const aside = part('letters', 'Dead letters', letterLists(status, redraw, again));
-  return [
-    isAside && aside,
-    part('links', 'Peers', status.peers.length ? linkTable(status, again) : el('p', null, 'No peers are configured.')),
-    remoteLinkPart(status),
-    part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sinks are configured.')),
+  const named = status.trees.flatMap(namedReaders);
+  const parts = [
+    isAside && part('letters', 'Dead letters', letterLists(status, redraw, again)),
+    status.peers.length > 0 && part('links', 'Peers', linkTables(status, again)),
+    remoteLinkPart(remoteLinks(status)),
+    status.sinks.length > 0 && part('sinks', 'Sinks', sinkTable(status, again)),
     status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again), status.sources.map(copiedTables)),
-    part('named', 'Named readers', namedTable(status.trees.flatMap(namedReaders))),
-    part('consumers', 'Consumers', otherTrees(status, redraw), consumerErrors.map((error) => el('p', { role: 'status' }, error)),
-      consumerTable(selected, () => { readConsumers(status, redraw); again(); })),
-    part('streams', 'Streams', streamTable(selected, redraw)),
-    !isAside && aside,
+    named.length > 0 && part('named', 'Named readers', namedTable(named)),
+    otherTrees(status, redraw),
+    consumers.length + consumerErrors.length > 0 && part('consumers', 'Consumers', consumerErrors.map((error) => el('p', { role: 'status' }, error)),
+      consumers.length > 0 && consumerTable(() => { readConsumers(status, redraw); again(); })),
+    [...streams.values()].some(({ found, said }) => found.length || said) && part('streams', 'Streams', streamTable(redraw)),
   ];
+  return parts.some(Boolean) ? parts : el('p', null, 'This site has no peers, sinks, sources, named readers, consumers or streams.');
 }
 
 const behind = (lag) => (lag.entries ? `${many(lag.entries, 'record')}, ${bytes(lag.bytes)}, ${span(lag.seconds)}`
@@ -92,8 +94,8 @@ const mailboxOf = ({ type, bundle, receipted, repeated, last_heard_ms: heard }) 
   repeated ? `, ${count(repeated)} repeated` : '',
   heard ? [', last heard ', moment(heard)] : '');
 
-function linkTable(status, again) {
-  const rows = status.peers.map((link) => [
+function linkTable(status, links) {
+  const rows = links.map((link) => [
     link.id,
     link.tree,
     link.mailbox ? [directionOf(link.direction), mailboxOf(link.mailbox)] : directionOf(link.direction),
@@ -101,10 +103,15 @@ function linkTable(status, again) {
     behind(link.lag),
     link.last_ack ? moment(link.last_ack) : NONE,
   ]);
-  const members = status.members ?? [];
+  return table('Replication links, one for each peer, tree and direction', ['Peer', 'Tree', 'Direction', 'State', 'Lag', 'Last acknowledged'], rows,
+    links.map((link) => `${link.id} ${link.tree} ${link.direction}`));
+}
+
+function linkTables(status, again) {
+  const { peers, problems, members = [] } = status;
+  const isFine = ({ state, mailbox, lag }) => !mailbox && (state === 'caught_up' || (state === 'streaming' && lag.seconds < NOTABLE_LAG));
   return [
-    table('Replication links, one for each peer, tree and direction', ['Peer', 'Tree', 'Direction', 'State', 'Lag', 'Last acknowledged'], rows,
-      status.peers.map((link) => `${link.id} ${link.tree} ${link.direction}`)),
+    brokenFirst(peers.toSorted((a, b) => isDown(b, problems) - isDown(a, problems)), isFine, (links) => linkTable(status, links)),
     el('ul', { class: 'orders' }, members.map((member) => el('li', { 'data-key': member.id },
       el('span', null, member.id, member.sealed ? ' (sealed)' : member.paused ? ' (paused)' : '', readLimits(member.peer?.read_prefixes)),
       member.sealed || member.paused
@@ -162,6 +169,9 @@ function copiedTables(source) {
   ];
 }
 
+/** The action that gets a source going, if there is one for its state. */
+const remedyOf = (source) => ({ paused: resumeSource, halted: resumeSource, standby: takeOverSource }[source.state]?.(source));
+
 function sourceTable(sources, again) {
   const rows = sources.map((source) => [
     source.name,
@@ -181,7 +191,6 @@ function sourceTable(sources, again) {
 }
 
 function namedTable(readers) {
-  if (!readers.length) return el('p', null, 'There are no named readers.');
   const kept = ({ state, ttl_seconds: ttl, silent_seconds: silent }) =>
     ({ reading: 'while it is connected', silent: `for another ${span(Math.max(0, ttl - silent))}` }[state] ?? 'not retained');
   const rows = readers.map((reader) => [reader.name, reader.tree, stateOf(reader), reader.state === 'fell_off' ? NONE : behind(reader.lag), kept(reader)]);
@@ -211,8 +220,7 @@ function stuckStreams(consumer, again) {
 const modeOf = ({ webhook, retry_forever: retriesForever }) =>
   (webhook ? `Webhook to ${webhook.url.split(/[/?]/)[2]}` : retriesForever && 'Retries forever');
 
-function consumerTable(selected, again) {
-  if (!consumers.length) return !consumerErrors.length && el('p', null, `There are no consumers${selected}.`);
+function consumerTable(again) {
   const rows = consumers.map((consumer) => {
     const { state, reason, error, holder, stream, failures, retry_at_ms: next } = consumer.now;
     const tried = failures ? `${count(failures)} in a row${consumer.webhook ? '' : ` on an item in ${stream}`}, next retry at ${moment(Number(next))}` : NONE;
@@ -237,12 +245,12 @@ function keysOf({ key_prefix: prefix, missing_key: missing }) {
   return prefix ? ` (keys under ${visible(prefix)}${missing ? `, waiting for ${visible(missing)}` : ''})` : '';
 }
 
-function streamTable(selected, redraw) {
+function streamTable(redraw) {
   const said = [...streams].filter(([, { said }]) => said).map(([tree, { said }]) => el('p', { role: 'status' }, `${tree}: ${said}`));
   const all = [...streams].flatMap(([tree, { found }]) => found.map((stream) => ({ tree, ...stream })));
   const more = [...streams].filter(([, { next }]) => next).map(([tree, { next }]) =>
     el('button', { type: 'button', onclick: () => readStreams(tree, next, redraw) }, `Load more from ${tree}`));
-  if (!all.length) return [said, el('p', null, `There are no streams${selected}.`)];
+  if (!all.length) return said;
   const rows = all.map((stream) => [
     visible(stream.path) + keysOf(stream),
     stream.tree,
@@ -271,7 +279,6 @@ function letterLists(status, redraw, again) {
     ...status.trees.filter(deadLettersOf).map((tree) => ({ tree: tree.name, number: deadLettersOf(tree) })),
     ...sinksOf(status).filter((sink) => sink.dead_letters).map((sink) => ({ tree: sink.tree, sink, number: sink.dead_letters })),
   ];
-  if (!places.length) return el('p', null, 'There are no dead letters.');
   return places.map(({ tree, sink, number }) => {
     const key = sink ? `${tree}/${sink.name}` : tree;
     const known = letters.get(key);

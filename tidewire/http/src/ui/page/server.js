@@ -43,13 +43,13 @@ export async function askJson(path, options) {
 export const TREES = 10;
 
 /** Fetches the consumers of the named trees. Returns them in `found`, and a message for each failed tree in `errors`. */
-export async function askConsumers(trees, signal) {
+export async function askConsumers(trees) {
   const asked = trees.map(async (tree) => {
     const found = [];
     let after = null;
     do {
       const query = after ? `?${new URLSearchParams({ after })}` : '';
-      const page = await askJson(ofTree(tree, `streams/__ds/subscriptions${query}`), { signal });
+      const page = await askJson(ofTree(tree, `streams/__ds/subscriptions${query}`));
       found.push(...page.subscriptions);
       after = page.next;
     } while (after);

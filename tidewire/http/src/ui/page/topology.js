@@ -1,6 +1,6 @@
 // Derives the places and links of the map from a status. Does no I/O and no drawing.
 
-import { behind, byPeer, remoteLinks, together } from './causes.js';
+import { behind, byPeer, remoteLinks, together } from './status.js';
 import { bytes, count, many, moment, span } from './words.js';
 
 const LEVELS = {
@@ -22,6 +22,12 @@ export function shownState({ id, state, direction, mailbox }, problems = []) {
   if (state === 'caught_up') return direction === 'send' && !mailbox.two_way ? 'written' : state;
   if (direction === 'receive') return state === 'streaming' && !mailbox.complete ? 'reading_bundles' : 'awaiting_bundles';
   return mailbox.two_way ? 'awaiting_receipt' : 'writing';
+}
+
+/** Whether a link carries no writes, for another reason than the normal wait for a mailbox. */
+export function isDown(link, problems) {
+  const state = shownState(link, problems);
+  return state === 'paused' || ['bad', 'warn'].includes(levelOf(state));
 }
 
 /** The lag of a source, in the units that the other system can tell. */

@@ -1,6 +1,6 @@
 // The Trees page: the size and write rate of each tree, and comparison with a peer's copy.
 
-import { fallOffTime, holders } from './causes.js';
+import { fallOffTime, holders } from './status.js';
 import { chart } from './chart.js';
 import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
@@ -29,13 +29,15 @@ export function treeTable(status, history, rates, trees = status.trees) {
   const rows = trees.map((tree) => {
     const line = history?.trees.find((line) => line.name === tree.name);
     const [holder] = holders(status, tree);
+    const [soonest] = tree.log.falls_off ?? [];
     return [
       el('a', { href: `#/trees/${encodeURIComponent(tree.name)}` }, tree.name),
       count(tree.entries),
       rates.has(tree.name) ? `${count(rates.get(tree.name))}/s` : '\u2026',
       conflictLink(tree, line ? count(sum(line.conflicts)) : history?.left_out ? 'not recorded' : '\u2026'),
       bytes(tree.log.physical_bytes),
-      holder ? `${[holder.kind, holder.name].join(' ').trim()}, ${bytes(holder.bytes)}` : '\u2014',
+      [holder ? `${[holder.kind, holder.name].join(' ').trim()}, ${bytes(holder.bytes)}` : '\u2014',
+        soonest && el('p', { class: 'why' }, `${soonest.consumer} falls off the log ${fallOffTime(tree.log, soonest)}`)],
     ];
   });
   return table('Size and activity of each tree. The number of keys includes the items of streams.', ['Tree', 'Keys', 'Write rate', 'Conflicts (last hour)', 'Log size', 'Log retained by'], rows, trees.map((tree) => tree.name));

@@ -1,0 +1,80 @@
+// Groups and sums the parts of a status that several pages show. Does no I/O and no drawing.
+
+import { many, moment, span } from './words.js';
+
+const GRAVE = { refused: 5, fell_off: 4, connecting: 3, waiting: 2, paused: 1 };
+
+/** Groups links by peer. */
+export function byPeer(links) {
+  const peers = new Map();
+  for (const link of links) peers.set(link.id, [...(peers.get(link.id) ?? []), link]);
+  return peers;
+}
+
+/** Combines links into one, with the worst state, the longest lag and the total of records and bytes. */
+export function together(links) {
+  const worst = [...links].sort((a, b) => (GRAVE[b.state] ?? (b.state === 'streaming' ? 0.5 : 0)) - (GRAVE[a.state] ?? (a.state === 'streaming' ? 0.5 : 0)))[0];
+  const sum = (of) => links.reduce((all, link) => all + link.lag[of], 0);
+  return { ...worst, lag: { entries: sum('entries'), bytes: sum('bytes'), seconds: Math.max(...links.map((link) => link.lag.seconds)) } };
+}
+
+/**
+ * Returns the links between other sites, each with its trees. Trees in which a link has the same state share an entry,
+ * and links that do not work come first.
+ */
+export function remoteLinks(status) {
+  const links = new Map();
+  for (const tree of status.trees) {
+    for (const link of tree.remote_links ?? []) {
+      const key = [link.from, link.to, link.state, link.stale].join(' ');
+      if (!links.has(key)) links.set(key, { ...link, key, trees: [] });
+      links.get(key).trees.push(tree.name);
+    }
+  }
+  return [...links.values()].sort((a, b) => (GRAVE[b.state] ?? 0) - (GRAVE[a.state] ?? 0) || a.key.localeCompare(b.key));
+}
+
+/** The named readers of a tree, in the form of links and sinks. */
+export const namedReaders = (tree) => (tree.readers ?? []).map((reader) =>
+  ({ ...reader, kind: 'reader', lag: { entries: reader.held_entries, bytes: reader.held_bytes, seconds: reader.held_seconds } }));
+
+/** Returns the peers, sinks and readers that retain a tree's log, sorted by retained bytes, largest first. */
+export function holders(status, tree) {
+  const held = status.peers.filter((link) => link.tree === tree.name && link.direction === 'send')
+    .map((link) => ({ ...link, kind: 'peer', name: link.id }));
+  const sinks = status.sinks.filter((sink) => sink.tree === tree.name)
+    .map((sink) => ({ kind: 'sink', name: sink.name, lag: sink.lag, state: sink.state, reason: sink.reason }));
+  const all = [...held, ...sinks, ...namedReaders(tree)].map((holder) => ({ ...holder, bytes: holder.lag.bytes }));
+  const pinned = tree.log.pinned_by;
+  if (pinned) {
+    const known = all.find((holder) => `${holder.kind} ${holder.name}` === pinned.consumer);
+    if (known) known.bytes = pinned.bytes;
+    else all.push({ kind: '', name: pinned.consumer, bytes: pinned.bytes, lag: { entries: 0, bytes: pinned.bytes, seconds: 0 } });
+  }
+  return all.filter((holder) => holder.bytes > 0).sort((a, b) => b.bytes - a.bytes);
+}
+
+/** Describes a lag: "2,506 records behind (48 s)". */
+export const behind = ({ entries, seconds }) => `${many(entries, 'record')} behind (${span(seconds)})`;
+
+/** Returns the number of bytes by which this site's logs grew in the last hour. */
+export function growth(history) {
+  const known = (history?.all_trees?.log_bytes ?? []).filter((point) => point !== null);
+  return known.length ? Math.max(0, known.at(-1) - known[0]) : 0;
+}
+
+/** Describes the items that wait for a worker, or returns '' if there are none. */
+export function withoutWorker({ now: { pending_items: items }, last_worker: worker, worker_left_ms: left }) {
+  if (!items) return '';
+  const last = worker ? `The last worker, ${worker}, left at ${moment(left)}.` : 'It has never had a worker.';
+  return `${many(items, 'item')} pending without a worker. ${last}`;
+}
+
+/** The number of dead letters in a tree, from all origins. */
+export const deadLettersOf = (tree) => Object.values(tree.dead_letters ?? {}).reduce((all, number) => all + number, 0);
+
+/** Says when a lagging reader loses its position in a log: "in 3 h". */
+export function fallOffTime(log, { in_seconds: seconds }) {
+  if (!seconds) return log.collector_off ? 'at the next manual collection' : 'at the next collection';
+  return log.collector_off ? `at the first manual collection after ${span(seconds)}` : `in ${span(seconds)}`;
+}
