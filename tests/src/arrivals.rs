@@ -38,6 +38,8 @@ pub(crate) struct Arrivals {
     seeds: Arc<Mutex<BTreeMap<String, Instant>>>,
     /// The chunks and acknowledgements of each peer's slow seeds that have not been taken yet.
     slow_seed_frames: Arc<Mutex<BTreeMap<String, u64>>>,
+    /// How many beginnings and chunks of seeds have arrived.
+    seed_parts: Arc<Mutex<u64>>,
 }
 
 impl Arrivals {
@@ -60,6 +62,11 @@ impl Arrivals {
         self.seeds.lock().contains_key(peer)
     }
 
+    /// Returns a number that rises while a seed arrives. That is progress for its receiver.
+    pub(crate) fn seed_parts(&self) -> u64 {
+        *self.seed_parts.lock()
+    }
+
     /// Returns for each peer how many frames its slow seeds have exchanged since the last call.
     pub(crate) fn take_slow_seed_frames(&self) -> BTreeMap<String, u64> {
         std::mem::take(&mut *self.slow_seed_frames.lock())
@@ -70,6 +77,8 @@ impl Arrivals {
         if tree != TREE {
             return;
         }
+        let is_part = matches!(frame.body, Some(Body::SnapshotBegin(_) | Body::SnapshotChunk(_)));
+        *self.seed_parts.lock() += u64::from(is_part);
         let mut seeds = self.seeds.lock();
         let carries_seed = match &frame.body {
             Some(Body::SnapshotBegin(_)) => {

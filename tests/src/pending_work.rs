@@ -210,9 +210,8 @@ impl SiteProbe {
         let mut pending = run.sending(held);
         pending.extend(run.receiving());
         let of_tree = |kind| [ProblemFilter::of(kind, ProblemSubject::of_tree(TREE))];
-        pending.extend(
-            run.tree.seed_wish().map(|_| work(WorkKind::Seed, TREE, 0, of_tree(problem_kinds::RESEEDING))),
-        );
+        let seed = work(WorkKind::Seed, TREE, run.arrivals.seed_parts(), of_tree(problem_kinds::RESEEDING));
+        pending.extend(run.tree.seed_wish().map(|_| seed));
         pending.extend(run.sinks.iter().filter_map(|(name, destination)| run.sink(name, destination)));
         let letters = run.tree.dead_letters().len() as u64;
         let reported = of_tree(problem_kinds::DEAD_LETTERS);
@@ -268,10 +267,11 @@ impl SiteRun {
                 |(origin, partition)| marks.origin(origin).map_or(0, |marks| marks.get(partition).next.get());
             let position: u64 = ends.iter().map(|(place, end)| applied(*place).min(*end)).sum();
             // A drop ends the wait, even if the same pages arrive again before the next measurement.
-            let progress = position + self.arrivals.drops(&peer);
+            let mut progress = position + self.arrivals.drops(&peer);
             let mut explanations = vec![ProblemFilter::link(&peer)];
             // A seed replaces the pages that are waiting.
             if self.arrivals.is_seeded_by(&peer) {
+                progress += self.arrivals.seed_parts();
                 explanations.push(ProblemFilter::of(problem_kinds::RESEEDING, ProblemSubject::of_tree(TREE)));
             }
             (position < ends.values().sum()).then(|| work(WorkKind::Receiving, &peer, progress, explanations))

@@ -68,7 +68,9 @@ async fn demand_recovery(world: &mut World) {
     world.demand_convergence(120 * SECOND).await;
     let all = |world: &World| (0..world.sites.len()).map(|at| health(world, at)).collect::<Vec<_>>();
     let end = Instant::now() + 90 * SECOND;
-    while all(world).iter().any(|health| health.state != HealthState::Ok) {
+    while all(world).iter().any(|health| health.state != HealthState::Ok)
+        || (0..world.sites.len()).any(|at| world.cluster(at).readiness().is_err())
+    {
         assert!(
             Instant::now() < end,
             "seed {}: the faults are over, but health is {:#?}",

@@ -1,4 +1,4 @@
-//! The start times of problems, what is derived from problems, and the manual's list of their kinds.
+//! The start times and levels of problems, and what is derived from problems.
 
 use std::collections::BTreeSet;
 
@@ -86,6 +86,7 @@ fn health_readiness_and_the_json_agree_with_the_problems() {
         let stalled = &detailed.problems[at];
         let expected = serde_json::json!({
             "kind": "link_stalled", "subject": {"tree": "t", "peer": "b", "direction": "send"}, "severity": "degraded",
+            "id": stalled.id, "cause": "link.unreachable", "actions": ["tidewire peers retire b"],
             "blocks_readiness": false, "since_ms": stalled.since_ms, "description": stalled.description,
             "advice": "check that b is running and reachable, or run `tidewire peers retire b` if it is lost (`Cluster::retire_peers`)",
         });
@@ -118,23 +119,28 @@ fn the_problem_of_a_background_loop_is_in_health_until_a_round_succeeds() {
 }
 
 #[test]
-fn the_manual_lists_every_kind_with_its_effect() {
-    let page = include_str!("../../../docs/reference/monitoring.md");
-    let table = page.split("| kind | severity | ready |").nth(1).and_then(|rest| rest.split("\n\n").next());
-    let rows: Vec<&str> = table.expect("the table of kinds").lines().skip(2).collect();
-    for kind in problem_kinds::ALL {
-        let severity = format!("{:?}", kind.severity).to_lowercase();
-        let start = format!(
-            "| `{}` | {severity} | {} |",
-            kind.name,
-            if kind.blocks_readiness { "no" } else { "yes" }
-        );
-        assert!(rows.iter().any(|row| row.starts_with(&start)), "add a row that starts with {start}");
+fn a_seed_is_a_notice_until_it_is_stuck_and_blocks_readiness_throughout() {
+    virtual_time(async {
+        let mut world = two_sites().await;
+        world.network.cut(world.sites[0].id(), world.sites[1].id());
+        world.cluster(0).reseed("b", None).await.expect("requested");
+        let mut ids = Vec::new();
+        for state in [HealthState::Ok, HealthState::Degraded] {
+            sleep(20 * SECOND).await;
+            assert_eq!(world.cluster(0).status().health.state, state);
+            assert!(world.cluster(0).readiness().is_err());
+            ids.push(world.cluster(0).problems_like(problem_kinds::RESEEDING).remove(0).id);
+        }
+        assert_ne!(ids[0], ids[1], "accepting the notice must not hide the problem");
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn no_kind_or_cause_is_declared_twice() {
+    let kinds = problem_kinds::ALL.iter().map(|kind| kind.name);
+    let mut names = BTreeSet::new();
+    for name in kinds.chain(tidewire_cluster::status::causes::all().map(|cause| cause.id)) {
+        assert!(names.insert(name), "{name}");
     }
-    let names: BTreeSet<&str> = problem_kinds::ALL.iter().map(|kind| kind.name).collect();
-    assert_eq!(
-        [names.len(), rows.len()],
-        [problem_kinds::ALL.len(); 2],
-        "a kind is repeated, or is not declared"
-    );
 }

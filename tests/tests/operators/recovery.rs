@@ -330,8 +330,9 @@ impl Run {
         let first = self.world.tree(self.round.heir);
         for at in self.members.iter().copied() {
             let (id, tree, health) = (self.id(at), self.world.tree(at), self.cluster(at).status().health);
-            if health.state != HealthState::Ok || !self.states[at].commands.is_empty() {
-                return Some(format!("{id} is {:?}, or still runs a command", health.state));
+            let is_serving = health.state == HealthState::Ok && self.cluster(at).readiness().is_ok();
+            if !is_serving || !self.states[at].commands.is_empty() {
+                return Some(format!("{id} is {:?}, is not ready, or still runs a command", health.state));
             }
             if at == PARTIAL {
                 // It keeps the writes of a destroyed site that only it had, and cannot pass them on.

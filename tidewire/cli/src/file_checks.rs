@@ -98,7 +98,7 @@ impl FileFindings {
         }
         let now_ms = SystemClock.now_millis();
         for warning in report.expiries.iter().filter_map(|expiry| expiry_warning(expiry, now_ms)) {
-            self.push(key, warning, false);
+            self.push(key, format!("{warning}; replace it"), false);
         }
     }
 

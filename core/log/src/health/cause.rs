@@ -56,6 +56,11 @@ impl Cause {
         Self { id, kind, ends, protects_backup: false, explains: &[], message: "", remedy: "", explanation }
     }
 
+    /// Returns how long a report outlasts its last occurrence. That is zero unless a timer ends it.
+    pub const fn reported_for(&self) -> Duration {
+        if let Ending::After(duration) = self.ends { duration } else { Duration::ZERO }
+    }
+
     /// Describes a current condition.
     pub fn problem(&self, subject: ProblemSubject, facts: Facts<'_>) -> HealthProblem {
         self.finding(subject, 0, facts)

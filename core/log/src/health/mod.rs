@@ -151,7 +151,7 @@ pub struct HealthProblem {
     pub cause: Option<String>,
     /// What the problem is about.
     pub subject: ProblemSubject,
-    /// The effect on the site's health.
+    /// The effect on the site's health. It is that of the kind, unless the work that a notice describes is stuck.
     pub severity: ProblemSeverity,
     /// Whether the problem keeps the site from being ready.
     pub blocks_readiness: bool,

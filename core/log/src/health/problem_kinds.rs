@@ -1,7 +1,7 @@
 //! The kinds of [`HealthProblem`](super::HealthProblem) that a site reports. Later versions add more.
 //!
-//! Select a problem with [`HealthProblem::is`](super::HealthProblem::is). The page `docs/reference/monitoring.md` lists the parts
-//! of the subject that each kind sets.
+//! Select a problem with [`HealthProblem::is`](super::HealthProblem::is). The page `docs/reference/problems.md` lists the causes
+//! of each kind. A notice about work in progress, such as [`RESEEDING`], degrades health while that work is stuck.
 
 use super::ProblemKind;
 use super::ProblemSeverity::{Degraded, Failing, Notice};
@@ -27,7 +27,7 @@ problem_kinds! {
     /// The trees are being opened. Only in `/readyz`.
     STARTING = "starting", Notice, blocking_readiness;
     /// The node is shutting down.
-    SHUTTING_DOWN = "shutting_down", Degraded, blocking_readiness;
+    SHUTTING_DOWN = "shutting_down", Notice, blocking_readiness;
     /// The node does not trust its clock.
     CLOCK_DISTRUSTED = "clock_distrusted", Failing;
     /// The metadata store fails or hangs, so the clock cannot advance.
@@ -59,7 +59,7 @@ problem_kinds! {
     /// A peer has later writes of the restored site, and no peer can send them back.
     RESTORE_BLOCKED = "restore_blocked", Notice;
     /// A new site has not caught up with a peer yet.
-    CATCHING_UP = "catching_up", Degraded, blocking_readiness;
+    CATCHING_UP = "catching_up", Notice, blocking_readiness;
     /// A new site waits for no peer any more, and is storing that it is ready.
     FINISHING_CATCH_UP = "finishing_catch_up", Notice, blocking_readiness;
     /// The site has stopped waiting for a peer that it has never caught up with.
@@ -94,7 +94,7 @@ problem_kinds! {
     /// Memory is full, and deleted keys stay in it because the collector is off.
     TOMBSTONES_KEPT = "tombstones_kept", Degraded;
     /// The tree is waiting for a seed, or receiving one.
-    RESEEDING = "reseeding", Degraded, blocking_readiness;
+    RESEEDING = "reseeding", Notice, blocking_readiness;
     /// The tree may show parts of batches without the rest.
     PARTIALLY_SEEDED = "partially_seeded", Degraded;
     /// The site may show part of a batch whose rest can no longer arrive.
@@ -112,7 +112,7 @@ problem_kinds! {
     /// Two sites have independently processed items as the home of one consumer.
     CONSUMER_RAN_TWICE = "consumer_ran_twice", Degraded;
     /// Keys outside the tree's new interest are being removed.
-    DROPPING_KEYS = "dropping_keys", Degraded;
+    DROPPING_KEYS = "dropping_keys", Notice;
     /// The configured interest is not applied, because no other site is known to have the keys that it would remove.
     INTEREST_NOT_APPLIED = "interest_not_applied", Degraded;
     /// Writes from other sites could not be applied.
@@ -289,7 +289,7 @@ problem_kinds! {
     /// A standby cannot take over.
     STANDBY_FAILING = "standby_failing", Degraded;
     /// A standby runs another version than the owner.
-    STANDBY_VERSION_DIFFERS = "standby_version_differs", Degraded;
+    STANDBY_VERSION_DIFFERS = "standby_version_differs", Notice;
     /// The settings of a standby differ from the owner's.
     STANDBY_SETTINGS_DIFFER = "standby_settings_differ", Degraded;
     /// A node's disk, clock or trees make it unfit to own the site.

@@ -373,6 +373,7 @@ impl ClusterBuilder {
             random,
             site_files,
             stall_timers: Mutex::default(),
+            notice_timers: Mutex::default(),
             reload_problems: Mutex::default(),
             problem_starts: Default::default(),
             redis: Mutex::default(),

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
+use tidewire_core::id::ClusterId;
 use tidewire_core::tree::{
     Consumer, ConsumerState, StreamPosition, StuckStream, Tree, WebhookAllowList, WebhookSender,
     WebhookService,
 };
 
 use super::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::streams as causes;
+use crate::status::{Facts, HealthProblem, ProblemSubject};
 use crate::trace::{DeliveryState, DeliveryTrace};
 
 /// The number of consumers of one tree that health or a trace names.
@@ -45,12 +47,9 @@ pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>)
         });
         let named = streams.iter().take(NAMED_STREAMS);
         problems.extend(named.map(|stream| stuck_stream(tree, &name, stream, streams.len())));
-        if let Some(cause) = webhook {
-            let description = format!("the webhook {name} of tree {tree_name} is failing: {cause}");
+        if let Some(error) = webhook {
             let subject = ProblemSubject::of_tree(tree_name).consumer(&name);
-            problems.push(HealthProblem::new(problem_kinds::WEBHOOK_FAILING, subject, description).with_advice(
-                "check the receiver and streams.webhook_allow; delivery continues by itself once the cause is fixed",
-            ));
+            problems.push(causes::WEBHOOK_FAILING.problem(subject, &[("error", &error)]));
         }
     }
     let outdated = tree.consumers_with_outdated_home(NAMED_CONSUMERS);
@@ -59,41 +58,37 @@ pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>)
     problems
 }
 
+/// Returns whether this site has lost its link with a consumer's home, which commands for the consumer need.
+fn is_down(tree: &Tree, home: &str) -> bool {
+    ClusterId::new(home).ok().and_then(|home| tree.reports().site(&home)).is_some_and(|view| !view.linked)
+}
+
+pub(super) fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
+    let describe = |(name, reason): (String, String)| {
+        let home = tree.consumer(&*name).info().ok().flatten().map(|info| info.home).unwrap_or_default();
+        let cause =
+            if is_down(tree, &home) { &causes::PAUSED_WITHOUT_HOME } else { &causes::CONSUMER_PAUSED };
+        let subject = ProblemSubject::of_tree(&tree.identity().tree).consumer(name);
+        cause.problem(subject, &[("reason", &reason), ("home", &home)])
+    };
+    tree.paused_consumers().into_iter().map(describe).collect()
+}
+
 fn outdated_home(tree: &Tree, name: &str, home: &str) -> HealthProblem {
-    let (tree_name, own) = (&tree.identity().tree, &tree.identity().cluster);
-    let description = format!(
-        "consumer {name} of tree {tree_name} retries forever or is a webhook, but its home {home} runs an older \
-         version that supports neither"
-    );
-    let advice = format!(
-        "upgrade {home}, or run `tidewire consumers move {name} --to {own} --tree {tree_name}` there"
-    );
-    let subject = ProblemSubject::of_tree(tree_name).consumer(name);
-    HealthProblem::new(problem_kinds::CONSUMER_FAILING, subject, description).with_advice(advice)
+    let cause =
+        if is_down(tree, home) { &causes::CONSUMER_HOME_DOWN } else { &causes::CONSUMER_HOME_OUTDATED };
+    let subject = ProblemSubject::of_tree(&tree.identity().tree).consumer(name);
+    cause.problem(subject, &[("home", &home), ("site", &tree.identity().cluster)])
 }
 
 fn stuck_stream(tree: &Tree, name: &str, stream: &StuckStream, total: usize) -> HealthProblem {
     let (tree_name, StuckStream { path, failures, error, .. }) = (&tree.identity().tree, stream);
     let quoted = path.replace('\'', r"'\''");
-    let skip = format!(
-        "`tidewire consumers skip {name} --stream='{quoted}' --tree {tree_name}` (`Consumer::skip_in`)"
-    );
-    let (kind, cause, advice) = if stream.is_lost {
-        let advice = format!(
-            "run {skip} to continue after trimmed items, or use `consumers restart` after a rollback"
-        );
-        (problem_kinds::CONSUMER_POSITION_LOST, "has lost its position".to_owned(), advice)
-    } else {
-        let advice = format!(
-            "fix the cause, and the next retry continues unless the consumer is paused; or run {skip} to skip the item"
-        );
-        (problem_kinds::CONSUMER_ITEM_FAILING, format!("has failed {failures} times at one item"), advice)
-    };
+    let cause = if stream.is_lost { &causes::POSITION_LOST } else { &causes::ITEM_FAILING };
     let among =
         if total > NAMED_STREAMS { format!(" (one of {total} stuck streams)") } else { String::new() };
-    let description = format!("consumer {name} of tree {tree_name} {cause} in {path}{among}: {error}");
-    let subject = ProblemSubject::of_tree(tree_name).consumer(name).stream(path);
-    HealthProblem::new(kind, subject, description).with_advice(advice)
+    let facts: Facts<'_> = &[("count", &failures), ("among", &among), ("error", &error), ("path", &quoted)];
+    cause.problem(ProblemSubject::of_tree(tree_name).consumer(name).stream(path), facts)
 }
 
 /// Returns how far the consumers have come with the stream items that a key stands for.

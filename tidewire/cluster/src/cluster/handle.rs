@@ -85,6 +85,8 @@ pub(super) struct Inner {
     pub(super) directory: DataDirectory,
     pub(super) site_files: Arc<SiteFiles>,
     pub(super) stall_timers: Mutex<StallTimers<Delivery>>,
+    /// The progress of the work that notices describe, by their kind and subject.
+    pub(super) notice_timers: Mutex<StallTimers<(String, crate::status::ProblemSubject)>>,
     pub(super) meta: Meta,
     pub(super) clock: Arc<HybridClock>,
     pub(super) runner: CommitRunner,

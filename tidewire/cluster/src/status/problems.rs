@@ -176,7 +176,7 @@ mod tests {
     fn the_most_severe_problem_decides_health_and_a_notice_does_not_count() {
         let health = |kinds: &[ProblemKind]| Health::of(&problems(kinds));
         assert_eq!(health(&[CLOCK_SKEWED]), Health { state: HealthState::Ok, reasons: Vec::new() });
-        assert_eq!(health(&[RESEEDING]).state, HealthState::Degraded);
+        assert_eq!(health(&[LINK_STALLED]).state, HealthState::Degraded);
         let failing = health(&[LINK_STALLED, LOG_FAILING, CLOCK_SKEWED]);
         assert_eq!(failing.state, HealthState::Failing);
         assert_eq!(failing.reasons, ["link_stalled", "log_failing"]);

@@ -7,8 +7,9 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use tidewire_cluster::forwarding::OwnerReadiness;
+use tidewire_cluster::status::causes::ports as causes;
 use tidewire_cluster::status::problem_starts::ProblemStarts;
-use tidewire_cluster::status::{HealthProblem, NodeRole, Readiness, problem_kinds};
+use tidewire_cluster::status::{HealthProblem, NodeRole, Readiness};
 
 use super::NodeApi;
 use super::gate::Admission;
@@ -71,20 +72,15 @@ impl NodeApi {
     ) -> Result<Response, RequestFailure> {
         let (wants_owner, ignores_sinks) =
             (has_parameter(parts, "owner"), has_parameter(parts, "sinks=false"));
-        let problem = |kind, description: &str| {
-            vec![HealthProblem::new(kind, self.node.problem_subject(), description)]
-        };
+        let not_owner =
+            |role: &str| vec![causes::NOT_OWNER.problem(self.node.problem_subject(), &[("role", &role)])];
         let problems = match local {
             // Health does not count, because peers may have to reach the owner before it can become healthy.
             Some(local) if local.has_lease() => Vec::new(),
-            Some(_) => {
-                problem(problem_kinds::LEASE_EXPIRED, "this node has not been able to renew its lease")
-            }
-            None if self.node.role() == NodeRole::TakingOver => {
-                problem(problem_kinds::NOT_OWNER, "this node is taking over")
-            }
+            Some(_) => vec![causes::NO_LEASE.problem(self.node.problem_subject(), &[])],
+            None if self.node.role() == NodeRole::TakingOver => not_owner("taking over"),
             None if is_from_node => return Err(misdirected()),
-            None if wants_owner => problem(problem_kinds::NOT_OWNER, "this node is a standby"),
+            None if wants_owner => not_owner("a standby"),
             None => self.standby_problems(ignores_sinks).await,
         };
         let starts = match (wants_owner, ignores_sinks) {
@@ -103,8 +99,8 @@ impl NodeApi {
     async fn standby_problems(&self, ignores_sinks: bool) -> Vec<HealthProblem> {
         let query = if ignores_sinks { "sinks=false" } else { "sinks=true" };
         let asked = async { self.routes.own().owner()?.readiness(query, OWNER_TIMEOUT).await };
-        let unavailable = |description: String| {
-            HealthProblem::new(problem_kinds::OWNER_UNAVAILABLE, self.node.problem_subject(), description)
+        let unavailable = |reason: String| {
+            causes::OWNER_UNAVAILABLE.problem(self.node.problem_subject(), &[("reason", &reason)])
         };
         let mut problems = match asked.await {
             Ok(OwnerReadiness { ready: true, .. }) => Vec::new(),

@@ -22,7 +22,8 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use tidewire_cluster::frontend::listener::bind;
 use tidewire_cluster::frontend::tls::handshake;
-use tidewire_cluster::status::{HealthProblem, ProblemSubject, Readiness, problem_kinds};
+use tidewire_cluster::status::causes::ports as causes;
+use tidewire_cluster::status::{ProblemSubject, Readiness};
 use tidewire_connectors::accept::{AcceptRetry, next_connection};
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::clock::{SystemClock, WallClock};
@@ -234,8 +235,7 @@ fn answer(parts: &Parts, api: &StartupApi) -> Response {
         return (close, "ok\n").into_response();
     }
     if path == "/readyz" {
-        let starting =
-            HealthProblem::new(problem_kinds::STARTING, ProblemSubject::site(), "the trees are being opened");
+        let starting = causes::STARTING.problem(ProblemSubject::site(), &[]);
         let readiness = Readiness::of(vec![starting.since(api.bound_ms)]);
         return (close, [(RETRY_AFTER, "1")], readiness_response(&readiness)).into_response();
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidewire_cluster::status::causes::ports::REDIS_HOME_UNAVAILABLE;
 use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, TreeHome};
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 /// The most links that are being opened to one site, which closes connections if too many are pending at once.
 const MAX_DIALS: usize = 32;
 /// How long a failure is reported if no client tries again.
-const FAILURE_KEPT: Duration = Duration::from_mins(1);
+const FAILURE_KEPT: Duration = REDIS_HOME_UNAVAILABLE.reported_for();
 
 #[derive(Default)]
 pub(crate) struct HomeContacts {

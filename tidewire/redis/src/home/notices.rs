@@ -1,6 +1,7 @@
 //! The problems and the advice that the Redis port adds to the status.
 
-use tidewire_cluster::status::{HealthProblem, ProblemSubject, problem_kinds};
+use tidewire_cluster::status::causes::ports as causes;
+use tidewire_cluster::status::{HealthProblem, ProblemSubject};
 
 use crate::commands::Command;
 use crate::data::Client;
@@ -28,37 +29,19 @@ pub(super) fn all(server: &ServerState) -> Vec<HealthProblem> {
     let mut notices = Vec::new();
     for (database, command) in server.first_pop_or_lock.iter().enumerate() {
         let Ok(tree) = server.find_tree(database) else { continue };
-        let name = &tree.identity().tree;
+        let subject = || ProblemSubject::of_tree(&tree.identity().tree);
         #[cfg(feature = "lua")]
         notices.extend(server.scripts.stopped.problem(database));
-        let mut add = |kind, description: String, advice: &str| {
-            notices.push(
-                HealthProblem::new(kind, ProblemSubject::of_tree(name), description).with_advice(advice),
-            );
-        };
         if let Some(command) = command.get().filter(|_| !tree.is_single_writer()) {
-            let command = command.to_uppercase();
-            add(
-                problem_kinds::HOME_SUGGESTED,
-                format!(
-                    "a Redis client has sent {command} to tree {name}, where two sites can pop the same item or grant the same lock"
-                ),
-                "if the tree holds queues or locks, set `home` for it on every site",
-            );
+            notices.push(causes::HOME_SUGGESTED.problem(subject(), &[("command", &command.to_uppercase())]));
         }
         if let Some((home, reason)) = server.homes.failure(database, &tree) {
-            add(
-                problem_kinds::REDIS_HOME_UNAVAILABLE,
-                format!("Redis clients cannot reach {home}, the home of tree {name}: {reason}"),
-                "remove the cause, or choose another home with `tidewire trees move`",
+            notices.push(
+                causes::REDIS_HOME_UNAVAILABLE.problem(subject(), &[("home", &home), ("reason", &reason)]),
             );
         }
         if events::are_awaited_in_vain(server, database) {
-            add(
-                problem_kinds::KEYSPACE_EVENTS_OFF,
-                format!("Redis clients have subscribed to the keyspace events of tree {name}, which are off"),
-                "send `CONFIG SET notify-keyspace-events gxKE`, and set redis.keyspace_events so that it survives a restart",
-            );
+            notices.push(causes::KEYSPACE_EVENTS_OFF.problem(subject(), &[]));
         }
     }
     notices

@@ -86,4 +86,5 @@ fn await_reason(server: &Server, text: &str) {
 
 fn await_health(server: &Server) {
     eventually("the site is healthy", 60, || (health(server)["state"] == "ok").then_some(()));
+    eventually("the site is ready", 60, || (server.api().json("/readyz")?["ready"] == true).then_some(()));
 }

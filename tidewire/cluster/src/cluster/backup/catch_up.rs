@@ -25,7 +25,8 @@ use super::seed_retries::SeedRetries;
 use super::{RESTORE_END, RESTORED};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::site as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The trees that were seeded, with the time at which their peers were contacted again.
 type SeededTrees = SmallMap<TreeName, Option<Instant>>;
@@ -152,7 +153,7 @@ impl Cluster {
     /// Returns the health problems of a restored site that blocks writes.
     pub(in crate::cluster) fn restore_problems(&self) -> Vec<HealthProblem> {
         let Some(reason) = self.catching_up() else { return Vec::new() };
-        let mut problems = vec![HealthProblem::new(problem_kinds::RESTORING, ProblemSubject::site(), reason)];
+        let mut problems = vec![causes::RESTORING.problem(ProblemSubject::site(), &[("reason", &reason)])];
         problems.extend(self.0.restored.dead_ends.lock().clone());
         problems
     }
@@ -337,18 +338,8 @@ impl Links {
         let peer = missing.ahead.first().filter(|_| have_all_answered)?;
         let obstacles: Option<Vec<String>> =
             missing.ahead.iter().map(|peer| self.seed_obstacle(tree, peer)).collect();
-        let description = format!(
-            "tree {tree} cannot get its later writes back from {peer}, because {}",
-            obstacles?.first()?
-        );
-        let advice = format!(
-            "that is permanent if {peer} needs keys that only this site has, even with a wider interest, because this \
-             site sends no snapshot before it has caught up; if it is permanent, stop the clients of {peer} and save \
-             its keys with `tidewire dump {tree} FILE --allow-incomplete` there; then stop {peer}, run `tidewire peers \
-             retire {peer}`, write the values that this site lacks again from the file, and add the peer under a new ID"
-        );
         let subject = ProblemSubject::of_tree(tree).peer(peer);
-        Some(HealthProblem::new(problem_kinds::RESTORE_BLOCKED, subject, description).with_advice(advice))
+        Some(causes::RESTORE_BLOCKED.problem(subject, &[("reason", obstacles?.first()?)]))
     }
 
     fn missing_of(&self, tree: &TreeName) -> AwaitedPeers {

@@ -16,7 +16,8 @@ use super::sink_files::{Reread, WatchedSinkFiles};
 use super::{expiry_gauges, expiry_phrase, seconds_left, show_expiry};
 use crate::cluster::handle::{Cluster, Inner};
 use crate::config::SinkConfig;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::site as causes;
+use crate::status::{Cause, HealthProblem, ProblemSubject};
 
 /// How often the certificate files of sinks are read. The listeners poll their own files at the same interval.
 const POLL: Duration = Duration::from_secs(10);
@@ -73,7 +74,7 @@ impl CertificateUse {
 pub fn expiry_warning(expiry: &Expiry, now_ms: u64) -> Option<String> {
     let phrase = expiry_phrase(seconds_left(expiry.expires_ms, now_ms))?;
     let (noun, subject, file) = (expiry.role.noun(), &expiry.subject, expiry.file.display());
-    Some(format!("the {noun} {subject:?} in {file} {phrase}; replace it"))
+    Some(format!("the {noun} {subject:?} in {file} {phrase}"))
 }
 
 impl Cluster {
@@ -169,13 +170,13 @@ impl Cluster {
                 CertificateUse::Sink((tree, sink)) => ProblemSubject::of_tree(tree).sink(sink),
                 _ => ProblemSubject::site().component(usage.name()),
             };
-            let problem = |kind, cause: String| {
-                HealthProblem::new(kind, subject.clone(), format!("{}: {cause}", usage.name()))
+            let problem = |cause: &Cause, error: String| {
+                cause.problem(subject.clone(), &[("usage", &usage.name()), ("error", &error)])
             };
             let warnings = expiries.filter_map(|expiry| expiry_warning(expiry, now_ms));
-            troubles.extend(warnings.map(|warning| problem(problem_kinds::CERTIFICATE_EXPIRING, warning)));
-            let causes = defects.map(|defect| defect.message).chain(refusal);
-            troubles.extend(causes.map(|cause| problem(problem_kinds::CERTIFICATE_UNUSABLE, cause)));
+            troubles.extend(warnings.map(|warning| problem(&causes::CERTIFICATE_EXPIRING, warning)));
+            let errors = defects.map(|defect| defect.message).chain(refusal);
+            troubles.extend(errors.map(|error| problem(&causes::CERTIFICATE_UNUSABLE, error)));
         }
         troubles
     }

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "server")]
 mod gaps;
+mod levels;
 mod losses;
 mod metrics;
 pub(super) mod stall_timers;
@@ -17,6 +18,7 @@ use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
 use self::stalls::link_subject;
+use super::consumers::paused_consumers;
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
 use super::peers::site_links::{LinksByTree, links_by_tree};
@@ -24,9 +26,9 @@ use super::site::Tenure;
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
-    DeadStatus, DetailedStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
+    Cause, DeadStatus, DetailedStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
     ProblemSeverity, ProblemSubject, Readiness, SagaStatus, SharedSettings, SinkStatus, SnapshotStatus,
-    SourceStatus, Status, TreeStatus, UnattendedConsumerStatus, problem_kinds,
+    SourceStatus, Status, TreeStatus, UnattendedConsumerStatus, causes, problem_kinds,
 };
 
 impl Cluster {
@@ -152,11 +154,8 @@ impl Cluster {
     #[cfg(feature = "server")]
     #[doc(hidden)]
     pub fn report_reload(&self, problems: &[String]) {
-        let describe = |cause| {
-            let description = format!("the last reload failed: {cause}");
-            HealthProblem::new(problem_kinds::RELOAD_FAILED, ProblemSubject::site(), description)
-                .with_advice("then send SIGHUP again")
-        };
+        let describe =
+            |error| causes::site::RELOAD_FAILED.problem(ProblemSubject::site(), &[("error", &error)]);
         *self.0.reload_problems.lock() = problems.iter().map(describe).collect();
     }
 
@@ -170,7 +169,6 @@ impl Cluster {
         let find_all = || {
             let of_node = self.0.tenure.iter().flat_map(Tenure::problems).collect();
             let mut problems = self.serving_problems(links, of_node);
-            problems.extend(self.dropping());
             problems.extend(self.alarms());
             problems.extend(self.certificate_troubles());
             problems.extend(self.0.directory.lost_metadata());
@@ -212,7 +210,7 @@ impl Cluster {
             problems.extend(self.0.tasks.problems());
             problems
         };
-        self.0.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all)
+        levels::without_consequences(self.0.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all))
     }
 
     /// Asks the components that can keep the site from being ready, apart from the sinks. Probes are frequent, so they
@@ -231,30 +229,31 @@ impl Cluster {
         problems.extend(self.seeding());
         problems.extend(self.incomplete_batches());
         problems.extend(self.first_catch_up_problems());
+        problems.extend(self.dropping());
+        levels::degrade_stuck_work(self, links, &mut problems);
         problems
     }
 
     fn stopping(&self) -> Option<HealthProblem> {
         let stops = self.stop_token().is_cancelled() || self.0.links.is_stopping();
-        stops.then(|| {
-            HealthProblem::new(problem_kinds::SHUTTING_DOWN, ProblemSubject::site(), "shutting down")
-        })
+        stops.then(|| causes::site::SHUTTING_DOWN.problem(ProblemSubject::site(), &[]))
     }
 
     fn failures(&self) -> Vec<HealthProblem> {
-        let of_site = |kind, cause: String| HealthProblem::new(kind, ProblemSubject::site(), cause);
+        let of_site =
+            |cause: &Cause, error: String| cause.problem(ProblemSubject::site(), &[("error", &error)]);
         if let Some(loss) = self.0.site_files.loss() {
             // Every tree and the metadata store fail for this one reason.
-            return vec![of_site(problem_kinds::FILES_LOST, loss.to_string())];
+            return vec![of_site(&causes::site::FILES_LOST, loss.to_string())];
         }
         let (clock, memory) = (&self.0.clock, &self.0.limits.memory);
-        let doubt = clock.doubt().map(|cause| of_site(problem_kinds::CLOCK_DISTRUSTED, cause.to_string()));
+        let doubt = clock.doubt().map(|error| of_site(&causes::site::CLOCK_DISTRUSTED, error.to_string()));
         let unstored =
-            || Some(of_site(problem_kinds::CLOCK_NOT_STORED, clock.renewal_failure()?.to_string()));
+            || Some(of_site(&causes::site::CLOCK_NOT_STORED, clock.renewal_failure()?.to_string()));
         let mut problems = Vec::from_iter(doubt.or_else(unstored));
         problems.extend(self.trees().iter().filter_map(failing_log));
         problems.extend(self.stuck_batch());
-        problems.extend(memory.refuses(0).map(|cause| self.full_memory_problem(cause)));
+        problems.extend(memory.refuses(0).map(|error| self.full_memory_problem(&error)));
         problems.extend(self.own_retirement());
         problems.extend(panicked_tasks(&self.0.tasks, &ProblemSubject::site()));
         problems
@@ -312,10 +311,7 @@ impl Cluster {
 
 /// Describes the tasks of a site or a node that have panicked.
 pub(super) fn panicked_tasks(tasks: &Tasks, subject: &ProblemSubject) -> Vec<HealthProblem> {
-    let describe = |panic| {
-        HealthProblem::new(problem_kinds::TASK_PANICKED, subject.clone(), format!("a task panicked: {panic}"))
-            .with_advice("restart the node")
-    };
+    let describe = |error| causes::site::TASK_PANICKED.problem(subject.clone(), &[("error", &error)]);
     tasks.panics().into_iter().map(describe).collect()
 }
 
@@ -329,33 +325,26 @@ fn failing_log(tree: &Tree) -> Option<HealthProblem> {
         }
         LogState::Broken { cause } => cause.to_string(),
     };
-    let name = &tree.identity().tree;
-    Some(HealthProblem::new(
-        problem_kinds::LOG_FAILING,
-        ProblemSubject::of_tree(name),
-        format!("tree {name}: {state}"),
-    ))
+    Some(
+        causes::trees::LOG_FAILING
+            .problem(ProblemSubject::of_tree(&tree.identity().tree), &[("error", &state)]),
+    )
 }
 
 fn refused_link(link: &PeerStatus) -> Option<HealthProblem> {
-    (link.state == PeerState::Refused).then(|| {
-        let description =
-            format!("peer {} ({}): {}", link.id, link.tree, link.reason.as_deref().unwrap_or("refused"));
-        HealthProblem::new(problem_kinds::LINK_REFUSED, link_subject(link), description)
-    })
+    let reason = link.reason.as_deref().unwrap_or("refused");
+    (link.state == PeerState::Refused)
+        .then(|| causes::links::REFUSED.problem(link_subject(link), &[("reason", &reason)]))
 }
 
 fn source_problem(source: &SourceStatus) -> Option<HealthProblem> {
-    let (SourceStatus { name, tree, state, .. }, cause) = (source, source.problem.as_ref()?);
-    let (kind, halted) = if state == "halted" {
-        (problem_kinds::SOURCE_HALTED, " has halted")
-    } else if source.problem == source.divergence {
-        (problem_kinds::SOURCE_DIVERGED, "")
-    } else {
-        (problem_kinds::SOURCE_STALLED, "")
+    let (SourceStatus { name, tree, state, .. }, reason) = (source, source.problem.as_ref()?);
+    let cause = match state.as_str() {
+        "halted" => &causes::delivery::SOURCE_HALTED,
+        _ if source.problem == source.divergence => &causes::delivery::SOURCE_DIVERGED,
+        _ => &causes::delivery::SOURCE_STALLED,
     };
-    let description = format!("source {name} ({tree}){halted}: {cause}");
-    Some(HealthProblem::new(kind, ProblemSubject::of_tree(tree).source(name), description))
+    Some(cause.problem(ProblemSubject::of_tree(tree).source(name), &[("reason", &reason)]))
 }
 
 /// A pause takes the place of the source's problem, but must not hide that its tree has diverged.
@@ -364,24 +353,6 @@ fn paused_divergence(source: &SourceStatus) -> Option<HealthProblem> {
         return None;
     }
     source_problem(&SourceStatus { problem: source.divergence.clone(), ..source.clone() })
-}
-
-fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
-    let name = &tree.identity().tree;
-    let describe = |(consumer, why)| {
-        let description = format!("consumer {consumer} of tree {name} is paused: {why}");
-        let advice = format!(
-            "fix the cause, then run `tidewire consumers resume {consumer} --tree {name}`; if its next item is gone, \
-             use `consumers skip` or `consumers restart` instead (`Consumer::resume`, `skip`, `restart`)"
-        );
-        HealthProblem::new(
-            problem_kinds::CONSUMER_PAUSED,
-            ProblemSubject::of_tree(name).consumer(consumer),
-            description,
-        )
-        .with_advice(advice)
-    };
-    tree.paused_consumers().into_iter().map(describe).collect()
 }
 
 /// Returns timestamps as text, by the names of their origins.

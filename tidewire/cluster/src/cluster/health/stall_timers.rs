@@ -33,6 +33,25 @@ impl<K: Ord> StallTimers<K> {
         });
         waited.collect()
     }
+
+    /// Like [`observe`](Self::observe), but only a new highest position is progress, and none is once the work has started
+    /// over. Otherwise a seed that fails again and again, and grows with its tree, would never count as stuck.
+    pub(super) fn observe_highest(
+        &mut self,
+        pending: impl IntoIterator<Item = (K, u64)>,
+        now: Instant,
+    ) -> Vec<Duration> {
+        let mut pending = Vec::from_iter(pending);
+        for (key, position) in &mut pending {
+            let Some((highest, _)) = self.0.get_mut(key) else { continue };
+            // A small step back is only a sample that another one has overtaken.
+            if *position < *highest / 2 {
+                *highest = u64::MAX;
+            }
+            *position = (*position).max(*highest);
+        }
+        self.observe(pending, now)
+    }
 }
 
 #[cfg(test)]
@@ -50,5 +69,14 @@ mod tests {
         assert_eq!(at(10, &[("stuck", 1), ("moving", 2)]), [10, 0]);
         assert_eq!(at(25, &[("stuck", 1), ("moving", 2), ("idle", 1)]), [25, 15, 0]);
         assert_eq!(at(30, &[("stuck", 0)]), [30], "a restart is no progress");
+    }
+
+    #[test]
+    fn repeated_work_is_no_progress() {
+        let (mut timers, start) = (StallTimers::default(), Instant::now());
+        let waited = [(0, 5), (10, 4), (20, 6), (30, 0), (40, 9)].map(|(second, position)| {
+            timers.observe_highest([("seed", position)], start + Duration::from_secs(second))[0].as_secs()
+        });
+        assert_eq!(waited, [0, 10, 0, 10, 20]);
     }
 }

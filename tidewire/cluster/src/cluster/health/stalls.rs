@@ -15,14 +15,14 @@ use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
 use crate::cluster::handle::Cluster;
 use crate::status::{
-    Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds,
+    Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject, SinkStatus, causes,
 };
 
 /// The time between two samples.
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
 /// How long work may make no progress before it is reported. This leaves time for sampling and for delayed
 /// acknowledgements, so that every stall is reported within a minute.
-const STALLED_AFTER: Duration = Duration::from_secs(30);
+pub(super) const STALLED_AFTER: Duration = Duration::from_secs(30);
 /// The same for a sink whose previous attempt has failed.
 const RETRY_STALLED_AFTER: Duration = Duration::from_secs(2);
 /// The same for consumers, whose workers may need a while for one item.
@@ -209,16 +209,11 @@ impl Cluster {
         }
         let sites: Vec<&str> = awaited.iter().map(ClusterId::as_str).collect();
         let sites = if sites.is_empty() { "every site".to_owned() } else { sites.join(", ") };
-        let description = format!(
-            "tree {name}: the finished items of the stream {path:?} are not trimmed, because trim_consumed has waited \
-             {} s for a confirmation from {sites}",
-            waited.as_secs()
-        );
-        let advice = "check that writes get there and back, upgrade a site that runs version 0.2, or retire one that is lost";
-        let subject = ProblemSubject::of_tree(name).stream(path);
+        let facts: Facts<'_> =
+            &[("path", &format!("{path:?}")), ("seconds", &waited.as_secs()), ("sites", &sites)];
         Some(
-            HealthProblem::new(problem_kinds::STREAM_TRIM_STALLED, subject, description)
-                .with_advice(advice)
+            causes::streams::TRIM_STALLED
+                .problem(ProblemSubject::of_tree(name).stream(path), facts)
                 .since(since_ms),
         )
     }
@@ -245,42 +240,26 @@ impl Cluster {
 
     /// Describes a link that has made no progress, unless another health problem already does.
     fn stalled_link(&self, link: &PeerStatus, waited: Duration) -> Option<HealthProblem> {
-        let PeerStatus { id, tree, .. } = link;
-        let member = self.peers().into_iter().find(|member| member.id == *id);
-        let advice = match (link.state, link.direction) {
+        let member = self.peers().into_iter().find(|member| member.id == link.id);
+        let cause = match (link.state, link.direction) {
             (PeerState::Refused, _) => return None,
             _ if member.as_ref().is_some_and(|member| member.sealed) => return None,
-            (PeerState::Paused, _) if member.is_some_and(|member| member.paused) => {
-                format!("run `tidewire peers resume {id}` (`Cluster::resume_peer`)")
-            }
+            (PeerState::Paused, _) if member.is_some_and(|member| member.paused) => &causes::links::PAUSED,
             _ if link.mailbox.is_some() => return self.0.links.stalled_mailbox_link(link, waited),
             // A seed is reported as `reseeding`, and ends by itself if no more of it arrives.
             (_, Direction::Receive) if self.is_seeding_here(link) => return None,
-            (PeerState::Paused, _) => format!("run `tidewire peers resume {}` on {id}", self.id()),
-            (PeerState::Connecting, Direction::Send) => format!(
-                "check that {id} is running and reachable, or run `tidewire peers retire {id}` if it is lost \
-                 (`Cluster::retire_peers`)"
-            ),
-            (PeerState::Connecting, Direction::Receive) => {
-                format!("check that {id} is running and can reach this site")
-            }
-            (PeerState::Waiting, Direction::Receive) => {
-                "fix the other problems that this site reports".to_owned()
-            }
-            _ => format!("run `tidewire status` on {id} to see what holds it up"),
+            (PeerState::Paused, _) => &causes::links::PAUSED_BY_PEER,
+            (PeerState::Connecting, Direction::Send) => &causes::links::UNREACHABLE,
+            (PeerState::Connecting, Direction::Receive) => &causes::links::DISCONNECTED,
+            (PeerState::Waiting, Direction::Receive) => &causes::links::BLOCKED,
+            _ => &causes::links::STALLED,
         };
-        let work = if link.direction == Direction::Send { "send" } else { "receive" };
-        let cause = link.reason.clone().unwrap_or_else(|| format!("the link is {}", link.state.name()));
-        // A cause that is written in sentences includes its own advice.
-        let has_advice = cause.ends_with('.') && link.direction == Direction::Receive;
-        let description = format!(
-            "peer {id} ({tree}): nothing delivered for {} s, with {} to {work}: {cause}",
-            waited.as_secs(),
-            records(link.lag.entries)
-        );
-        let problem =
-            HealthProblem::new(problem_kinds::LINK_STALLED, link_subject(link), description).lasting(waited);
-        Some(if has_advice { problem } else { problem.with_advice(advice) })
+        let reason = link.reason.clone().unwrap_or_else(|| format!("the link is {}", link.state.name()));
+        let (reason, seconds, records) =
+            (reason.trim_end_matches('.'), waited.as_secs(), records(link.lag.entries));
+        let facts: Facts<'_> =
+            &[("seconds", &seconds), ("records", &records), ("reason", &reason), ("site", &self.id())];
+        Some(cause.problem(link_subject(link), facts).lasting(waited))
     }
 
     /// Describes a sink whose destination hangs, but which still counts as running because its `stall_after` is long.
@@ -294,14 +273,10 @@ impl Cluster {
         };
         let handle = self.0.sinks.handle(&TreeName::new(tree).ok()?, &SinkName::new(name).ok()?).ok()?;
         let waited = handle.unanswered_for().filter(|waited| *waited >= patience)?;
-        let description = format!("sink {name} ({tree}) has had no response for {} s", waited.as_secs());
-        let advice = format!(
-            "check its destination, or run `tidewire sinks restart {name} --tree {tree}` (`Cluster::restart_sink`)"
-        );
         let subject = ProblemSubject::of_tree(tree).sink(name);
         Some(
-            HealthProblem::new(problem_kinds::SINK_UNRESPONSIVE, subject, description)
-                .with_advice(advice)
+            causes::delivery::UNRESPONSIVE
+                .problem(subject, &[("seconds", &waited.as_secs())])
                 .lasting(waited),
         )
     }
@@ -310,13 +285,12 @@ impl Cluster {
     fn slowed_sink(&self, sink: &SinkStatus) -> Option<HealthProblem> {
         let SinkStatus { name, tree, state, lag, .. } = sink;
         let handle = self.0.sinks.handle(&TreeName::new(tree).ok()?, &SinkName::new(name).ok()?).ok()?;
-        let cause = handle.delay_cause().filter(|_| state == "running")?;
+        let reason = handle.delay_cause().filter(|_| state == "running")?;
         // Snapshot rows cause no lag.
         let is_behind = lag.seconds >= SLOWED_AFTER.as_secs_f64()
             || handle.unanswered_for().is_some_and(|waited| waited >= SLOWED_AFTER);
-        let description = format!("sink {name} ({tree}) is slowed down: {cause}");
         let subject = ProblemSubject::of_tree(tree).sink(name);
-        is_behind.then(|| HealthProblem::new(problem_kinds::SINK_SLOWED, subject, description))
+        is_behind.then(|| causes::delivery::SLOWED.problem(subject, &[("reason", &reason)]))
     }
 
     /// Describes the writes that have long been missing although other writes depend on them or a peer has them.
@@ -324,10 +298,10 @@ impl Cluster {
         let name = &tree.identity().tree;
         let patience = self.0.links.timeout_for_all(STALLED_AFTER);
         let describe = |LongWait { origin, waited, is_held_back, description, .. }| {
-            let kind =
-                if is_held_back { problem_kinds::WRITES_HELD_BACK } else { problem_kinds::WRITES_MISSING };
+            let cause =
+                if is_held_back { &causes::links::WRITES_HELD_BACK } else { &causes::links::WRITES_MISSING };
             let subject = ProblemSubject::of_tree(name).origin(origin);
-            HealthProblem::new(kind, subject, format!("tree {name}: {description}")).lasting(waited)
+            cause.problem(subject, &[("reason", &description.trim_end_matches('.'))]).lasting(waited)
         };
         let waits = self.0.links.server().map(|server| server.long_waits(name, patience));
         waits.into_iter().flatten().map(describe).collect()
@@ -346,29 +320,16 @@ impl Cluster {
     pub(in crate::cluster) fn tree_letters_problem(&self, tree: &Tree) -> Option<HealthProblem> {
         let (name, letters) = (&tree.identity().tree, tree.dead_letters());
         let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
-        let of_stream = letters.iter().find_map(Tree::stream_of_letter).map_or_else(String::new, |path| {
-            format!(
-                "; some belong to the stream {path:?}, so first run `tidewire streams rolled-back {path} --tree \
-                 {name} --append` on this site"
-            )
-        });
-        let of_stale = if oldest.hlc <= tree.progress().reaped {
-            "; before you drop stale ones, `tidewire peers reseed PEER` recovers those that PEER has, and if their site \
-             has returned, `tidewire peers resume SITE --complete` does all of this on every site"
-        } else {
-            ""
+        let (cause, stream) = match letters.iter().find_map(Tree::stream_of_letter) {
+            Some(path) => (&causes::links::STREAM_LETTERS, path),
+            None if oldest.hlc <= tree.progress().reaped => (&causes::links::STALE_LETTERS, ""),
+            None => (&causes::links::DEAD_LETTERS, ""),
         };
-        let description = format!(
-            "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}",
-            records(letters.len() as u64),
-            self.0.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000,
-            oldest.reason
-        );
-        let advice =
-            format!("see `tidewire dead-letters list {name}`, then replay or drop them{of_stale}{of_stream}");
-        let problem =
-            HealthProblem::new(problem_kinds::DEAD_LETTERS, ProblemSubject::of_tree(name), description);
-        Some(problem.with_advice(advice).since(oldest.first_seen_ms))
+        let seconds = self.0.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000;
+        let (records, reason) = (records(letters.len() as u64), &oldest.reason);
+        let facts: Facts<'_> =
+            &[("records", &records), ("seconds", &seconds), ("reason", &reason), ("stream", &stream)];
+        Some(cause.problem(ProblemSubject::of_tree(name), facts).since(oldest.first_seen_ms))
     }
 }
 
@@ -389,28 +350,10 @@ pub(in crate::cluster) fn sink_letters_reason(
 }
 
 fn sink_letters_problem(tree: &str, name: &str, count: u64, are_items: bool) -> Option<HealthProblem> {
-    (count > 0).then(|| {
-        let remedy = if are_items {
-            format!(
-                "append any item that is still needed again, then run `tidewire dead-letters drop {tree} DOT --sink \
-                 {name}` for each"
-            )
-        } else {
-            "then replay or drop them".to_owned()
-        };
-        let description = format!(
-            "dead letters of sink {name} ({tree}): the destination did not accept {}",
-            records(count)
-        );
-        HealthProblem::new(
-            problem_kinds::SINK_DEAD_LETTERS,
-            ProblemSubject::of_tree(tree).sink(name),
-            description,
-        )
-        .with_advice(format!(
-            "see `tidewire dead-letters list {tree} --sink {name}`, {remedy}"
-        ))
-    })
+    let cause =
+        if are_items { &causes::delivery::ITEMS_REJECTED } else { &causes::delivery::RECORDS_REJECTED };
+    (count > 0)
+        .then(|| cause.problem(ProblemSubject::of_tree(tree).sink(name), &[("records", &records(count))]))
 }
 
 fn records(count: u64) -> String {
@@ -419,46 +362,26 @@ fn records(count: u64) -> String {
 
 /// Describes a log that accepts writes but completes none. A log that rejects writes is reported as failing instead.
 fn stalled_writer(tree: &Tree) -> Option<HealthProblem> {
-    let (waited, cause) = tree.write_stall(STALLED_AFTER).filter(|_| tree.failure().is_none())?;
-    let (name, seconds) = (&tree.identity().tree, waited.as_secs());
-    let description = format!("tree {name}: no write has succeeded for {seconds} s: {cause}");
-    let problem =
-        HealthProblem::new(problem_kinds::WRITES_STALLED, ProblemSubject::of_tree(name), description);
-    Some(
-        problem
-            .with_advice("check the disk that holds the log and, with [site], the speed of the store")
-            .lasting(waited),
-    )
+    let (waited, error) = tree.write_stall(STALLED_AFTER).filter(|_| tree.failure().is_none())?;
+    let subject = ProblemSubject::of_tree(&tree.identity().tree);
+    let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("error", &error)];
+    Some(causes::trees::WRITES_STALLED.problem(subject, facts).lasting(waited))
 }
 
 /// Describes a snapshot that is due and keeps failing. The log cannot be trimmed without it.
 fn stalled_snapshot(tree: &Tree) -> Option<HealthProblem> {
-    let (waited, cause) = tree.snapshot_failure().filter(|(waited, _)| *waited >= STALLED_AFTER)?;
-    let (name, seconds) = (&tree.identity().tree, waited.as_secs());
-    tree.failure().is_none().then(|| {
-        let description = format!(
-            "tree {name}: snapshots have been failing for {seconds} s, so the log keeps growing: {cause}"
-        );
-        HealthProblem::new(problem_kinds::SNAPSHOTS_FAILING, ProblemSubject::of_tree(name), description)
-            .with_advice("fix the cause, and the node retries automatically")
-            .lasting(waited)
-    })
+    let (waited, error) = tree.snapshot_failure().filter(|(waited, _)| *waited >= STALLED_AFTER)?;
+    let subject = ProblemSubject::of_tree(&tree.identity().tree);
+    let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("error", &error)];
+    tree.failure().is_none().then(|| causes::trees::SNAPSHOTS_FAILING.problem(subject, facts).lasting(waited))
 }
 
 /// Describes a log that cannot be trimmed because another site does not get the writes of a third.
 fn held_log(tree: &Tree, writes: &UnstableWrites, waited: Duration) -> HealthProblem {
     let (name, UnstableWrites { origin, site, from, .. }) = (&tree.identity().tree, writes);
-    let description = format!(
-        "tree {name}: {site} has confirmed no writes of {origin} for {} s, so {} bytes of the log are retained for it",
-        waited.as_secs(),
-        tree.bytes_after(*from)
-    );
-    let advice = format!(
-        "run `tidewire status` on {site} to see why, run `tidewire peers retire {site}` if it is lost, or set \
-         wal_retention if it is not meant to get them"
-    );
     let subject = ProblemSubject::of_tree(name).peer(site).origin(origin);
-    HealthProblem::new(problem_kinds::LOG_HELD, subject, description).with_advice(advice).lasting(waited)
+    let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("bytes", &tree.bytes_after(*from))];
+    causes::trees::LOG_HELD.problem(subject, facts).lasting(waited)
 }
 
 /// Describes the streams that an interrupted `load` has left without some of their items.
@@ -466,26 +389,15 @@ fn stalled_load(tree: &Tree) -> Option<HealthProblem> {
     let (name, paths) = (&tree.identity().tree, tree.half_loaded_streams(STALLED_AFTER));
     let (path, others) = paths.split_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
-    let description = format!(
-        "tree {name}: the stream {path:?}{others} is only partly loaded, so its readers and consumers stop at the \
-         first missing item"
-    );
-    let advice = format!("run `tidewire load` again, or `tidewire streams delete {path:?} --tree {name}`");
-    let subject = ProblemSubject::of_tree(name).stream(path);
-    Some(HealthProblem::new(problem_kinds::STREAM_PARTLY_LOADED, subject, description).with_advice(advice))
+    let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("others", &others)];
+    Some(causes::streams::PARTLY_LOADED.problem(ProblemSubject::of_tree(name).stream(path), facts))
 }
 
 /// Describes a stream whose rule cannot be applied. The streams after it are not trimmed either.
 fn failing_stream_rule(tree: &Tree) -> Option<HealthProblem> {
     let (name, (path, error)) = (&tree.identity().tree, tree.failing_stream_rule(STALLED_AFTER)?);
-    let description = format!(
-        "tree {name}: the stream rules are not applied, because trimming {path:?} keeps failing: {error}"
-    );
-    Some(HealthProblem::new(
-        problem_kinds::STREAM_RULE_FAILING,
-        ProblemSubject::of_tree(name).stream(path),
-        description,
-    ))
+    let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("error", &error)];
+    Some(causes::streams::RULE_FAILING.problem(ProblemSubject::of_tree(name).stream(path), facts))
 }
 
 /// Describes the key streams whose readers cannot get past a missing key.
@@ -493,77 +405,49 @@ fn key_stream_gap(tree: &Tree) -> Option<HealthProblem> {
     let (name, gaps) = (&tree.identity().tree, tree.key_stream_gaps(STALLED_AFTER));
     let (tidewire_core::tree::KeyGap { path, key }, others) = gaps.split_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
-    let description = format!(
-        "tree {name}: the stream {path:?}{others} stops at the missing key {key:?}, although later keys exist"
-    );
-    let advice = "put that key, or run `tidewire streams trim` to start the stream after it";
-    let subject = ProblemSubject::of_tree(name).stream(path);
-    Some(HealthProblem::new(problem_kinds::STREAM_KEY_MISSING, subject, description).with_advice(advice))
+    let facts: Facts<'_> =
+        &[("path", &format!("{path:?}")), ("others", &others), ("key", &format!("{key:?}"))];
+    Some(causes::streams::KEY_MISSING.problem(ProblemSubject::of_tree(name).stream(path), facts))
 }
 
 /// Describes a sink that has made no progress, unless its state is already reported as a problem.
 fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<HealthProblem> {
     let SinkStatus { name, tree, state, .. } = sink;
-    let advice = match (state.as_str(), &sink.reason) {
-        ("paused", _) => format!("run `tidewire sinks resume {name} --tree {tree}` (`Cluster::resume_sink`)"),
+    let cause = match (state.as_str(), &sink.reason) {
+        ("paused", _) => &causes::delivery::PAUSED,
         // Snapshot rows do not move the position. `unanswered_sink` reports a destination that stops responding.
         ("running", Some(_)) if sink.failures == 0 => return None,
-        ("running", _) => {
-            format!(
-                "check its destination, or run `tidewire sinks restart {name} --tree {tree}` (`Cluster::restart_sink`)"
-            )
-        }
-        ("starting", None) => "check its destination and the disk that holds data_dir".to_owned(),
+        ("running", _) => &causes::delivery::STALLED,
+        ("starting", None) => &causes::delivery::SLOW_START,
         _ => return None,
     };
-    let cause = sink.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
-    let description = format!(
-        "sink {name} ({tree}) is {state} and has delivered nothing for {} s, with {} pending{cause}",
-        waited.as_secs(),
-        records(sink.lag.entries)
-    );
-    let subject = ProblemSubject::of_tree(tree).sink(name);
-    Some(
-        HealthProblem::new(problem_kinds::SINK_STALLED, subject, description)
-            .with_advice(advice)
-            .lasting(waited),
-    )
+    let reason = sink.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
+    let (seconds, records) = (waited.as_secs(), records(sink.lag.entries));
+    let facts: Facts<'_> =
+        &[("state", &state), ("seconds", &seconds), ("records", &records), ("reason", &reason)];
+    Some(cause.problem(ProblemSubject::of_tree(tree).sink(name), facts).lasting(waited))
 }
 
 /// Describes the consumers whose home cannot be reached, or whose background work keeps failing.
 fn failing_consumers(tree: &Tree) -> Vec<HealthProblem> {
-    let tree_name = &tree.identity().tree;
     let describe = |(name, waited, error): (String, Duration, String)| {
-        let description =
-            format!("consumer {name} of tree {tree_name} has been stuck for {} s: {error}", waited.as_secs());
-        let subject = ProblemSubject::of_tree(tree_name).consumer(&name);
-        HealthProblem::new(problem_kinds::CONSUMER_FAILING, subject, description)
-            .with_advice(format!(
-                "see also `tidewire consumers show {name} --tree {tree_name}` (`Consumer::info`)"
-            ))
-            .lasting(waited)
+        let subject = ProblemSubject::of_tree(&tree.identity().tree).consumer(name);
+        let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("error", &error)];
+        causes::streams::CONSUMER_FAILING.problem(subject, facts).lasting(waited)
     };
     tree.failing_consumers(STALLED_AFTER).into_iter().map(describe).collect()
 }
 
 fn stalled_consumers(tree: &Tree) -> Vec<HealthProblem> {
-    let tree_name = &tree.identity().tree;
     let describe = |(name, waited, state): (String, Duration, ConsumerState)| {
-        let cause = match state {
+        let reason = match state {
             ConsumerState::Leased(worker) => format!("the worker {worker:?} has not finished its item"),
             ConsumerState::BackingOff { stream, error, .. } => format!("an item of {stream} failed: {error}"),
             _ => "its worker keeps returning the item unprocessed".to_owned(),
         };
-        let description = format!(
-            "consumer {name} of tree {tree_name} has completed no item for {} s: {cause}",
-            waited.as_secs()
-        );
-        let subject = ProblemSubject::of_tree(tree_name).consumer(&name);
-        HealthProblem::new(problem_kinds::CONSUMER_STALLED, subject, description)
-            .with_advice(format!(
-                "check the worker, or run `tidewire consumers skip {name} --tree {tree_name}` (`Consumer::skip`)"
-            ))
-            .lasting(waited)
+        let subject = ProblemSubject::of_tree(&tree.identity().tree).consumer(name);
+        let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("reason", &reason)];
+        causes::streams::CONSUMER_STALLED.problem(subject, facts).lasting(waited)
     };
     tree.stalled_consumers(CONSUMER_STALLED_AFTER).into_iter().map(describe).collect()
 }

@@ -8,7 +8,7 @@ use tidewire_core::tree::{Tree, ValueUsage};
 
 use crate::cluster::handle::Cluster;
 use crate::config::ValueStorage;
-use crate::status::{HealthProblem, ProblemSubject, ValueStatus, problem_kinds};
+use crate::status::{Facts, HealthProblem, ProblemSubject, ValueStatus, causes};
 
 /// Value files may take one in this many file descriptors. HTTP may take a half and Redis a quarter. The rest is for
 /// the logs, and for backups and checkpoints, which open the value files a second time.
@@ -72,18 +72,17 @@ impl Cluster {
             let (name, usage) = (&tree.identity().tree, tree.value_usage());
             files += usage.files;
             problems.extend(damaged_values(name, &usage));
-            let of_tree =
-                |kind, description| HealthProblem::new(kind, ProblemSubject::of_tree(name), description);
             if let Some(error) = &usage.failure {
-                let advice =
-                    "check the disk; writes of values fail once twice value_buffer_bytes are in memory";
                 problems.push(
-                    of_tree(problem_kinds::VALUE_FILES_FAILING, format!("tree {name}: {error}"))
-                        .with_advice(advice),
+                    causes::trees::VALUE_FILES_FAILING
+                        .problem(ProblemSubject::of_tree(name), &[("error", &error)]),
                 );
             }
             if let Some(error) = &usage.disk_full {
-                problems.push(of_tree(problem_kinds::VALUE_DISK_FULL, format!("tree {name}: {error}")));
+                problems.push(
+                    causes::trees::VALUE_DISK_FULL
+                        .problem(ProblemSubject::of_tree(name), &[("error", &error)]),
+                );
             }
         }
         problems.extend(open_file_limit().and_then(|limit| too_many_files(files, limit)));
@@ -91,18 +90,17 @@ impl Cluster {
     }
 
     /// Describes full memory, and names the tree that would free the most by moving its values to disk.
-    pub(in crate::cluster) fn full_memory_problem(&self, cause: String) -> HealthProblem {
-        let problem = HealthProblem::new(problem_kinds::MEMORY_FULL, ProblemSubject::site(), cause);
+    pub(in crate::cluster) fn full_memory_problem(&self, error: &str) -> HealthProblem {
         let movable = self.trees().into_iter().filter_map(|tree| {
             let usage = tree.value_usage();
             (!usage.is_on_disk).then(|| (usage.buffered_bytes, tree.identity().tree.to_string()))
         });
         match movable.max().filter(|(bytes, _)| *bytes > self.0.limits.memory.most() / MOVABLE_SHARE) {
-            Some((bytes, name)) => problem.with_advice(format!(
-                "to move up to {} MiB out of memory, set values = \"disk\" for tree {name} and restart the node",
-                bytes.div_ceil(1 << 20)
-            )),
-            None => problem,
+            Some((bytes, tree)) => causes::site::VALUES_FILL_MEMORY.problem(
+                ProblemSubject::site(),
+                &[("error", &error), ("tree", &tree), ("size", &bytes.div_ceil(1 << 20))],
+            ),
+            None => causes::site::MEMORY_FULL.problem(ProblemSubject::site(), &[("error", &error)]),
         }
     }
 }
@@ -127,28 +125,15 @@ fn damaged_values(tree: &TreeName, usage: &ValueUsage) -> Option<HealthProblem> 
     if usage.damaged_files.len() > NAMED_FILES {
         files.push(format!("and {} more", usage.damaged_files.len() - NAMED_FILES));
     }
-    let description =
-        format!("tree {tree} cannot read {count} of its values; damaged or missing: {}", files.join(", "));
-    let advice = format!(
-        "run `tidewire verify {tree} --peer PEER --repair`; without a peer, restore a backup, or overwrite or delete the keys"
-    );
-    Some(
-        HealthProblem::new(problem_kinds::VALUES_DAMAGED, ProblemSubject::of_tree(tree), description)
-            .with_advice(advice),
-    )
+    let facts: Facts<'_> = &[("count", &count), ("files", &files.join(", "))];
+    Some(causes::trees::VALUES_DAMAGED.problem(ProblemSubject::of_tree(tree), facts))
 }
 
 fn too_many_files(files: u64, limit: u64) -> Option<HealthProblem> {
-    (files > limit / DESCRIPTOR_SHARE).then(|| {
-        let description =
-            format!("{files} value files are open, and the process may open only {limit} files in all");
-        let advice = format!(
-            "raise the limit to {} or more (`ulimit -n`, or LimitNOFILE= in systemd) and restart the node",
-            2 * files * DESCRIPTOR_SHARE
-        );
-        HealthProblem::new(problem_kinds::TOO_MANY_VALUE_FILES, ProblemSubject::site(), description)
-            .with_advice(advice)
-    })
+    let facts: Facts<'_> =
+        &[("files", &files), ("limit", &limit), ("needed", &(2 * files * DESCRIPTOR_SHARE))];
+    (files > limit / DESCRIPTOR_SHARE)
+        .then(|| causes::trees::TOO_MANY_VALUE_FILES.problem(ProblemSubject::site(), facts))
 }
 
 #[cfg(feature = "server")]

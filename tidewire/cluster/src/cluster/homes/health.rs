@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
+use tidewire_core::id::ClusterId;
 use tidewire_core::tree::TreeHome;
 
 use super::keeper::HomeKeeper;
 use super::registry::TreeHomes;
 use super::wait::{OtherSite, SiteVoice};
 use crate::cluster::handle::Cluster;
-use crate::status::{HealthProblem, HomeStatus, ProblemSubject, problem_kinds};
+use crate::status::causes::trees as causes;
+use crate::status::{Cause, Facts, HealthProblem, HomeStatus, ProblemSubject};
 
 /// How long the sites may take to agree on a home before health reports it.
 const REPORT_AFTER: Duration = Duration::from_secs(10);
-/// How long health reports that a tree has had two homes.
-const RIVALRY_MILLIS: u64 = 24 * 60 * 60 * 1_000;
 
 impl HomeKeeper {
     /// Returns `None` if the tree has no home.
@@ -60,47 +60,35 @@ impl HomeKeeper {
         };
         let subject = ProblemSubject::of_tree(&tree);
         let mut problems = Vec::from_iter(waiting.map(|reason| {
-            let description = format!("tree {tree}: its home {home} accepts no writes, because {reason}");
-            HealthProblem::new(problem_kinds::HOME_WAITING, subject.clone(), description)
+            causes::HOME_WAITING.problem(subject.clone(), &[("home", &home), ("reason", &reason)])
         }));
         if self.is_home_unreachable(cluster) {
-            let description = format!("tree {tree}: this site cannot reach its home {home}");
-            let advice = format!(
-                "start {home} or repair the link, or run `tidewire peers retire {home}` if it is lost"
-            );
-            problems.push(
-                HealthProblem::new(problem_kinds::HOME_WAITING, subject.clone(), description)
-                    .with_advice(advice),
-            );
+            problems.push(causes::HOME_UNREACHABLE.problem(subject.clone(), &[("home", &home)]));
         }
-        let mut report = |site: &str, fault: &str, advice: &str| {
-            let description = format!("tree {tree}: its home is {home}, but {site} {fault}");
-            let problem =
-                HealthProblem::new(problem_kinds::HOME_NOT_SHARED, subject.clone().peer(site), description);
-            problems.push(problem.with_advice(advice));
+        let mut report = |cause: &Cause, site: &ClusterId, fault: &str| {
+            problems.push(cause.problem(subject.clone().peer(site), &[("home", &home), ("fault", &fault)]));
         };
         let unset = "has no `home` setting, so it would accept writes after losing its files";
-        let set_it = format!("set home = \"{home}\" for the tree on that site");
         if self.survey(cluster).setting().is_none() {
-            report(cluster.id().as_str(), unset, &set_it);
+            report(&causes::HOME_NOT_SET, cluster.id(), unset);
         }
         for OtherSite { name, voice, .. } in others.iter().filter(|site| site.is_writer) {
             match voice {
-                SiteVoice::Unaware => report(
-                    name.as_str(),
-                    "cannot know that, and may accept writes",
-                    "upgrade that site, and give it the right to read the tree",
-                ),
-                SiteVoice::Bulletin(theirs) if theirs.home().is_empty() => {
-                    report(name.as_str(), "knows no home, and accepts writes", &set_it);
+                SiteVoice::Unaware => {
+                    report(&causes::HOME_NOT_SUPPORTED, name, "cannot know that, and may accept writes")
                 }
-                SiteVoice::Bulletin(theirs) if theirs.home() != home => report(
-                    name.as_str(),
-                    &format!("last reported {:?} as the home", theirs.home()),
-                    "check the links and the `home` setting of both sites",
-                ),
+                SiteVoice::Bulletin(theirs) if theirs.home().is_empty() => {
+                    report(&causes::HOME_NOT_SET, name, "knows no home, and accepts writes");
+                }
+                SiteVoice::Bulletin(theirs) if theirs.home() != home => {
+                    report(
+                        &causes::HOME_DISPUTED,
+                        name,
+                        &format!("last reported {:?} as the home", theirs.home()),
+                    );
+                }
                 SiteVoice::Bulletin(theirs) if theirs.setting.is_empty() => {
-                    report(name.as_str(), unset, &set_it)
+                    report(&causes::HOME_NOT_SET, name, unset)
                 }
                 SiteVoice::Bulletin(_) | SiteVoice::Unheard => {}
             }
@@ -111,11 +99,9 @@ impl HomeKeeper {
     fn problems(&self, cluster: &Cluster) -> Vec<HealthProblem> {
         let (tree, survey, state) = (&self.tree.identity().tree, self.survey(cluster), self.state.lock());
         let (unsettled_since, rivalry) = (state.unsettled_since, state.stored.rivalry.clone());
-        let mut problems = Vec::from_iter(state.failure.as_ref().map(|error| {
-            let description = format!("tree {tree}: cannot store or report its home: {error}");
-            HealthProblem::new(problem_kinds::HOME_WAITING, ProblemSubject::of_tree(tree), description)
-                .with_advice("check the disk that holds data_dir, and the node retries automatically")
-        }));
+        let unstored =
+            |error| causes::HOME_NOT_STORED.problem(ProblemSubject::of_tree(tree), &[("error", &error)]);
+        let mut problems = Vec::from_iter(state.failure.as_ref().map(unstored));
         drop(state);
         if self.tree.home() == TreeHome::None {
             return problems;
@@ -130,17 +116,12 @@ impl HomeKeeper {
         let heard =
             others.iter().filter(|site| site.is_writer).filter_map(|site| site.bulletin()?.rivalry.as_ref());
         if let Some(last) = heard.chain(&rivalry).max()
-            && survey.now().millis().saturating_sub(last.found_ms) < RIVALRY_MILLIS
+            && Duration::from_millis(survey.now().millis().saturating_sub(last.found_ms))
+                < causes::RIVAL_HOMES.reported_for()
         {
-            let description = format!(
-                "tree {tree}: {} and {} were each named as its home without knowing of the other, so both may have \
-                 accepted writes",
-                last.loser, last.winner
-            );
-            let problem =
-                HealthProblem::new(problem_kinds::RIVAL_HOMES, ProblemSubject::of_tree(tree), description);
-            let advice = "check for jobs that ran twice and locks that were granted twice; this report ends after a day";
-            problems.push(problem.with_advice(advice).since(last.found_ms));
+            let facts: Facts<'_> = &[("loser", &last.loser), ("winner", &last.winner)];
+            problems
+                .push(causes::RIVAL_HOMES.problem(ProblemSubject::of_tree(tree), facts).since(last.found_ms));
         }
         problems
     }

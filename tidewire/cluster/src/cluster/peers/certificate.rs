@@ -10,7 +10,8 @@ use tidewire_core::latest::Latest;
 use super::links::Links;
 use crate::cluster::certificates::{expiry_phrase, seconds_left};
 use crate::config::{Peer, certificate_names, mistakable};
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::site as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 impl Links {
     /// Tells the receiving side and the shippers which certificate names identify each peer. The names of one peer
@@ -46,10 +47,8 @@ impl Links {
     pub(in crate::cluster) fn certificate_trouble(&self) -> Option<HealthProblem> {
         let left = self.certificate_seconds_left()?;
         let consequence = if left == 0 { ", so peers reject its links" } else { "" };
-        let description = format!("this site's certificate {}{consequence}", expiry_phrase(left)?);
-        let problem =
-            HealthProblem::new(problem_kinds::CERTIFICATE_EXPIRING, ProblemSubject::site(), description);
-        Some(problem.with_advice("replace its files"))
+        let expiry = format!("{}{consequence}", expiry_phrase(left)?);
+        Some(causes::OWN_CERTIFICATE_EXPIRING.problem(ProblemSubject::site(), &[("expiry", &expiry)]))
     }
 
     /// Whether this site presents its certificate as a client.

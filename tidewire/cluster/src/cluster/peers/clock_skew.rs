@@ -6,16 +6,14 @@ use tidewire_applier::RefusalCause;
 use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
 
-use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
+use crate::status::causes::site as causes;
+use crate::status::{Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject};
 
 /// Returns a problem that blocks readiness if the local clock is the likely cause of refused links.
 ///
 /// That is the case if more peers refuse this site's writes than accept them, or if this site refuses nearly all its
 /// peers. With two sites, the one whose clock is ahead is blamed, because its writes cannot leave it.
 pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<HealthProblem> {
-    let problem = |description: String| {
-        HealthProblem::new(problem_kinds::CLOCK_SKEWED, ProblemSubject::site(), description)
-    };
     let (mut refuse, mut refused, mut talk) = (SmallMap::new(), BTreeSet::new(), BTreeSet::new());
     for link in links {
         let reason = link.reason.as_deref();
@@ -35,14 +33,12 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Heal
     let agree = talk.iter().filter(|peer| !refuse.contains_key(*peer) && !refused.contains(**peer)).count();
     if let Some(reason) = refuse.values().next().filter(|_| refuse.len() > agree) {
         let peers: Vec<&str> = refuse.keys().copied().collect();
-        return Some(problem(format!("this site's writes do not reach {}: {reason}", peers.join(", "))));
+        let facts: Facts<'_> = &[("peers", &peers.join(", ")), ("error", &reason)];
+        return Some(causes::CLOCK_AHEAD.problem(ProblemSubject::site(), facts));
     }
     let names: Vec<&str> = refused.iter().map(String::as_str).collect();
-    (names.len() > agree + 1).then(|| {
-        let description =
-            format!("this site's clock is behind that of {}, so their writes are refused", names.join(", "));
-        problem(description).with_advice("correct the clock")
-    })
+    (names.len() > agree + 1)
+        .then(|| causes::CLOCK_BEHIND.problem(ProblemSubject::site(), &[("peers", &names.join(", "))]))
 }
 
 /// Returns the site whose clock caused a refusal.

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 use super::links::Links;
 use crate::cluster::handle::Cluster;
-use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
+use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, causes};
 
 /// The key of the marker. Its value is empty while the site is unready, and then lists the peers that it gave up on.
 pub(in crate::cluster) const CATCHING_UP: &str = "catching_up";
@@ -198,12 +198,7 @@ impl Cluster {
         let is_unready = self.is_new() && !self.0.links.incoming_trees().is_empty();
         let mut problems: Vec<HealthProblem> = self.awaited_peers().into_values().collect();
         if is_unready && !problems.iter().any(|problem| problem.blocks_readiness) {
-            let description = "catching_up: this new site is storing that it is ready";
-            problems.push(HealthProblem::new(
-                problem_kinds::FINISHING_CATCH_UP,
-                ProblemSubject::site(),
-                description,
-            ));
+            problems.push(causes::site::FINISHING_CATCH_UP.problem(ProblemSubject::site(), &[]));
         }
         problems
     }
@@ -309,22 +304,12 @@ impl IncomingTree {
         } else {
             format!("has not received tree {tree} from {peer} yet{}", cause(receiving))
         };
-        let description = format!("catching_up: this new site {reason}");
-        Some(HealthProblem::new(
-            problem_kinds::CATCHING_UP,
-            ProblemSubject::of_tree(tree).peer(peer),
-            description,
-        ))
+        let subject = ProblemSubject::of_tree(tree).peer(peer);
+        Some(causes::site::CATCHING_UP.problem(subject, &[("state", &reason)]))
     }
 
     fn never_caught_up(&self) -> HealthProblem {
-        let Self { peer, tree, .. } = self;
-        let reason = format!(
-            "tree {tree}: this site has never caught up with {peer}, so it may lack data. Check that {peer} is \
-             running and sends to this site, or set receive = false for it. If {peer} is lost, run `tidewire \
-             peers retire {peer}`."
-        );
-        HealthProblem::new(problem_kinds::NEVER_CAUGHT_UP, ProblemSubject::of_tree(tree).peer(peer), reason)
+        causes::site::NEVER_CAUGHT_UP.problem(ProblemSubject::of_tree(&self.tree).peer(&self.peer), &[])
     }
 }
 

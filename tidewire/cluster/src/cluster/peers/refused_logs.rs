@@ -24,7 +24,8 @@ use super::links::{Links, LinksState, PEER, ReplicatedTree, consumer};
 use super::registry::PeerRegistry;
 use crate::cluster::handle::Cluster;
 use crate::config::Peer;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The prefix of the stored refusals, which the name of the tree follows.
 const KEY_PREFIX: &str = "refused/";
@@ -123,60 +124,16 @@ impl RefusedLog {
     }
 
     fn problem(&self, tree: &Tree) -> HealthProblem {
-        let (peer, me, name) = (&self.peer, &tree.identity().cluster, &tree.identity().tree);
-        let older = format!(
-            "tree {name} is running on an older copy of its data: {peer} has writes of this site that it lacks, and \
-             takes no new ones"
-        );
-        let (kind, description, advice) = match self.cause {
-            RefusalCause::Recreated => {
-                let (stranded, rescue) = match tree.tails().covered() {
-                    0 => (String::new(), String::new()),
-                    count => (
-                        format!("; writes that exist only here: {count}"),
-                        format!(
-                            "first save these writes with `tidewire watch {name} --from beginning`; then, "
-                        ),
-                    ),
-                };
-                let description = format!(
-                    "tree {name} accepts no writes, because {peer} knows an earlier incarnation of its log and refuses \
-                     this one{stranded}"
-                );
-                let advice = format!(
-                    "{rescue}if the tree was deleted on purpose, delete it on every site and only then create it again; \
-                     if its files were lost, restore them, or restart this site with `tidewire serve --rejoin`"
-                );
-                (problem_kinds::LOG_RECREATED, description, advice)
-            }
-            RefusalCause::WentBack => {
-                let advice = format!(
-                    "run `tidewire peers reseed {peer} --tree {name}`, which recovers the lost writes and delivers those \
-                     that were made on this copy; `tidewire peers resume {me} --complete` does that for all trees"
-                );
-                (problem_kinds::LOG_WENT_BACK, older, advice)
-            }
-            RefusalCause::WentBackWithoutSeed => {
-                let description = format!("{older}. No peer can send it a snapshot, so it accepts no writes");
-                let advice = format!(
-                    "let a peer that holds all of its keys send the tree here, and run `tidewire peers reseed` with that \
-                     peer; or save the writes of this copy with `tidewire watch {name} --from beginning`, and restore a \
-                     newer copy"
-                );
-                (problem_kinds::LOG_WENT_BACK, description, advice)
-            }
-            RefusalCause::TwoCopies => {
-                let description = format!(
-                    "tree {name} accepts no writes, because two processes are running as {me}, and {peer} refuses both"
-                );
-                let advice = format!(
-                    "save the writes of the copy with `tidewire watch {name} --from beginning`, stop it, and run \
-                     `tidewire peers restart {me}` on {peer}"
-                );
-                (problem_kinds::SITE_DUPLICATE, description, advice)
-            }
+        let count = tree.tails().covered();
+        let cause = match self.cause {
+            RefusalCause::Recreated if count == 0 => &causes::LOG_RECREATED,
+            RefusalCause::Recreated => &causes::LOG_RECREATED_WITH_WRITES,
+            RefusalCause::WentBack => &causes::LOG_WENT_BACK,
+            RefusalCause::WentBackWithoutSeed => &causes::LOG_WENT_BACK_WITHOUT_SEED,
+            RefusalCause::TwoCopies => &causes::SITE_DUPLICATE,
         };
-        HealthProblem::new(kind, ProblemSubject::of_tree(name).peer(peer), description).with_advice(advice)
+        let subject = ProblemSubject::of_tree(&tree.identity().tree).peer(&self.peer);
+        cause.problem(subject, &[("site", &tree.identity().cluster), ("count", &count)])
     }
 }
 
@@ -225,16 +182,8 @@ impl Links {
                 .map(|(link, shipper)| (link.clone(), shipper.conflicting_origins())),
         );
         let describe = |((peer, tree), conflicts): ((ClusterId, TreeName), Vec<String>)| {
-            let description =
-                format!("peer {peer} ({tree}): the link leaves out a third site: {}", conflicts.join("; "));
-            let advice = "stop the clients of that site. If it runs on an older copy, reseed it from a site that has its \
-                          lost writes; if it was wiped, save its writes, retire it, and start it under a new ID";
-            HealthProblem::new(
-                problem_kinds::LINK_REFUSED,
-                ProblemSubject::of_tree(tree).peer(peer),
-                description,
-            )
-            .with_advice(advice)
+            causes::ORIGIN_REFUSED
+                .problem(ProblemSubject::of_tree(tree).peer(peer), &[("reason", &conflicts.join("; "))])
         };
         links.into_iter().filter(|(_, conflicts)| !conflicts.is_empty()).map(describe).collect()
     }

@@ -18,7 +18,8 @@ use tidewire_core::tree::Tree;
 
 use super::links::Links;
 use super::registry::PeerRegistry;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The delay before storing the names again after a failure.
 const RETRY: Duration = Duration::from_secs(5);
@@ -59,11 +60,7 @@ impl Links {
         let state = self.state.lock();
         let problems = state.trees.iter().filter_map(|(name, enrolled)| {
             let error = enrolled.names_failure.lock().clone()?;
-            let description = format!(
-                "tree {name}: cannot store the names of the sites behind relays, so a restart may forget them: {error}"
-            );
-            let problem = HealthProblem::new(problem_kinds::SITE_NAMES_NOT_STORED, ProblemSubject::of_tree(name), description);
-            Some(problem.with_advice("check the disk that holds data_dir, and the node retries automatically"))
+            Some(causes::NAMES_NOT_STORED.problem(ProblemSubject::of_tree(name), &[("error", &error)]))
         });
         problems.collect()
     }

@@ -28,7 +28,8 @@ use super::links::Links;
 use super::named_transport::{NamedTransport, enforcing_identity};
 use super::other_urls::PeerUrls;
 use crate::config::{ClusterConfig, NO_GRPC, Peer, Types};
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The capacity of the queue of new listeners, which is drained immediately.
 const JOINING: usize = 16;
@@ -207,10 +208,8 @@ impl Transports {
 
     /// Describes the transports that do not listen, and a TCP port of the process that accepts no connections.
     pub(in crate::cluster) fn listen_problems(&self) -> Vec<HealthProblem> {
-        let of_port = lasting_failure().map(|description| {
-            HealthProblem::new(problem_kinds::LISTENER_FAILING, ProblemSubject::site(), description)
-                .with_advice("if the process has too many open files, raise its limit (`ulimit -n`)")
-        });
+        let of_port = lasting_failure()
+            .map(|error| causes::PORT_FAILING.problem(ProblemSubject::site(), &[("error", &error)]));
         self.all().iter().filter_map(|transport| transport.health.listen_problem()).chain(of_port).collect()
     }
 

@@ -15,7 +15,8 @@ use super::links::{Links, PEER, ReplicatedTree, consumer};
 use super::registry::{PeerEntry, PeerRegistry, StoredPeer, store};
 use crate::cluster::trees::gc::release;
 use crate::config::Peer;
-use crate::status::{HealthProblem, Member, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{HealthProblem, Member, ProblemSubject};
 
 impl Links {
     /// Loads the stored peers. The peers in `listed` replace stored peers with the same id.
@@ -77,13 +78,8 @@ impl Links {
     /// The problems of peers that were added at run time.
     pub(in crate::cluster) fn doubtful(&self) -> Vec<HealthProblem> {
         let state = self.state.lock();
-        let describe = |(id, why): (&ClusterId, &str)| {
-            let description = format!(
-                "peer {id} was added at run time and is not valid: {why}; nothing is replicated with it, and logs \
-                 are still retained for it"
-            );
-            HealthProblem::new(problem_kinds::PEER_INVALID, ProblemSubject::site().peer(id), description)
-                .with_advice(format!("remove it (tidewire peers remove {id}) and add it again"))
+        let describe = |(id, reason): (&ClusterId, &str)| {
+            causes::PEER_INVALID.problem(ProblemSubject::site().peer(id), &[("reason", &reason)])
         };
         state.roll.doubtful().map(describe).collect()
     }

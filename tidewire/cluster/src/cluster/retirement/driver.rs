@@ -30,7 +30,8 @@ use super::survey::Inbox;
 use super::table::{NoticeRecord, NoticeTable};
 use crate::cluster::handle::Cluster;
 use crate::retirement::{RetirementStage, RetirementStatus};
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::retirements as causes;
+use crate::status::{Facts, HealthProblem, ProblemSubject};
 
 /// The pause after a round, which bounds the cost of busy trees while a retirement is unfinished.
 const ROUND_PAUSE: Duration = Duration::from_millis(50);
@@ -131,14 +132,7 @@ impl Cluster {
     pub(in crate::cluster) fn own_retirement(&self) -> Option<HealthProblem> {
         let state = self.0.retirements.state.lock();
         let Notice { site, by, .. } = &state.table.retirement(self.id())?.notice;
-        let description = format!("retired: {by} has retired this site, so it accepts no writes");
-        let advice = format!(
-            "to readmit it, run `tidewire peers resume {site} --complete` on {by} or another remaining site"
-        );
-        Some(
-            HealthProblem::new(problem_kinds::RETIRED, ProblemSubject::site(), description)
-                .with_advice(advice),
-        )
+        Some(causes::RETIRED.problem(ProblemSubject::site(), &[("peer", by), ("site", site)]))
     }
 
     /// Loads the stored notices. Must run before any tree opens, because a retired site must not write.
@@ -216,12 +210,8 @@ impl Cluster {
         let is_unfinished = match self.round(&mut turn, &mut problems).await {
             Ok(is_unfinished) => is_unfinished,
             Err(error) => {
-                let description = format!("a step of a retirement failed and is being retried: {error}");
-                let problem = HealthProblem::new(
-                    problem_kinds::RETIREMENT_FAILING,
-                    ProblemSubject::site(),
-                    description,
-                );
+                let problem = causes::STEP_FAILING
+                    .problem(ProblemSubject::site(), &[("retirement", &"a retirement"), ("error", &error)]);
                 if !self.0.retirements.state.lock().health_problems.contains(&problem) {
                     tracing::warn!(%error, "a step of a retirement failed; retrying");
                 }
@@ -375,13 +365,8 @@ impl Cluster {
         if let Some(step) = step
             && let Err(error) = self.take_step(step, record.clone()).await
         {
-            let description =
-                format!("a step of the retirement of {lost} failed and is being retried: {error}");
-            problems.push(HealthProblem::new(
-                problem_kinds::RETIREMENT_FAILING,
-                ProblemSubject::site().origin(lost),
-                description,
-            ));
+            let facts: Facts<'_> = &[("retirement", &format!("the retirement of {lost}")), ("error", &error)];
+            problems.push(causes::STEP_FAILING.problem(ProblemSubject::site().origin(lost), facts));
         }
         // A gap that no request can close needs a timer only until health reports it.
         step.is_some()

@@ -1,6 +1,7 @@
 //! [`Obstacle`]: a reason why the survivors do not all have the same writes of a lost site, and its remedy.
 
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::retirements as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 use tidewire_core::id::{ClusterId, TreeName};
 
 /// Why a survivor lacks writes that another has.
@@ -51,65 +52,24 @@ impl Obstacle {
 
     /// Says what is wrong and what to do. Obstacles that concern a whole site read the same for every tree.
     pub(super) fn describe(&self, Subject { me, lost, heir, tree }: &Subject<'_>) -> HealthProblem {
-        let waits_for = |site: &ClusterId, description: String| {
-            let subject = ProblemSubject::site().origin(lost).peer(site);
-            HealthProblem::new(problem_kinds::RETIREMENT_STALLED, subject, description)
-        };
-        let (site, source, missing, cause) = match self {
-            Self::Away(site) => {
-                let description =
-                    format!("{site} has not answered, and may have writes of {lost} that no other site has");
-                return waits_for(site, description).with_advice(format!(
-                    "start {site} or restore its links, or run `tidewire peers retire {lost} {site}` if it is lost too"
-                ));
+        let (of_site, of_tree) =
+            (ProblemSubject::site().origin(lost), ProblemSubject::of_tree(tree).origin(lost));
+        match self {
+            Self::Away(site) => causes::SITE_AWAY.problem(of_site.peer(site), &[]),
+            Self::Declines(site) => causes::SITE_DECLINES.problem(of_site.peer(site), &[("heir", heir)]),
+            Self::IncompleteBatches(site) => causes::BATCHES_INCOMPLETE.problem(of_tree.peer(site), &[]),
+            Self::Gap { site, source, missing, cause } => {
+                let cause = match cause {
+                    GapCause::NotForwardedYet => &causes::NOT_FORWARDED,
+                    GapCause::ForwardingRefused => &causes::FORWARDING_REFUSED,
+                    GapCause::EarlierSeal if Some(site) == *me => &causes::SEALED_EARLIER_HERE,
+                    GapCause::EarlierSeal => &causes::SEALED_EARLIER,
+                    GapCause::Interest => &causes::HOLDER_PARTIAL,
+                    GapCause::OlderVersion => &causes::HOLDER_OUTDATED,
+                };
+                cause.problem(of_tree.peer(source), &[("site", &site), ("writes", &writes(*missing))])
             }
-            Self::Declines(site) => {
-                let description = format!(
-                    "{site} does not accept the retirement of {lost} from its peers, because they may not seed its trees"
-                );
-                return waits_for(site, description).with_advice(format!(
-                    "give them that right there (accept_forwarded = true, rights, trees), or run `tidewire peers \
-                     retire {lost} --heir {heir}` on {site}"
-                ));
-            }
-            Self::IncompleteBatches(site) => {
-                let description = format!(
-                    "tree {tree}: a seed has brought {site} writes of {lost}, and the rest of their batches may have \
-                     reached no remaining site"
-                );
-                let subject = ProblemSubject::of_tree(tree).origin(lost).peer(site);
-                return HealthProblem::new(problem_kinds::RETIRED_WRITES_UNAVAILABLE, subject, description).with_advice(format!(
-                    "if {lost} can be started again, run `tidewire peers resume {lost}` and let it send them; otherwise \
-                     check the batches that it wrote last"
-                ));
-            }
-            Self::Gap { site, source, missing, cause } => (site, source, missing, cause),
-        };
-        let reseed = format!("`tidewire peers reseed {source} --tree {tree}` on {site}");
-        let remedy = match cause {
-            GapCause::NotForwardedYet => format!(
-                "they are not arriving, so check its links with `tidewire status` there, or run {reseed}"
-            ),
-            GapCause::ForwardingRefused => {
-                format!(
-                    "it accepts no forwarded writes, so set accept_forwarded = true for its peers on {site}"
-                )
-            }
-            GapCause::EarlierSeal => format!("it has sealed {lost} earlier, so run {reseed}"),
-            GapCause::Interest => {
-                format!("{source} holds only some keys of the tree (interest), so it cannot forward them")
-            }
-            GapCause::OlderVersion => format!("{source} runs an older version, so run {reseed}"),
-        };
-        let kind = match cause {
-            GapCause::EarlierSeal if Some(site) == *me => problem_kinds::RETIRED_WRITES_NEED_SEED,
-            GapCause::Interest => problem_kinds::RETIRED_WRITES_UNAVAILABLE,
-            _ => problem_kinds::RETIRED_WRITES_MISSING,
-        };
-        let description =
-            format!("tree {tree}: {site} lacks {} of {lost} that {source} has", writes(*missing));
-        HealthProblem::new(kind, ProblemSubject::of_tree(tree).origin(lost).peer(source), description)
-            .with_advice(remedy)
+        }
     }
 }
 

@@ -10,7 +10,8 @@ use super::notice::Notice;
 use super::obstacle::{Obstacle, Subject, older_peer_advice};
 use super::table::{NoticeRecord, NoticeTable, SortedNotices};
 use crate::retirement::RetirementStage;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::retirements as causes;
+use crate::status::{Cause, HealthProblem, ProblemSubject};
 
 /// Problems by their text, which sorts them and merges those that several trees have in common.
 type ProblemsByText = SmallMap<String, HealthProblem>;
@@ -100,15 +101,9 @@ impl Progress {
         let Self { lost, heir, levels } = self;
         let problems =
             levels.iter().filter_map(|level| Some((&level.tree, &level.standings.get(heir)?.problem)));
-        let describe = |(tree, problem)| {
-            let description = format!("tree {tree}: {heir} cannot take over from {lost}: {problem}");
-            let advice =
-                format!("fix that, or name another heir with `tidewire peers retire {lost} --heir SITE`");
+        let describe = |(tree, error)| {
             let subject = ProblemSubject::of_tree(tree).origin(lost);
-            with_text(
-                HealthProblem::new(problem_kinds::RETIREMENT_FAILING, subject, description)
-                    .with_advice(advice),
-            )
+            with_text(causes::HANDOVER_FAILING.problem(subject, &[("heir", &heir), ("error", &error)]))
         };
         problems.filter(|(_, problem)| !problem.is_empty()).map(describe).collect()
     }
@@ -122,14 +117,8 @@ impl Progress {
         let mut blockers = self.obstacle_problems(me, |_| !accepts_loss);
         blockers.extend(self.handover_problems());
         if blockers.is_empty() {
-            let Self { lost, heir, .. } = self;
-            let description = format!("the heir {heir} has not confirmed the handover");
-            let advice = format!(
-                "run `tidewire status` on {heir}, or name another heir with `tidewire peers retire {lost} --heir SITE`"
-            );
-            let subject = ProblemSubject::site().origin(lost).peer(heir);
-            let problem = HealthProblem::new(problem_kinds::RETIREMENT_STALLED, subject, description);
-            blockers.extend([with_text(problem.with_advice(advice))]);
+            let subject = ProblemSubject::site().origin(&self.lost).peer(&self.heir);
+            blockers.extend([with_text(causes::HEIR_SILENT.problem(subject, &[]))]);
         }
         blockers
     }
@@ -164,49 +153,27 @@ impl Progress {
         let way_out = has_obstacles
             .then(|| format!("; to finish anyway, run `tidewire peers retire {lost} --accept-loss`"));
         let way_out = way_out.unwrap_or_default();
-        let mut problems = Vec::from_iter(self.blocking_problems(Some(me), accepts_loss).into_values());
-        for HealthProblem { description, advice, .. } in &mut problems {
-            *description = format!("the retirement of {lost} is not finished: {description}");
-            advice.as_mut().unwrap_or(description).push_str(&way_out);
-        }
-        problems
+        let in_context = |mut problem: HealthProblem| {
+            problem.description =
+                format!("the retirement of {lost} is not finished: {}", problem.description);
+            let advice = problem.advice.take().unwrap_or_default() + way_out.as_str();
+            problem.with_advice(advice)
+        };
+        self.blocking_problems(Some(me), accepts_loss).into_values().map(in_context).collect()
     }
 }
 
 /// Returns a health problem for each notice on which this site and a peer disagree.
 pub(super) fn disagreements(me: &ClusterId, sorted: &SortedNotices) -> Vec<HealthProblem> {
-    let decision = |Notice { by, site, retires, .. }: &Notice| {
-        if *retires { format!("{by} has retired {site}") } else { format!("{by} has readmitted {site}") }
-    };
-    let command = |Notice { site, retires, heir, .. }: &Notice| {
-        if *retires { format!("retire {site} --heir {heir}") } else { format!("resume {site}") }
-    };
-    let problem = |notice: &Notice, description: String, advice: String| {
-        let subject = ProblemSubject::site().peer(&notice.by).origin(&notice.site);
-        with_text(
-            HealthProblem::new(problem_kinds::RETIREMENT_DISPUTED, subject, description).with_advice(advice),
-        )
+    let problem = |cause: &Cause, Notice { by, site, heir, .. }: &Notice| {
+        with_text(cause.problem(ProblemSubject::site().peer(by).origin(site), &[("heir", heir)]))
     };
     let ignored = sorted.ignored.iter().map(|notice| {
-        let (decision, Notice { by, site, .. }) = (decision(notice), notice);
-        if site == me {
-            let description = format!("{by} and this site have retired each other, so this site ignores its notice");
-            let advice = format!(
-                "stop one of them permanently, or run `tidewire peers resume {by}` here and `tidewire peers resume \
-                 {me}` on {by}"
-            );
-            return problem(notice, description, advice);
-        }
-        let description = format!("{decision}, but this site ignores that because {by} was retired itself");
-        let advice = format!("run `tidewire peers {}` here to agree, or the opposite command to overrule it", command(notice));
-        problem(notice, description, advice)
+        let cause = if notice.retires { &causes::IGNORED } else { &causes::READMISSION_IGNORED };
+        problem(if notice.site == *me { &causes::MUTUAL } else { cause }, notice)
     });
     let declined = sorted.declined.iter().filter(|notice| notice.site != *me).map(|notice| {
-        let description = format!(
-            "{}, but the peers that report this may not seed every tree that it affects here",
-            decision(notice)
-        );
-        problem(notice, description, format!("to agree, run `tidewire peers {}` here", command(notice)))
+        problem(if notice.retires { &causes::DECLINED } else { &causes::READMISSION_DECLINED }, notice)
     });
     ignored.chain(declined).collect::<ProblemsByText>().into_values().collect()
 }

@@ -8,7 +8,8 @@ use tidewire_core::tree::Tree;
 use super::obstacle::writes;
 use super::survey::writes_of;
 use crate::cluster::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::retirements as causes;
+use crate::status::{Facts, HealthProblem, ProblemSubject};
 
 /// The writes of one sealed origin that a tree lacks.
 pub(in crate::cluster) struct SealedGap {
@@ -22,18 +23,9 @@ pub(in crate::cluster) struct SealedGap {
 impl SealedGap {
     pub(in crate::cluster) fn problem(&self, waited: Duration) -> HealthProblem {
         let Self { tree, origin, peer, missing } = self;
-        let description = format!(
-            "tree {tree}: {peer} has {} of the sealed site {origin} that this site lacks",
-            writes(*missing)
-        );
-        let advice = format!(
-            "run `tidewire peers resume {origin}` if it is running; otherwise run `tidewire peers reseed {peer} --tree \
-             {tree}`, or `tidewire peers retire {origin} --accept-loss` if {peer} cannot seed this site"
-        );
         let subject = ProblemSubject::of_tree(tree).origin(origin);
-        HealthProblem::new(problem_kinds::WRITES_MISSING, subject, description)
-            .with_advice(advice)
-            .lasting(waited)
+        let facts: Facts<'_> = &[("peer", &peer), ("writes", &writes(*missing))];
+        causes::SEALED_WRITES_MISSING.problem(subject, facts).lasting(waited)
     }
 }
 

@@ -42,7 +42,8 @@ use self::selection::Selection;
 use self::status::status_of;
 use self::unstarted::UnstartedSink;
 use super::trees::gc::release;
-use crate::status::{HealthProblem, ProblemSubject, SinkStatus, problem_kinds};
+use crate::status::causes::delivery as causes;
+use crate::status::{Facts, HealthProblem, ProblemSubject, SinkStatus};
 
 /// How long a stopping site waits for sinks to deliver the rest of the log.
 const FAREWELL: Duration = Duration::from_secs(5);
@@ -445,34 +446,20 @@ impl Sinks {
         let mut troubles = Vec::new();
         for ((tree, name), handle) in &*self.running.lock() {
             let status = handle.status();
-            let bad = matches!(
-                status.state,
-                SinkState::BackingOff | SinkState::Stalled | SinkState::Halted | SinkState::Stopped
-            );
-            let lost = status.state == SinkState::Starting && status.reason.is_some();
-            if bad || lost {
-                let reason = status.reason.unwrap_or_default();
-                let kind = if status.state == SinkState::Halted {
-                    problem_kinds::SINK_HALTED
-                } else {
-                    problem_kinds::SINK_FAILING
-                };
-                let description = format!("sink {name} ({tree}) is {}: {reason}", status.state.name());
-                let mut problem =
-                    HealthProblem::new(kind, ProblemSubject::of_tree(tree).sink(name), description);
-                if status.state == SinkState::BackingOff {
-                    problem = problem.with_advice("check its destination; the sink retries automatically");
-                }
-                troubles.push(problem);
-            }
+            let cause = match status.state {
+                SinkState::Halted => &causes::HALTED,
+                SinkState::BackingOff | SinkState::Stalled => &causes::FAILING,
+                SinkState::Stopped => &causes::STOPPED,
+                SinkState::Starting if status.reason.is_some() => &causes::STOPPED,
+                _ => continue,
+            };
+            let facts: Facts<'_> =
+                &[("state", &status.state.name()), ("reason", &status.reason.unwrap_or_default())];
+            troubles.push(cause.problem(ProblemSubject::of_tree(tree).sink(name), facts));
         }
         for ((tree, name), UnstartedSink { reason, .. }) in &*self.unstarted.lock() {
-            let description = format!("sink {name} ({tree}) is halted: {reason}");
-            troubles.push(HealthProblem::new(
-                problem_kinds::SINK_HALTED,
-                ProblemSubject::of_tree(tree).sink(name),
-                description,
-            ));
+            let subject = ProblemSubject::of_tree(tree).sink(name);
+            troubles.push(causes::UNSTARTED.problem(subject, &[("reason", reason)]));
         }
         troubles.extend(self.gap_problems());
         troubles.extend(self.finding_problems());

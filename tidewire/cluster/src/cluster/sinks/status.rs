@@ -11,7 +11,10 @@ use tokio::time::Instant;
 
 use crate::cluster::handle::Cluster;
 use crate::cluster::health::stalls::sink_letters_reason;
-use crate::status::{HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds};
+use crate::status::causes::delivery as causes;
+use crate::status::{
+    Facts, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds,
+};
 
 /// How long a sink waits for other sites before its status says so. A standby hears from the owner every few seconds.
 const SHOWN_AFTER: Duration = Duration::from_secs(5);
@@ -124,12 +127,9 @@ impl Cluster {
             };
             let waiting = || {
                 let (reason, waited) = wait_of(&handle, handle.status().state)?;
-                (waited >= REPORTED_AFTER).then(|| {
-                    let description =
-                        format!("sink {name} ({tree_name}): held up for {} s: {reason}", waited.as_secs());
-                    let subject = ProblemSubject::of_tree(&tree_name).sink(&name);
-                    HealthProblem::new(problem_kinds::SINK_WAITING, subject, description).lasting(waited)
-                })
+                let subject = ProblemSubject::of_tree(&tree_name).sink(&name);
+                let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("reason", &reason)];
+                (waited >= REPORTED_AFTER).then(|| causes::WAITING.problem(subject, facts).lasting(waited))
             };
             problems.extend(lack.or_else(waiting));
             problems.extend(blocked_failover(&tree_name, &name, &handle));
@@ -142,39 +142,20 @@ impl Cluster {
     /// Describes an owner that this site cannot hear from.
     fn lack_of_owner(&self, tree: &Tree, name: &SinkName, owner: &SinkOwner) -> HealthProblem {
         let (site, tree_name) = (&owner.site, &tree.identity().tree);
-        let takeover = format!("`tidewire sinks takeover {name} --tree {tree_name}`");
         // An owner with epoch 0 is only a name in the settings.
         let is_known = owner.epoch > 0
             || tree.reports().site(site).is_some()
             || self.peers().iter().any(|peer| peer.id == site.as_str());
-        let (state, advice) = if is_known {
-            let advice = format!(
-                "if {site} is lost, run `tidewire peers retire {site}`, or {takeover} to move only this sink here"
-            );
-            ("unreachable", advice)
-        } else {
-            let advice = format!(
-                "check the spelling of `owner`, add {site} as a peer, or run {takeover} to deliver from here"
-            );
-            ("not a known site", advice)
-        };
-        let description = format!("sink {name} ({tree_name}): its owner {site} is {state}");
-        let subject = ProblemSubject::of_tree(tree_name).sink(name).peer(site);
-        HealthProblem::new(problem_kinds::SINK_OWNER_UNREACHABLE, subject, description).with_advice(advice)
+        let cause = if is_known { &causes::OWNER_UNREACHABLE } else { &causes::OWNER_UNKNOWN };
+        cause.problem(ProblemSubject::of_tree(tree_name).sink(name).peer(site), &[])
     }
 }
 
 /// Describes the problem if the owner has been silent for `failover_after`, but this standby must not take over.
 fn blocked_failover(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -> Option<HealthProblem> {
     let (owner, reason) = handle.failover_obstacle()?;
-    let description = format!(
-        "sink {name} ({tree}): its owner {owner} is silent, but the sink does not move here: {reason}"
-    );
-    let advice = format!(
-        "bring {owner} back, or run `tidewire sinks takeover {name} --tree {tree}` on the site that should deliver"
-    );
     let subject = ProblemSubject::of_tree(tree).sink(name).peer(&owner);
-    Some(HealthProblem::new(problem_kinds::SINK_FAILOVER_BLOCKED, subject, description).with_advice(advice))
+    Some(causes::FAILOVER_BLOCKED.problem(subject, &[("reason", &reason)]))
 }
 
 /// Describes the problem if there are reasons why the destination may differ from the tree.
@@ -202,16 +183,9 @@ fn lack_of_replicas(
     let lost: Vec<String> = others.iter().filter(|site| is_lost(site)).map(ToString::to_string).collect();
     let remaining = 1 + others.len() - lost.len();
     let sites = if remaining == 1 { "site remains" } else { "sites remain" };
-    let remedy =
-        if lost.is_empty() { "add a site".to_owned() } else { format!("reconnect {}", lost.join(", ")) };
-    (remaining < min_replicas).then(|| {
-        let tree_name = &tree.identity().tree;
-        let description = format!(
-            "sink {name} ({tree_name}): min_replicas is {min_replicas}, but only {remaining} {sites}, so new writes \
-             are not delivered"
-        );
-        let advice = format!("{remedy}, or lower min_replicas in the configuration file or with `tidewire sinks change`");
-        let subject = ProblemSubject::of_tree(tree_name).sink(name);
-        HealthProblem::new(problem_kinds::SINK_LACKS_REPLICAS, subject, description).with_advice(advice)
-    })
+    let cause = if lost.is_empty() { &causes::TOO_FEW_SITES } else { &causes::REPLICAS_UNREACHABLE };
+    let (subject, peers) = (ProblemSubject::of_tree(&tree.identity().tree).sink(name), lost.join(", "));
+    let facts: Facts<'_> =
+        &[("needed", &min_replicas), ("count", &remaining), ("sites", &sites), ("peers", &peers)];
+    (remaining < min_replicas).then(|| cause.problem(subject, facts))
 }

@@ -11,9 +11,10 @@ use tidewire_site::protocol::{OwnerStats, ResignationKind};
 use super::node::SiteNode;
 use super::tenure::Tenure;
 use crate::cluster::health::panicked_tasks;
+use crate::status::causes::nodes as causes;
 use crate::status::{
-    Health, HealthProblem, NodeList, NodeOwner, NodeRole, NodeStatus, ProblemKind, ProblemSubject,
-    StandbyStatus, TakeoverPhase, problem_kinds,
+    Facts, Health, HealthProblem, NodeList, NodeOwner, NodeRole, NodeStatus, ProblemSubject, StandbyStatus,
+    TakeoverPhase,
 };
 
 /// How long audits or deletes may fail before health reports it. Both are repeated many times within it.
@@ -102,17 +103,12 @@ impl SiteNode {
         // Once another node serves the site, an earlier failure of this one does not keep it from forwarding.
         let has_other_owner = view.owner.as_ref().is_some_and(|owner| owner.name != *name);
         let last = self.0.state.lock().failure.clone().filter(|_| !has_other_owner);
-        let causes = view.problem.into_iter().chain(last.map(|(_, error)| error.to_string()));
-        let failures = causes.map(|cause| {
-            problem_of(
-                name,
-                problem_kinds::TAKEOVER_FAILING,
-                format!("node {name} cannot take over: {cause}"),
-            )
-        });
+        let errors = view.problem.into_iter().chain(last.map(|(_, error)| error.to_string()));
+        let failures =
+            errors.map(|error| causes::TAKEOVER_FAILING.problem(of_node(name), &[("error", &error)]));
         let differs = view.settings_differ && has_other_owner;
         let warnings = [
-            differs.then(|| settings_differ(name)),
+            differs.then(|| causes::SETTINGS_DIFFER.problem(of_node(name), &[])),
             view.has_namesake.then(|| duplicate_setting(name, "site.node")),
         ];
         let warnings =
@@ -122,16 +118,7 @@ impl SiteNode {
 
     /// Describes the nodes whose marks were older than the descriptor's history.
     fn skipped_checks(&self) -> Vec<HealthProblem> {
-        let describe = |name: String| {
-            let description = format!(
-                "node {name} could not check that the store has kept the writes that it saw earlier, because it \
-                 missed more than 32 takeovers and moves, or a node of release 0.3 has claimed the site"
-            );
-            problem_of(&name, problem_kinds::LOSS_CHECK_UNAVAILABLE, description).with_advice(
-                "if the store was restored or has failed over in that time, compare the data with a peer or a \
-                 backup; restart the node to end this notice",
-            )
-        };
+        let describe = |name: String| causes::HISTORY_UNCHECKED.problem(of_node(&name), &[]);
         self.0.node.nodes_with_skipped_check().into_iter().map(describe).collect()
     }
 
@@ -144,28 +131,16 @@ impl SiteNode {
         {
             unfit.remove(name);
         }
-        let describe = |(name, reason): (String, String)| {
-            problem_of(
-                &name,
-                problem_kinds::NODE_UNFIT,
-                format!("node {name} is unfit to own the site: {reason}"),
-            )
-        };
-        unfit.into_iter().map(describe).collect()
+        unfit
+            .iter()
+            .map(|(name, reason)| causes::UNFIT.problem(of_node(name), &[("reason", reason)]))
+            .collect()
     }
 
     /// Describes the clusters in `site.clusters` that were not in the store when they were last looked for.
     #[doc(hidden)]
     pub fn missing_clusters(&self) -> Vec<HealthProblem> {
-        let describe = |id| {
-            let description = format!("the cluster {id} in site.clusters does not exist");
-            HealthProblem::new(
-                problem_kinds::CLUSTER_MISSING,
-                self.problem_subject().component(id),
-                description,
-            )
-            .with_advice("correct the name, or create it with `tidewire site init`")
-        };
+        let describe = |id| causes::CLUSTER_MISSING.problem(self.problem_subject().component(id), &[]);
         self.0.state.lock().missing_clusters.iter().map(describe).collect()
     }
 
@@ -203,25 +178,19 @@ impl Tenure {
     fn failures(&self) -> Vec<HealthProblem> {
         let (owner, name) = (self.ownership.owner(), &self.node.0.name);
         let stats = owner.stats();
-        let has_ended = |description| Some(problem_of(name, problem_kinds::OWNERSHIP_ENDED, description));
+        let has_ended =
+            |state: &str| Some(causes::OWNERSHIP_ENDED.problem(of_node(name), &[("state", &state)]));
         let failure = match owner.resignation() {
             Some(ended) if matches!(ended.kind, ResignationKind::Released) => {
-                has_ended(format!("node {name} has handed the site over"))
+                has_ended("has handed the site over")
             }
-            Some(ended) => has_ended(format!("node {name} no longer owns the site: {}", ended.cause)),
+            Some(ended) => has_ended(&format!("no longer owns the site: {}", ended.cause)),
             None if stats.has_lease => None,
             None => {
-                let description = format!(
-                    "node {name} has not renewed its lease for {} s, so reads and writes wait: {}",
-                    stats.lease_age.as_secs(),
-                    stats.store_error.as_deref().unwrap_or("the store is not responding")
-                );
-                let advice = format!("check store {}", self.node.view().store);
-                Some(
-                    problem_of(name, problem_kinds::LEASE_EXPIRED, description)
-                        .with_advice(advice)
-                        .lasting(stats.lease_age),
-                )
+                let error = stats.store_error.as_deref().unwrap_or("the store is not responding");
+                let (seconds, store) = (stats.lease_age.as_secs(), self.node.view().store);
+                let facts: Facts<'_> = &[("seconds", &seconds), ("error", &error), ("store", &store)];
+                Some(causes::LEASE_EXPIRED.problem(of_node(name), facts).lasting(stats.lease_age))
             }
         };
         failure.into_iter().chain(self.node.panics()).collect()
@@ -232,20 +201,13 @@ impl Tenure {
         let (view, stats, name) = (self.node.view(), self.ownership.owner().stats(), &self.node.0.name);
         let mut warnings = Vec::new();
         if let Some(error) = stats.store_error.filter(|_| stats.has_lease) {
-            let description = format!("requests to store {} are failing: {error}", view.store);
             let subject = self.node.problem_subject().component(&view.store);
-            warnings.push(HealthProblem::new(problem_kinds::STORE_FAILING, subject, description));
+            warnings.push(causes::STORE_FAILING.problem(subject, &[("error", &error)]));
         }
         if let Some((since, error)) = &view.checkpoints.failing {
-            let description = format!(
-                "checkpoints have been failing for {} s, so the journal grows and a takeover gets slower: {error}",
-                since.elapsed().as_secs()
-            );
             let subject = self.node.problem_subject().component(&view.files_store);
-            let problem = HealthProblem::new(problem_kinds::CHECKPOINTS_FAILING, subject, description);
-            warnings.push(
-                problem.with_advice(format!("check store {}", view.files_store)).lasting(since.elapsed()),
-            );
+            let facts: Facts<'_> = &[("seconds", &since.elapsed().as_secs()), ("error", &error)];
+            warnings.push(causes::CHECKPOINTS_FAILING.problem(subject, facts).lasting(since.elapsed()));
         }
         warnings.extend(self.audit_warnings(&view.store));
         for standby in self.node.list_of(&view, &view.standbys).standbys {
@@ -253,12 +215,9 @@ impl Tenure {
         }
         warnings.extend(self.node.unfit_nodes());
         warnings.extend(self.node.missing_clusters());
-        warnings.extend(self.postponed.lock().iter().map(|change| {
-            let description =
-                format!("node {name} took over with different settings, and waits before {change}");
-            problem_of(name, problem_kinds::CHANGE_POSTPONED, description)
-                .with_advice("check its configuration file, and send SIGHUP to confirm it")
-        }));
+        for change in self.postponed.lock().iter() {
+            warnings.push(causes::CHANGE_POSTPONED.problem(of_node(name), &[("change", change)]));
+        }
         warnings.extend(self.replication_notices());
         warnings.extend(self.node.skipped_checks());
         warnings
@@ -268,23 +227,12 @@ impl Tenure {
     fn replication_notices(&self) -> Vec<HealthProblem> {
         let mut notices = Vec::new();
         for (store, is_asynchronous) in self.ownership.audit_status().asynchronous {
-            let (kind, description, advice) = match is_asynchronous {
-                Ok(false) => continue,
-                Ok(true) => (
-                    problem_kinds::STORE_NOT_SYNCHRONOUS,
-                    format!(
-                        "store {store} has only asynchronous standbys, so its failover can lose acknowledged writes"
-                    ),
-                    "in PostgreSQL, set synchronous_standby_names, or remove unused standbys and their slots",
-                ),
-                Err(error) => (
-                    problem_kinds::LOSS_CHECK_UNAVAILABLE,
-                    format!("cannot check whether store {store} has asynchronous standbys: {error}"),
-                    "in PostgreSQL, grant the user access to what the error names, or set synchronous_standby_names",
-                ),
-            };
             let subject = self.node.problem_subject().component(&store);
-            notices.push(HealthProblem::new(kind, subject, description).with_advice(advice));
+            notices.push(match is_asynchronous {
+                Ok(false) => continue,
+                Ok(true) => causes::STORE_ASYNCHRONOUS.problem(subject, &[]),
+                Err(error) => causes::STANDBYS_UNCHECKED.problem(subject, &[("error", &error)]),
+            });
         }
         notices
     }
@@ -294,9 +242,7 @@ impl Tenure {
         let (audit, subject) = (self.ownership.audit_status(), self.node.problem_subject().component(store));
         let lost = audit.lost.first().map(|object| {
             let others = if audit.lost.len() > 1 { " and others are" } else { " is" };
-            let description = format!("the object {object}{others} missing or damaged in the store, so the owner is storing its data again");
-            HealthProblem::new(problem_kinds::STORE_LOST_OBJECTS, subject.clone(), description)
-                .with_advice("keep this node running, and check that no lifecycle rule or other program deletes or changes the site's objects")
+            causes::OBJECTS_LOST.problem(subject.clone(), &[("objects", &format!("{object}{others}"))])
         });
         let failures = [
             (audit.failing, "check whether the store has lost objects"),
@@ -304,44 +250,31 @@ impl Tenure {
         ];
         let failures = failures.into_iter().find_map(|(failing, what)| {
             let (since, error) = failing.filter(|(since, _)| since.elapsed() >= AUDIT_PATIENCE)?;
-            let description = format!("the owner cannot {what}: {error}");
-            let problem = HealthProblem::new(problem_kinds::STORE_FAILING, subject.clone(), description);
-            Some(problem.with_advice("run `tidewire stores check`").lasting(since.elapsed()))
+            let problem =
+                causes::AUDIT_FAILING.problem(subject.clone(), &[("task", &what), ("error", &error)]);
+            Some(problem.lasting(since.elapsed()))
         });
         lost.into_iter().chain(failures).collect()
     }
 }
 
-fn problem_of(node: &str, kind: ProblemKind, description: String) -> HealthProblem {
-    HealthProblem::new(kind, ProblemSubject::site().node(node), description)
+fn of_node(name: &str) -> ProblemSubject {
+    ProblemSubject::site().node(name)
 }
 
 fn standby_warnings(standby: &StandbyStatus) -> impl Iterator<Item = HealthProblem> + use<> {
     let (name, version, own) = (&standby.name, &standby.version, env!("CARGO_PKG_VERSION"));
-    let problem = standby.problem.as_ref().map(|cause| {
-        problem_of(name, problem_kinds::STANDBY_FAILING, format!("standby {name} cannot take over: {cause}"))
-    });
-    let upgrade = (version != own).then(|| {
-        let description = format!("standby {name} runs version {version}, and the owner runs {own}");
-        problem_of(name, problem_kinds::STANDBY_VERSION_DIFFERS, description)
-            .with_advice("finish the upgrade")
-    });
+    let failing = |error| causes::STANDBY_FAILING.problem(of_node(name), &[("error", &error)]);
+    let problem = standby.problem.as_ref().map(failing);
+    let upgrade = (version != own)
+        .then(|| causes::VERSION_DIFFERS.problem(of_node(name), &[("version", &version), ("own", &own)]));
     let duplicate = standby.duplicate_setting.as_ref().map(|setting| duplicate_setting(name, setting));
-    let differs = standby.settings_differ.then(|| settings_differ(name));
+    let differs = standby.settings_differ.then(|| causes::SETTINGS_DIFFER.problem(of_node(name), &[]));
     [problem, duplicate, upgrade, differs].into_iter().flatten()
 }
 
 pub(super) fn duplicate_setting(standby: &str, setting: &str) -> HealthProblem {
-    let description = format!("standby {standby} has the same {setting} as another node");
-    problem_of(standby, problem_kinds::NODE_DUPLICATE, description)
-        .with_advice("give each node its own, and restart it")
-}
-
-fn settings_differ(standby: &str) -> HealthProblem {
-    let description = format!("the settings of standby {standby} differ from the owner's");
-    let advice =
-        "compare them with `tidewire config show`, and reload or restart the node whose file is outdated";
-    problem_of(standby, problem_kinds::STANDBY_SETTINGS_DIFFER, description).with_advice(advice)
+    causes::DUPLICATE.problem(of_node(standby), &[("setting", &setting)])
 }
 
 /// Describes the nodes of a site whose owner's shared settings have the checksum `settings`.

@@ -10,7 +10,8 @@ use tidewire_core::tree::{Consumer, ConsumerState, Source, Tree};
 use crate::admin::streams::{ConsumerHome, MovedStreams};
 use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::streams as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// Consumers as owned work. The owner of a consumer is its home.
 pub(in crate::cluster) struct ConsumerHomes;
@@ -208,18 +209,8 @@ impl Cluster {
             let (name, info) = (consumer.name(), consumer.info().ok()??);
             let has_work = info.state != ConsumerState::Idle || !info.stuck_streams.is_empty();
             (has_work && self.0.links.is_sealed(&info.home)).then_some(())?;
-            let description = format!(
-                "consumer {name} of tree {tree_name} has pending items, but its home {} is sealed",
-                info.home
-            );
-            let advice = format!(
-                "run `tidewire consumers failover {name} --tree {tree_name}` on one of the remaining sites (`Cluster::take_consumer_over`)"
-            );
             let subject = ProblemSubject::of_tree(tree_name).consumer(name);
-            Some(
-                HealthProblem::new(problem_kinds::CONSUMER_HOME_SEALED, subject, description)
-                    .with_advice(advice),
-            )
+            Some(causes::CONSUMER_HOME_SEALED.problem(subject, &[("home", &info.home)]))
         };
         // A consumer that cannot be read has a health reason of its own.
         tree.active_consumers().into_iter().filter_map(describe).collect()

@@ -16,7 +16,8 @@ use tidewire_core::tree::TreeFeature;
 
 use super::features::features_key;
 use crate::cluster::handle::{Cluster, Inner};
-use crate::status::{HealthProblem, ProblemSubject, TreeSource, problem_kinds};
+use crate::status::causes::trees as causes;
+use crate::status::{Facts, HealthProblem, ProblemSubject, TreeSource};
 
 impl Inner {
     /// Returns the damaged trees, each with the error for its requests.
@@ -108,19 +109,8 @@ impl Cluster {
             let dir = self.0.directory.tree(&tree).display().to_string();
             let is_listed = self.0.source_of(&tree) == TreeSource::Listed;
             let unlist = if is_listed { "remove it from the configuration, send SIGHUP and " } else { "" };
-            let advice = format!(
-                "the tree is not served, its sinks, sources and batches wait, and backups fail. To reseed it from a peer, \
-                 stop the node, move {dir} out of the data directory, and start once with `--rejoin`. Without a peer, \
-                 stop the node and restore that directory. If a segment is damaged, and not missing, you can instead \
-                 keep the writes before the damage with `tidewire wal repair --cut {dir}`. \
-                 To give the tree up, {unlist}run `tidewire trees delete {tree} --force`"
-            );
-            HealthProblem::new(
-                problem_kinds::TREE_DAMAGED,
-                ProblemSubject::of_tree(&tree),
-                damage.to_string(),
-            )
-            .with_advice(advice)
+            let facts: Facts<'_> = &[("error", &damage), ("dir", &dir), ("unlist", &unlist)];
+            causes::DAMAGED.problem(ProblemSubject::of_tree(&tree), facts)
         };
         self.0.damaged_trees().into_iter().map(describe).collect()
     }

@@ -11,7 +11,8 @@ use tidewire_core::tree::{EvictionTerms, Tree};
 
 use crate::cluster::handle::Cluster;
 use crate::config::TreeConfig;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::trees as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// How often the trees learn of changed settings, sources and sinks.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
@@ -97,17 +98,9 @@ fn refusal(tree: &str, conflict: Option<&str>) -> Result<(), Error> {
 }
 
 fn blocked_eviction(tree: &Tree, shared: Result<(), Error>) -> Option<HealthProblem> {
-    let name = &tree.identity().tree;
-    let description = match shared {
-        Ok(()) => format!("tree {name} exceeds evict_above, but cannot evict: {}", tree.eviction_obstacle()?),
-        Err(error) => format!(
-            "tree {name} cannot announce a change of its sinks, sources or evict_above, so eviction ignores that \
-             change: {error}"
-        ),
-    };
-    Some(HealthProblem::new(
-        problem_kinds::EVICTION_BLOCKED,
-        ProblemSubject::site().tree(name.as_str()),
-        description,
-    ))
+    let subject = ProblemSubject::of_tree(&tree.identity().tree);
+    Some(match shared {
+        Ok(()) => causes::EVICTION_BLOCKED.problem(subject, &[("reason", &tree.eviction_obstacle()?)]),
+        Err(error) => causes::EVICTION_UNANNOUNCED.problem(subject, &[("error", &error)]),
+    })
 }

@@ -19,7 +19,8 @@ use crate::cluster::handle::Cluster;
 use crate::cluster::homes::TreeHomes;
 use crate::cluster::peers::links::Links;
 use crate::config;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::trees as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// How long a start or a reload waits for the other sites to confirm their copies.
 const CONFIRMATION_TIMEOUT: Duration = REPORT_DELAY.saturating_add(Duration::from_secs(1));
@@ -261,8 +262,7 @@ impl Cluster {
     pub(in crate::cluster) fn unapplied_interests(&self) -> Vec<HealthProblem> {
         let describe = |(name, pending): (&TreeName, &PendingInterest)| {
             let subject = ProblemSubject::of_tree(name);
-            HealthProblem::new(problem_kinds::INTEREST_NOT_APPLIED, subject, &pending.reason)
-                .with_advice("the site applies the setting by itself as soon as that loses nothing")
+            causes::INTEREST_NOT_APPLIED.problem(subject, &[("reason", &pending.reason)])
         };
         self.0.pending_interests.0.lock().iter().map(describe).collect()
     }
@@ -270,11 +270,8 @@ impl Cluster {
     /// Returns a health problem for each tree whose keys are being removed.
     pub(in crate::cluster) fn dropping(&self) -> Vec<HealthProblem> {
         let describe = |tree: &Tree| {
-            let (name, held) = (&tree.identity().tree, tree.interest());
-            let description = format!(
-                "tree {name}: keys outside {held} are being dropped; its links are paused until that is done"
-            );
-            HealthProblem::new(problem_kinds::DROPPING_KEYS, ProblemSubject::of_tree(name), description)
+            let subject = ProblemSubject::of_tree(&tree.identity().tree);
+            causes::DROPPING_KEYS.problem(subject, &[("interest", &tree.interest())])
         };
         self.trees().iter().filter(|tree| tree.is_dropping()).map(describe).collect()
     }

@@ -11,7 +11,8 @@ use super::gc::of_consumers;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::LogConsumers;
 use crate::config::HumanDuration;
-use crate::status::{FallOffStatus, HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::trees as causes;
+use crate::status::{Facts, FallOffStatus, HealthProblem, ProblemSubject};
 
 /// How long a log may be too large before health reports it without waiting for a pass. At the default pace, the collector
 /// has had its turn by then.
@@ -48,35 +49,23 @@ impl Cluster {
         for log in self.trees().iter().filter_map(|tree| self.log_consumers(tree)) {
             let (name, exceeded) = (&log.tree.identity().tree, self.check_limits(&log));
             let interval = log.bounds.pass_interval(&self.0.limits);
-            let advice = || match interval {
-                None => format!(
-                    "the collector is off (gc_interval = 0s), so run `tidewire gc {name}` (`Cluster::gc`)"
-                ),
-                Some(_) => format!(
-                    "run `tidewire gc {name}` to trim it now and to see what holds it (`Cluster::gc`)"
-                ),
-            };
-            let problem = |kind, description: String| {
-                HealthProblem::new(kind, ProblemSubject::of_tree(name), description).with_advice(advice())
+            let subject = || ProblemSubject::of_tree(name);
+            let (too_large, too_old) = match interval {
+                Some(_) => (&causes::LOG_TOO_LARGE, &causes::LOG_TOO_OLD),
+                None => (&causes::LARGE_LOG_UNCOLLECTED, &causes::OLD_LOG_UNCOLLECTED),
             };
             if log.pressure.is_high() || exceeded.size >= Some(SIZE_GRACE) {
-                let too_large = problem(problem_kinds::LOG_TOO_LARGE, self.describe_size(&log));
-                problems.push(too_large.lasting(exceeded.size.unwrap_or_default()));
+                let problem = too_large.problem(subject(), &[("size", &self.describe_size(&log))]);
+                problems.push(problem.lasting(exceeded.size.unwrap_or_default()));
             }
             if exceeded.age >= Some(interval.map_or(Duration::ZERO, |interval| interval + AGE_GRACE)) {
-                let description = format!(
-                    "tree {name}: its log retains records that are {} s old, more than wal_retention = {}",
-                    log.tree.oldest_record_age().as_secs(),
-                    HumanDuration::from(log.bounds.wal_retention)
-                );
-                problems.push(
-                    problem(problem_kinds::LOG_TOO_OLD, description)
-                        .lasting(exceeded.age.unwrap_or_default()),
-                );
+                let limit = HumanDuration::from(log.bounds.wal_retention);
+                let facts: Facts<'_> =
+                    &[("seconds", &log.tree.oldest_record_age().as_secs()), ("limit", &limit)];
+                problems.push(too_old.problem(subject(), facts).lasting(exceeded.age.unwrap_or_default()));
             }
             if interval.is_none() && self.0.limits.memory.refuses(0).is_some() {
-                let description = format!("tree {name}: deleted and expired keys stay in memory");
-                problems.push(problem(problem_kinds::TOMBSTONES_KEPT, description));
+                problems.push(causes::TOMBSTONES_KEPT.problem(subject(), &[]));
             }
         }
         problems

@@ -19,7 +19,8 @@ use tidewire_core::tree::{SnapshotTriggers, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
 use crate::config::TreeConfig;
-use crate::status::{HealthProblem, ProblemSubject, TreeSource, problem_kinds};
+use crate::status::causes::trees as causes;
+use crate::status::{HealthProblem, ProblemSubject, TreeSource};
 
 const PREFIX: &str = "tree/";
 /// The record of a remembered tree. As TOML it is empty, so older releases ignore it.
@@ -165,16 +166,8 @@ impl Cluster {
 
     /// Returns a health problem for each tree whose stored settings are unreadable, and have not been replaced.
     pub(in crate::cluster) fn unreadable_trees(&self) -> Vec<HealthProblem> {
-        let describe = |tree: &String| {
-            let description =
-                format!("tree {tree} was not opened, because its stored settings cannot be read");
-            let advice = format!(
-                "if a newer release wrote them, run that release; otherwise run `tidewire trees create {tree}` with its \
-                 earlier settings, which keeps its data, or give it up with `tidewire trees delete {tree} --force`"
-            );
-            HealthProblem::new(problem_kinds::TREE_DAMAGED, ProblemSubject::of_tree(tree), description)
-                .with_advice(advice)
-        };
+        let describe =
+            |tree: &String| causes::SETTINGS_UNREADABLE.problem(ProblemSubject::of_tree(tree), &[]);
         let trees = self.0.tree_roll.lock().unreadable.clone();
         trees.iter().filter(|tree| self.0.source_of(tree) == TreeSource::None).map(describe).collect()
     }

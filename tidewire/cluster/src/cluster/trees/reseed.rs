@@ -11,7 +11,8 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::{PartialSeed, SeedWish, Tree};
 
 use crate::cluster::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::trees as causes;
+use crate::status::{Facts, HealthProblem, ProblemSubject};
 
 /// The interval between checks of whether a requested seed has arrived.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -88,58 +89,38 @@ impl Cluster {
     pub(in crate::cluster) fn seeding(&self) -> Vec<HealthProblem> {
         let problems = self.trees().into_iter().filter_map(|tree| {
             let name = &tree.identity().tree;
-            let state = match self.0.links.seed_of(name) {
-                Some((peer, bytes)) => {
-                    format!("tree {name}: reseeding, received {bytes} bytes of a snapshot from {peer}")
-                }
-                None => self.waits_for_seed(&tree, &tree.seed_wish()?),
+            let shortage = tree.seed_memory_shortage().map_or_else(String::new, |text| format!("; {text}"));
+            let Some((peer, bytes)) = self.0.links.seed_of(name) else {
+                return Some(self.waits_for_seed(&tree, &tree.seed_wish()?, shortage));
             };
-            let description = match tree.seed_memory_shortage() {
-                Some(shortage) => format!("{state}; {shortage}"),
-                None => state,
-            };
-            Some(HealthProblem::new(problem_kinds::RESEEDING, ProblemSubject::of_tree(name), description))
+            let facts: Facts<'_> = &[("peer", &peer), ("bytes", &bytes), ("details", &shortage)];
+            Some(causes::SEED_ARRIVING.problem(ProblemSubject::of_tree(name), facts))
         });
         problems.collect()
     }
 
     /// Explains why a tree still waits for a seed: the requested peer, the peers that cannot provide one, and the
     /// writes that the providers lack themselves.
-    fn waits_for_seed(&self, tree: &Tree, wish: &SeedWish) -> String {
+    fn waits_for_seed(&self, tree: &Tree, wish: &SeedWish, mut details: String) -> HealthProblem {
         let name = &tree.identity().tree;
-        let from = wish.from.as_ref().map_or_else(|| "a peer".to_owned(), ToString::to_string);
-        let mut said = format!("tree {name}: reseeding, waiting for {from} to send a snapshot");
+        let peer = wish.from.as_ref().map_or_else(|| "a peer".to_owned(), ToString::to_string);
         if let Some(PartialSeed { sender, point }) = tree.partial_seed() {
-            said += &format!("; {} bytes from {sender} are stored, and its transfer can resume", point.bytes);
+            details +=
+                &format!("; {} bytes from {sender} are stored, and its transfer can resume", point.bytes);
         }
         let (unfit, others) = self.0.links.unfit_givers(name);
-        if unfit.is_empty() {
-            said += "; if none arrives, check the links in `tidewire peers list`, or ask another peer with \
-                     `tidewire peers reseed PEER`; a peer that is catching up after a restore sends none, and \
-                     `tidewire status` there says how to continue";
-        } else {
-            said += &format!("; {}", unfit.join("; "));
-        }
-        let has_no_giver = !unfit.is_empty() && others == 0;
-        if has_no_giver && self.catching_up().is_some() {
-            said += "; no remaining peer can send one, and widening a peer's interest does not help, because this \
-                     site cannot send it the added keys before it has caught up";
-        } else if has_no_giver {
-            let held = tree.interest();
-            said += &format!(
-                "; no remaining peer can send one: add a peer that holds {held}, widen the interest of one of \
-                 these peers, or narrow this tree's interest"
-            );
-        }
-        if others == 0 && self.catching_up().is_some() {
-            said += "; if this tree's `interest` was widened after the backup, set it to its earlier value and reload \
-                     the configuration to continue without the added keys";
-        }
+        details.extend(unfit.iter().flat_map(|reason| ["; ", reason]));
         let now = self.0.clock.wall_millis();
         for lack in tree.seed_lacks() {
             let seconds = now.saturating_sub(lack.since_ms) / 1_000;
-            said += &format!("; for {seconds} s: {}", tree.explain_lack(&lack));
+            details += &format!("; for {seconds} s: {}", tree.explain_lack(&lack));
         }
-        said
+        let cause = match others {
+            0 if self.catching_up().is_some() => &causes::SEED_UNAVAILABLE_AFTER_RESTORE,
+            0 if !unfit.is_empty() => &causes::SEED_UNAVAILABLE,
+            _ => &causes::SEED_AWAITED,
+        };
+        let facts: Facts<'_> = &[("peer", &peer), ("details", &details), ("interest", &tree.interest())];
+        cause.problem(ProblemSubject::of_tree(name), facts)
     }
 }

@@ -11,7 +11,8 @@ use tidewire_core::tree::{StreamInfo, Tree};
 use crate::admin::streams::{RolledBackItem, RolledBackItems};
 use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::streams as causes;
+use crate::status::{Facts, HealthProblem, ProblemSubject};
 
 /// The number of streams to list, or to take over, at a time.
 const STEP: usize = 100;
@@ -134,14 +135,8 @@ impl Cluster {
     pub(in crate::cluster) fn stranded_streams(&self, tree: &Tree) -> Vec<HealthProblem> {
         let name = &tree.identity().tree;
         let describe = |(path, home): (String, String)| {
-            let description = format!(
-                "stream {path:?} of tree {name} accepts no appends, because its home {home} is sealed"
-            );
-            let advice = format!(
-                "run `tidewire streams failover {path:?} --tree {name}` on one of the remaining sites"
-            );
-            let subject = ProblemSubject::of_tree(name).stream(path);
-            HealthProblem::new(problem_kinds::STREAM_HOME_SEALED, subject, description).with_advice(advice)
+            let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("home", &home)];
+            causes::HOME_SEALED.problem(ProblemSubject::of_tree(name).stream(path), facts)
         };
         let unforwarded = tree.unforwarded_streams().into_iter();
         unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()
@@ -150,14 +145,8 @@ impl Cluster {
     /// Returns a health problem if a reader or consumer on this site has failed to renew the time to live of a stream.
     pub(in crate::cluster) fn unrenewed_stream(&self, tree: &Tree) -> Option<HealthProblem> {
         let (path, name, site) = (tree.unrenewed_stream()?, &tree.identity().tree, self.id());
-        let description = format!(
-            "stream {path:?} of tree {name} can expire early, because {site} could not tell its home of a read or a \
-             consumer's progress"
-        );
-        let advice =
-            "restore the link to its home, use the stream there, or let this site append to it".to_owned();
-        let subject = ProblemSubject::of_tree(name).stream(path.to_string());
-        Some(HealthProblem::new(problem_kinds::STREAM_NOT_RENEWED, subject, description).with_advice(advice))
+        let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("site", &site)];
+        Some(causes::NOT_RENEWED.problem(ProblemSubject::of_tree(name).stream(path), facts))
     }
 
     pub(super) fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {

@@ -1,11 +1,29 @@
 //! The catalogue of the [`Cause`]s that a site reports. Later versions add more.
 
 pub(crate) mod backups;
+pub(crate) mod delivery;
+pub(crate) mod links;
+pub(crate) mod nodes;
+pub mod ports;
+pub(crate) mod retirements;
+pub(crate) mod site;
+pub(crate) mod streams;
+pub(crate) mod trees;
 
 use super::Cause;
 
 /// The modules that declare causes.
-static MODULES: &[&[&Cause]] = &[backups::ALL];
+static MODULES: &[&[&Cause]] = &[
+    site::ALL,
+    backups::ALL,
+    trees::ALL,
+    links::ALL,
+    retirements::ALL,
+    delivery::ALL,
+    streams::ALL,
+    nodes::ALL,
+    ports::ALL,
+];
 
 /// Returns every cause that this build knows.
 pub fn all() -> impl Iterator<Item = &'static Cause> {

@@ -7,7 +7,8 @@ use tidewire_core::units::HumanDuration;
 
 use crate::cluster::health::stalls::link_subject;
 use crate::cluster::peers::links::Links;
-use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject};
 
 impl Links {
     /// Returns the `expect_every` of a site, if it is a mailbox peer.
@@ -54,21 +55,11 @@ impl Links {
             let silence = Duration::from_millis(now.saturating_sub(heard_ms.unwrap_or(opened_ms)));
             let expected = peer.expect_every_or_default();
             if silence > expected {
-                let description = format!(
-                    "peer {id}: nothing has arrived in the mailbox {inbox} for {} s, and expect_every is {}",
-                    silence.as_secs(),
-                    HumanDuration::from(expected)
+                let (seconds, expected) = (silence.as_secs(), HumanDuration::from(expected));
+                let facts: Facts<'_> = &[("inbox", &inbox), ("seconds", &seconds), ("expected", &expected)];
+                problems.push(
+                    causes::MAILBOX_SILENT.problem(ProblemSubject::site().peer(id), facts).lasting(silence),
                 );
-                let advice = format!(
-                    "check that {id} is running and that its messages are carried here, or run `tidewire peers \
-                     retire {id}` if it is lost"
-                );
-                let problem = HealthProblem::new(
-                    problem_kinds::MAILBOX_SILENT,
-                    ProblemSubject::site().peer(id),
-                    description,
-                );
-                problems.push(problem.with_advice(advice).lasting(silence));
             }
         }
         problems
@@ -99,7 +90,7 @@ impl Links {
         link: &PeerStatus,
         waited: Duration,
     ) -> Option<HealthProblem> {
-        let (PeerStatus { id, tree, .. }, mailbox) = (link, link.mailbox.as_ref()?);
+        let (id, mailbox) = (&link.id, link.mailbox.as_ref()?);
         let waited = waited.max(self.waiting_for(link).unwrap_or_default());
         // Without receipts, the sender never learns of a gap, so waiting longer does not help.
         let is_lasting_gap =
@@ -107,17 +98,17 @@ impl Links {
         if link.state == PeerState::Refused || (waited <= self.expect_every(id)? && !is_lasting_gap) {
             return None;
         }
-        let cause = link.reason.clone().unwrap_or_else(|| match link.direction {
-            Direction::Send => format!("no receipt confirms them; run `tidewire status` on {id} to see why"),
-            Direction::Receive => format!("check that the bundles of {id} are carried here"),
-        });
+        let (cause, usual_reason) = match link.direction {
+            Direction::Send => (&causes::RECEIPTS_MISSING, "no receipt confirms them"),
+            Direction::Receive => (&causes::BUNDLES_MISSING, "no bundle brings them"),
+        };
+        let reason = link.reason.as_deref().unwrap_or(usual_reason).trim_end_matches('.');
         let pending = match link.lag.entries {
             0 => String::new(),
             1 => ", with 1 record pending".to_owned(),
             count => format!(", with {count} records pending"),
         };
-        let description =
-            format!("peer {id} ({tree}): nothing delivered for {} s{pending}: {cause}", waited.as_secs());
-        Some(HealthProblem::new(problem_kinds::LINK_STALLED, link_subject(link), description).lasting(waited))
+        let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("pending", &pending), ("reason", &reason)];
+        Some(cause.problem(link_subject(link), facts).lasting(waited))
     }
 }

@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 use crate::config::Peer;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The shortest time between two searches of an inbox.
 const SEARCH_EVERY: Duration = Duration::from_secs(10);
@@ -99,24 +100,11 @@ impl Links {
         let (mut problems, state) = (Vec::new(), self.mailboxes.state.lock());
         for ((peer, tree), receiver) in &state.receivers {
             let Some(kept) = receiver.status().kept else { continue };
-            let advice = format!(
-                "read their writes with `tidewire peers read-bundles`, and make those that you need again; then run \
-                 `tidewire peers restart {peer}` to end this report"
-            );
             let subject = ProblemSubject::of_tree(tree).peer(peer);
-            let description = format!("peer {peer} ({tree}): {kept}");
-            problems.push(
-                HealthProblem::new(problem_kinds::BUNDLES_KEPT, subject, description).with_advice(advice),
-            );
+            problems.push(causes::BUNDLES_KEPT.problem(subject, &[("bundles", &kept)]));
         }
         problems.extend(state.unsearched.iter().map(|(peer, reason)| {
-            let description =
-                format!("peer {peer}: the mailbox cannot be searched for unread bundles: {reason}");
-            HealthProblem::new(
-                problem_kinds::LOSS_CHECK_UNAVAILABLE,
-                ProblemSubject::site().peer(peer),
-                description,
-            )
+            causes::MAILBOX_UNSEARCHED.problem(ProblemSubject::site().peer(peer), &[("reason", &reason)])
         }));
         let unread = state.unread.clone();
         drop(state);
@@ -130,31 +118,13 @@ impl Links {
     fn unread_problem(&self, peer: &ClusterId, tree: &TreeName) -> Option<HealthProblem> {
         let (me, reading, state) = (&self.id, self.reading(peer, tree), self.state.lock());
         state.roll.peer(peer).ok()?.mailbox.as_ref()?;
-        let stop = format!(
-            "or stop {peer} from sending the tree to {me}, and remove {tree}.bundles from the mailbox"
-        );
-        let (cause, advice) = match reading {
+        let cause = match reading {
             TreeReading::Received => return None,
-            _ if state.roll.sealed().any(|sealed| sealed == peer) => (
-                format!("{peer} is sealed or retired"),
-                format!(
-                    "run `tidewire peers resume {peer}` to apply them, or stop {peer} and remove {tree}.bundles from \
-                     the mailbox"
-                ),
-            ),
-            TreeReading::Missing => (
-                "this site has no such tree".to_owned(),
-                format!("run `tidewire trees create {tree}`, {stop}"),
-            ),
-            _ => (
-                format!("this site does not accept the tree from {peer}"),
-                format!("allow it in the peer's `receive`, `trees` and `rights`, {stop}"),
-            ),
+            _ if state.roll.sealed().any(|sealed| sealed == peer) => &causes::SENDER_SEALED,
+            TreeReading::Missing => &causes::TREE_MISSING,
+            _ => &causes::TREE_NOT_ALLOWED,
         };
-        let description =
-            format!("peer {peer}: bundles with writes to tree {tree} are not applied, because {cause}");
-        let subject = ProblemSubject::of_tree(tree).peer(peer);
-        Some(HealthProblem::new(problem_kinds::BUNDLES_UNREAD, subject, description).with_advice(advice))
+        Some(cause.problem(ProblemSubject::of_tree(tree).peer(peer), &[("site", me)]))
     }
 
     /// Ends the reports of a peer's kept bundles. Its receivers must be stopped.

@@ -8,10 +8,11 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::transport::{extend_timeout, names_lost_message};
 use tokio::time::Instant;
 
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// How long damage is reported. This is longer than a shipper waits between two attempts.
-const DAMAGE_SHOWN_FOR: Duration = Duration::from_secs(45);
+const DAMAGE_SHOWN_FOR: Duration = causes::FRAMES_DAMAGED.reported_for();
 /// How long a listener that has failed repeatedly must last without a caller until it counts as working.
 const PROBATION: Duration = Duration::from_secs(10);
 
@@ -157,15 +158,14 @@ impl TransportHealth {
 
     pub(super) fn damage_problem(&self) -> Option<HealthProblem> {
         let (message, at) = self.findings.lock().damage.clone()?;
-        let advice = if names_lost_message(&message) {
-            "lower the transport's size limit for messages to what the medium carries"
+        let cause = if names_lost_message(&message) {
+            &causes::MESSAGE_LOST
         } else if self.is_custom {
-            "check that it delivers every frame unchanged and in order, and test it with `TransportSuite`"
+            &causes::TRANSPORT_FAULTY
         } else {
-            "check the proxies and the network hardware, and use TLS"
+            &causes::FRAMES_DAMAGED
         };
-        let problem = HealthProblem::new(problem_kinds::FRAMES_DAMAGED, self.subject(), message);
-        (at.elapsed() < self.damage_shown_for).then(|| problem.with_advice(advice))
+        (at.elapsed() < self.damage_shown_for).then(|| cause.problem(self.subject(), &[("error", &message)]))
     }
 
     pub(super) fn listen_problem(&self) -> Option<HealthProblem> {
@@ -173,13 +173,11 @@ impl TransportHealth {
         let is_current = |it: &&ListenFailures| it.replaced_at.is_none() || (it.count > 1 && it.are_recent());
         let error = &findings.failures.as_ref().filter(is_current)?.last;
         // A medium that is down affects all sites alike, and they must keep serving their clients.
-        let kind = match error.kind() {
-            LinkErrorKind::Unreachable => problem_kinds::TRANSPORT_UNREACHABLE,
-            _ => problem_kinds::LISTENER_FAILING,
+        let cause = match error.kind() {
+            LinkErrorKind::Unreachable => &causes::MEDIUM_DOWN,
+            _ => &causes::NOT_LISTENING,
         };
-        let description = format!("{} cannot accept links from peers: {error}", self.title);
-        let advice = "fix the cause, and the site listens again by itself";
-        Some(HealthProblem::new(kind, self.subject(), description).with_advice(advice))
+        Some(cause.problem(self.subject(), &[("transport", &self.title), ("error", &error)]))
     }
 
     fn subject(&self) -> ProblemSubject {

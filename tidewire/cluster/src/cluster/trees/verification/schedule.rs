@@ -17,7 +17,8 @@ use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::handle::Cluster;
-use crate::status::{ComparisonStatus, HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::links as causes;
+use crate::status::{ComparisonStatus, Facts, HealthProblem, ProblemSubject};
 
 /// How often to check whether a comparison is due.
 const TICK: Duration = Duration::from_secs(5);
@@ -308,30 +309,16 @@ impl Cluster {
                 1 => "1 key differs".to_owned(),
                 count => format!("{count} keys differ"),
             };
-            let advice = format!(
-                "see what a repair would do with `tidewire verify {tree} --peer {peer} --repair --dry-run`"
-            );
-            let subject = ProblemSubject::of_tree(tree).peer(peer);
-            HealthProblem::new(
-                problem_kinds::KEYS_DIFFER,
-                subject,
-                format!("tree {tree}: {keys} from {peer}"),
-            )
-            .with_advice(advice)
+            causes::KEYS_DIFFER.problem(ProblemSubject::of_tree(tree).peer(peer), &[("keys", &keys)])
         });
         // A requested comparison waits quietly for a peer that is away.
         let failing = schedules.iter().filter(|((tree, _), schedule)| {
             schedule.failures >= FAILURES_TO_REPORT && self.verify_every(tree).is_some()
         });
         let failures = failing.map(|((tree, peer), schedule)| {
-            let description = format!(
-                "tree {tree}: the last {} scheduled comparisons with {peer} have failed: {}",
-                schedule.failures,
-                schedule.error.as_deref().unwrap_or_default()
-            );
-            let subject = ProblemSubject::of_tree(tree).peer(peer);
-            HealthProblem::new(problem_kinds::COMPARISONS_FAILING, subject, description)
-                .with_advice(format!("fix the cause, then run `tidewire verify {tree} --peer {peer}`"))
+            let error = schedule.error.as_deref().unwrap_or_default();
+            let facts: Facts<'_> = &[("count", &schedule.failures), ("error", &error)];
+            causes::COMPARISONS_FAILING.problem(ProblemSubject::of_tree(tree).peer(peer), facts)
         });
         differences.chain(failures).collect()
     }
