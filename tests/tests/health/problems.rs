@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidewire_cluster::status::{DetailedStatus, HealthProblem, HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::{ConsumerOptions, Source};
 use tidewire_core::clock::WallClock;
 use tidewire_core::health::{ProblemKind, ProblemSeverity};
 use tidewire_tests::{ProblemQueries, World, virtual_time};
@@ -133,6 +134,22 @@ fn a_seed_is_a_notice_until_it_is_stuck_and_blocks_readiness_throughout() {
         }
         assert_ne!(ids[0], ids[1], "accepting the notice must not hide the problem");
         demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn a_paused_consumer_is_not_advised_to_resume_while_its_home_is_down() {
+    virtual_time(async {
+        let mut world = two_sites().await;
+        world.tree(0).consumer("c").create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
+        world.tree(0).consumer("c").pause("maintenance").await.expect("paused");
+        sleep(5 * SECOND).await;
+        let actions =
+            |world: &World| world.cluster(1).problems_like(problem_kinds::CONSUMER_PAUSED).remove(0).actions;
+        assert_eq!(actions(&world)[0], "tidewire consumers resume c --tree t");
+        world.sites[0].stop().await;
+        sleep(30 * SECOND).await;
+        assert_eq!(actions(&world), ["tidewire peers retire a"]);
     });
 }
 

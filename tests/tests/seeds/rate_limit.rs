@@ -1,6 +1,7 @@
 //! A seed keeps to the peer's `rate_limit`, and neither side takes the waiting for a dead link.
 
 use tidewire_cluster::config::ByteSize;
+use tidewire_cluster::status::HealthState;
 use tidewire_cluster::status::problem_kinds::LINK_STALLED;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{ProblemQueries, WorkKind, World, virtual_time};
@@ -63,10 +64,13 @@ fn a_slow_seed_is_a_stalled_link_only_once_it_stops() {
             for at in [SENDER, RECEIVER] {
                 assert_eq!(world.cluster(at).problem_text(LINK_STALLED), "");
             }
+            assert_eq!(world.cluster(RECEIVER).status().health.reasons, [""; 0]);
         }
         assert!(world.tree(RECEIVER).seed_wish().is_some());
         assert!(!world.stalls().contains(&(SENDER, WorkKind::Sending)));
         world.isolate(RECEIVER);
         until(&world, "the stall is reported", || world.cluster(SENDER).has_problem(LINK_STALLED)).await;
+        sleep(10 * SECOND).await;
+        assert_eq!(world.cluster(RECEIVER).status().health.state, HealthState::Degraded);
     });
 }
