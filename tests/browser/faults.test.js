@@ -39,7 +39,7 @@ test('a link that was cut names the site behind it', async () => {
   const wire = await Wire.to(far.replication);
   await Promise.all([far.start(ORDERS + peer('eu-west', near.replication)), near.start(ORDERS + peer('us-east', wire.port))]);
   const { page } = await openPage(browser, near.url);
-  await page.getByText('No problems').waitFor();
+  await page.getByText('2 working').waitFor();
   wire.cut();
   await near.put('orders', 'order-1', 'paid');
   await page.locator('.down').getByRole('row', { name: /^us-east orders connecting.*1 record behind/ }).waitFor();
@@ -84,6 +84,7 @@ test('a peer that is gone and holds a gigabyte of the log is named with what it 
   await page.getByText('Done.').waitFor();
   await page.getByRole('button', { name: 'Close' }).click();
   await page.getByText('No problems').waitFor();
+  await page.locator('.down').waitFor({ state: 'detached' });
   await picture(page, 'sealed');
 });
 

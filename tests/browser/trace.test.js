@@ -96,7 +96,7 @@ test('a retirement that waits for another site is not shown as done', async () =
   const { page, context } = await openPage(browser, 'about:blank');
   await page.route('**/retire', (route) => route.fulfill({ json: { state: 'blocked', sites: [], obstacles: ['us-east is away'], warnings: [] } }));
   await page.goto(eu.url);
-  await page.getByRole('button', { name: 'Retire site' }).click();
+  await page.locator('.down').getByRole('button', { name: 'Retire site' }).click();
   await page.getByText(`tidewire peers retire ap-south --url ${eu.url}`).waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Retire site' }).click();
   await page.getByText('us-east is away').waitFor();

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+// The page reads its own address when it loads.
+globalThis.location = new URL('http://127.0.0.1/');
 const from = (name) => import(`${process.env.PAGE_FILES}/${name}`);
 const { affects, bytes, dump, escaped, exactMoment, indented, millisOf, moment, quoted, sentence, span, visible, withTimes } = await from('words.js');
 const { remoteLinks } = await from('status.js');

@@ -14,6 +14,8 @@ import { largest, treeTable } from './trees.js';
 
 /** The maximum number of links and sinks with charts. Those with the highest lag are shown. */
 const CHARTED = 12;
+/** A shorter lag, in seconds, occurs at every start, and gets no chart. */
+const CHARTED_LAG = 2;
 /** From this share of its limit on, the use of memory is highlighted. */
 const HIGH_MEMORY = 0.8;
 /** A disk that will be full within this many seconds is highlighted. */
@@ -85,14 +87,19 @@ function memoryFigure({ used_bytes: used, limit_bytes: limit }) {
     el('meter', { value: used / limit, high: HIGH_MEMORY, 'aria-label': 'Share of the memory limit' })];
 }
 
+function linksFigure({ peers, problems }, down) {
+  const isBroken = down.some((link) => levelOf(shownState(link, problems)) === 'bad');
+  const warning = badge(isBroken ? 'bad' : 'warn', `${count(down.length)} of ${count(peers.length)} ${isBroken ? 'down' : 'waiting'}`);
+  return ['Links', down.length ? warning : `${count(peers.length)} working`, el('a', { href: '#/delivery' }, many(byPeer(peers).size, 'peer'))];
+}
+
 /** What operators look for first. Figures that the node does not report are left out. */
 function vitals(status, history, down) {
   const { health: { state }, peers, memory, backup, latency = {} } = status;
   const fullIn = history?.full_in_seconds ?? Infinity;
   return figures([
     ['Health', state === 'ok' ? badge('good', 'No problems') : badge(state === 'failing' ? 'bad' : 'warn', state), !isReady(status) && 'not ready'],
-    peers.length > 0 && ['Links', down.length ? badge('bad', `${count(down.length)} of ${count(peers.length)} down`) : `${count(peers.length)} working`,
-      el('a', { href: '#/delivery' }, many(byPeer(peers).size, 'peer'))],
+    peers.length > 0 && linksFigure(status, down),
     memory && memoryFigure(memory),
     backup && ['Last backup', backup.age_seconds === null ? 'none yet' : `${span(backup.age_seconds)} ago`,
       backup.failures > 0 && badge('warn', many(backup.failures, 'failed attempt'))],
@@ -122,7 +129,7 @@ function downLinksPart(status, down, again) {
       el('div', { class: 'buttons' }, peerOrders(status, link).map((order) => orderButton(order, again))),
     ];
   });
-  return rows.length > 0 && part('down', 'Links that are down',
+  return rows.length > 0 && part('down', 'Links that are down or waiting',
     table('The worst state of each peer', ['Peer', 'Trees', 'State', 'Lag', 'Actions'], rows, rows.map(([id]) => id)));
 }
 
@@ -133,7 +140,7 @@ function lagPart(status, history) {
   const sinks = history.sinks.filter((lines) => status.sinks.some(({ name, tree }) => name === lines.name && tree === lines.tree))
     .map((lines) => ({ ...lines, label: `Sink ${lines.name} of ${lines.tree}` }));
   const peak = (lines) => Math.max(0, ...lines.lag_seconds);
-  const lagging = [...links, ...sinks].filter((lines) => peak(lines) >= 0.5).sort((a, b) => peak(b) - peak(a));
+  const lagging = [...links, ...sinks].filter((lines) => peak(lines) >= CHARTED_LAG).sort((a, b) => peak(b) - peak(a));
   return lagging.length > 0 && part('lag', 'Recent lag',
     el('div', { class: 'grid' }, lagging.slice(0, CHARTED).map((lines) => el('div', { 'data-key': lines.label },
       el('h3', null, lines.label),
