@@ -321,6 +321,7 @@ impl Shipper {
             return self.live().map(drop);
         };
         let full_peer = session.flow().full_peer_bytes().filter(|_| session.has_backlog());
+        let full_peer = full_peer.map(|bytes| (bytes, session.ledger().durable().lsn));
         if self.relief.is_due(full_peer, || log.seed_bytes(), Instant::now()) {
             self.live = None;
             return Err(SinkError::new_run("reconnecting to send a snapshot that frees the peer's memory"));

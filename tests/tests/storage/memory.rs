@@ -104,6 +104,27 @@ fn a_full_site_receives_deletes_that_are_queued_behind_values() {
 }
 
 #[test]
+fn a_moment_of_full_memory_causes_no_seed() {
+    virtual_time(async {
+        let mut world = World::new(5, 2);
+        world.start(0).await;
+        let full = start_limited(&mut world).await;
+        world.demand_convergence(60 * SECOND).await;
+        // The peer's tree ends up the smaller one, with its delete queued behind values that do not fit.
+        let peer = world.sites[0].tree().expect("it runs");
+        write_values(&peer, 0..100).await;
+        sleep(2 * SECOND).await;
+        peer.delete_range("k", "l").await.expect("deleted");
+        sleep(3 * SECOND).await;
+        assert!(full.get("k000").is_some(), "the delete is waiting");
+        full.delete_range("k", "l").await.expect("deleted");
+        world.demand_convergence(60 * SECOND).await;
+        assert_eq!(world.sites[1].counter("tidewire_reseeds_total"), 0);
+        MEASURED.take();
+    });
+}
+
+#[test]
 fn a_delete_does_not_wait_because_a_value_arrives_together_with_it() {
     virtual_time(async {
         let mut world = World::new(5, 2);
