@@ -77,6 +77,8 @@ impl Failure {
                 (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken" | "TokenRefreshRequired") => {
                     StoreErrorKind::Denied
                 }
+                // A store names its errors. These come from a proxy that has no route yet, or shows a maintenance page.
+                (302 | 303 | 307 | 404 | 405 | 410 | 421 | 423..=425, "") => StoreErrorKind::Unavailable,
                 (501, _) => StoreErrorKind::Invalid,
                 (408 | 409 | 429 | 499.., _) | (_, "RequestTimeout" | "IncompleteBody") => {
                     StoreErrorKind::Unavailable
@@ -115,6 +117,9 @@ impl fmt::Display for Failure {
             (.., StoreErrorKind::Denied) => "; check the credentials and their permissions",
             (.., StoreErrorKind::Full) => "; free some space or raise the quota",
             (.., StoreErrorKind::Invalid) => "; check url, region and endpoint",
+            (404 | 405 | 410 | 421, "", _) => {
+                ", probably from a proxy or another server; if this persists, check url, region and endpoint"
+            }
             _ => "",
         })
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
-use hyper::header::{HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{StatusCode, Uri};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connected, capture_connection};
@@ -77,6 +77,17 @@ impl Transport {
     }
 }
 
+/// Recognizes the placeholder page of a proxy, which would otherwise pass for an object, a write or an empty listing.
+/// The type alone does not show it, because some stores label their XML as HTML.
+fn is_web_page(headers: &HeaderMap, body: &[u8]) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"))
+        && body.trim_ascii_start().starts_with(b"<")
+        && body
+            .windows(5)
+            .take(256)
+            .any(|text| text.eq_ignore_ascii_case(b"<html") || text.eq_ignore_ascii_case(b"html>"))
+}
+
 impl HttpConnector for Transport {
     fn connect(&self, _options: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(self.clone()))
@@ -114,7 +125,9 @@ impl HttpService for Transport {
             connection.connection_metadata().iter().for_each(Connected::poison);
         }
         let body = self.read_body(body).await.map_err(unavailable)?;
-        if head.status.is_success() {
+        if head.status.is_success() && is_web_page(&head.headers, &body) {
+            Err(unavailable("the response is a web page; if this persists, check endpoint".to_owned()).into())
+        } else if head.status.is_success() {
             Ok(HttpResponse::from_parts(head, body.into()))
         } else if head.status == StatusCode::PROXY_AUTHENTICATION_REQUIRED {
             Err(unavailable(format!("the proxy responded with status {}", head.status)).into())

@@ -53,7 +53,8 @@ async fn a_failure_is_never_taken_for_a_missing_object_or_a_refused_swap() {
         let store = open(&server.config(kind)).unwrap();
         for (status, code, expected) in [
             (404, "NoSuchBucket", StoreErrorKind::Invalid),
-            (404, "", StoreErrorKind::Invalid),
+            (404, "ContainerNotFound", StoreErrorKind::Invalid),
+            (404, "", StoreErrorKind::Unavailable),
             (403, "AccessDenied", StoreErrorKind::Denied),
             (400, "ExpiredToken", StoreErrorKind::Denied),
             (409, "ConditionalRequestConflict", StoreErrorKind::Unavailable),
@@ -75,6 +76,30 @@ async fn a_failure_is_never_taken_for_a_missing_object_or_a_refused_swap() {
                 );
             }
             assert_eq!(server.requests().len(), before + 4, "{kind} does not retry {code}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_pages_of_a_proxy_are_temporary_failures_and_never_an_empty_store() {
+    let server = ScriptedServer::start().await;
+    for kind in BUCKETS {
+        let store = open(&server.config(kind)).unwrap();
+        for status in [200, 302, 404, 405, 421] {
+            server.respond(
+                status,
+                "content-type: text/html\r\netag: \"1\"\r\n",
+                "<html><p>Back soon</p></html>",
+            );
+            for error in [
+                store.get("a").await.unwrap_err(),
+                store.swap("a", None, "x".into()).await.unwrap_err(),
+                store.delete("a").await.unwrap_err(),
+                store.list("", "").await.unwrap_err(),
+            ] {
+                assert_eq!(error.kind(), StoreErrorKind::Unavailable, "{kind} {status}: {error}");
+                assert!(error.to_string().contains("endpoint"), "{error}");
+            }
         }
     }
 }
