@@ -175,7 +175,7 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
     let mut progress = start_progress(length);
     let mut loading = Loading::new(client, args)?;
-    let is_csv = args.csv.key_column.is_some();
+    let is_csv = !args.csv.key_column.is_empty();
     if is_csv {
         take_csv(input, args, &mut loading, &mut progress)?;
     } else {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use clap::ValueEnum;
+use percent_encoding::percent_encode_byte;
 use serde::de::IgnoredAny;
 
 use super::CsvArgs;
@@ -75,7 +76,7 @@ struct CsvColumn {
 /// The columns of a file, and what the options make of them.
 pub(super) struct ColumnLayout {
     columns: Vec<CsvColumn>,
-    key: usize,
+    keys: Vec<usize>,
     value: Option<usize>,
     /// Whether every separator in the header has a space after it. Spaces around cells are then not data.
     is_padded: bool,
@@ -99,11 +100,16 @@ impl ColumnLayout {
         let mut columns: Vec<CsvColumn> = columns.collect();
         // The spelling of the options wins, so that one command stores the same fields for `ID` and for `id`.
         let mut choose = |name: &str, cell_type| {
+            let number =
+                name.parse::<usize>().ok().filter(|_| !args.has_header() && position(&names, name).is_err());
+            let name =
+                number.and_then(|number| names.get(number.checked_sub(1)?)).map_or(name, String::as_str);
             let index = position(&names, name)?;
             (columns[index].name, columns[index].cell_type) = (name.trim().to_owned(), cell_type);
             Ok::<_, String>(index)
         };
-        let key = choose(args.key_column.as_deref().unwrap_or_default(), CellType::Text)?;
+        let keys =
+            args.key_column.iter().map(|name| choose(name, CellType::Text)).collect::<Result<_, _>>()?;
         let value = args.value_column.as_deref().map(|name| choose(name, CellType::Text)).transpose()?;
         for (name, cell_type) in &args.column_type {
             choose(name, *cell_type)?;
@@ -120,12 +126,20 @@ impl ColumnLayout {
         let min_width = if args.allow_short_rows { 0 } else { named_width };
         Ok(Self {
             columns,
-            key,
+            keys,
             value,
             is_padded,
             null_marker: args.null.clone(),
             min_width,
             first_row_width: None,
+        })
+    }
+
+    /// Returns whether the header has a cell such as `12.50` or `2024-01-31`, or names a key column such as `A-17`.
+    pub(super) fn has_data_in_header(&self) -> bool {
+        self.columns.iter().enumerate().any(|(index, CsvColumn { heading, .. })| {
+            heading.contains(|c: char| c.is_ascii_digit())
+                && (self.keys.contains(&index) || !heading.contains(char::is_alphabetic))
         })
     }
 
@@ -141,14 +155,14 @@ impl ColumnLayout {
         let (width, expected) = (row.cells.len(), self.columns.len());
         if width < self.min_width {
             return Err(format!(
-                "the row has only {width} of the header's {} cells; remove it if it is a footer, or add \
+                "the row has only {width} of {} cells; remove it if it is a footer, or add \
                  --allow-short-rows if its last cells are empty",
                 self.min_width
             ));
         }
         let advice = "put quotes around cells that contain the separator";
         if row.cells.iter().skip(expected).any(|cell| !cell.trim_ascii().is_empty()) {
-            return Err(format!("the row has {width} cells, but the header has {expected}; {advice}"));
+            return Err(format!("the row has {width} cells, but there are {expected} columns; {advice}"));
         }
         // Some programs end every row with a separator. If only some rows do, their cells have probably shifted.
         let usual = *self.first_row_width.get_or_insert(width);
@@ -165,17 +179,37 @@ impl ColumnLayout {
         self.null_marker.as_deref() == Some(cell) && row.quoted.get(index) != Some(&true)
     }
 
+    /// Returns the key of a row. Several cells are joined as the PostgreSQL source joins a primary key, so `a/b` and `c`
+    /// give `a%2Fb/c`, which no other pair does.
+    fn key(&self, row: &CsvRow) -> Result<String, String> {
+        let mut key = String::new();
+        for &index in &self.keys {
+            let cell = cell_text(row, index, self.is_padded)?;
+            if cell.trim().is_empty() {
+                return Err(format!("the key column {:?} is empty", self.columns[index].name));
+            }
+            if self.is_null(row, index, cell) {
+                return Err(format!("the key column {:?} is null", self.columns[index].name));
+            }
+            if self.keys.len() == 1 {
+                return Ok(cell.to_owned());
+            }
+            key.extend((!key.is_empty()).then_some('/'));
+            for character in cell.chars() {
+                match u8::try_from(character) {
+                    Ok(byte @ (b'%' | b'/' | 0..0x20 | 0x7f)) => key.push_str(percent_encode_byte(byte)),
+                    _ => key.push(character),
+                }
+            }
+        }
+        Ok(key)
+    }
+
     /// Returns the key and the value of a row.
     pub(super) fn entry(&self, row: &CsvRow) -> Result<(String, String), String> {
-        let key = cell_text(row, self.key, self.is_padded)?;
-        if key.trim().is_empty() {
-            return Err(format!("the key column {:?} is empty", self.columns[self.key].name));
-        }
-        if self.is_null(row, self.key, key) {
-            return Err(format!("the key column {:?} is null", self.columns[self.key].name));
-        }
+        let key = self.key(row)?;
         if let Some(value) = self.value {
-            return Ok((key.to_owned(), cell_text(row, value, self.is_padded)?.to_owned()));
+            return Ok((key, cell_text(row, value, self.is_padded)?.to_owned()));
         }
         let mut json = Vec::with_capacity(row.cells.as_slice().len() + 16 * self.columns.len());
         for (index, column) in self.columns.iter().enumerate() {
@@ -199,7 +233,7 @@ impl ColumnLayout {
             })?;
         }
         json.push(b'}');
-        Ok((key.to_owned(), String::from_utf8(json).expect("all its parts are text")))
+        Ok((key, String::from_utf8(json).expect("all its parts are text")))
     }
 }
 
@@ -229,7 +263,7 @@ fn position(names: &[String], wanted: &str) -> Result<usize, String> {
         found.retain(|index| names[*index] == wanted);
     }
     match found[..] {
-        [] => Err(format!("the header has no column {wanted:?}; it has: {}", listing(names))),
+        [] => Err(format!("the file has no column {wanted:?}; it has: {}", listing(names))),
         [only] => Ok(only),
         [first, second, ..] => Err(same_name(first, second, wanted)),
     }

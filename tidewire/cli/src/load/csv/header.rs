@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::CsvArgs;
-use super::rows::{RowReader, count_lines};
+use super::rows::{CsvRow, RowReader, count_lines};
 use crate::file_form::{BYTE_ORDER_MARK, container_of};
 
 /// The size of the start of a file in which the header has to be.
@@ -40,7 +40,7 @@ pub(super) fn listing(names: &[String]) -> String {
 }
 
 pub(super) fn find_header(sample: &[u8], args: &CsvArgs) -> Result<HeaderCandidate, String> {
-    let key = args.key_column.as_deref().unwrap_or_default();
+    let key = args.key_column.first().map_or("", String::as_str);
     let (all, malformed) = candidates(sample, &folded(key.as_bytes()), args);
     let with_key = || all.iter().filter(|candidate| candidate.has_key);
     // A line with one name is the header only in a file with one column. Otherwise it is a title, such as "Customer".
@@ -69,6 +69,33 @@ pub(super) fn find_header(sample: &[u8], args: &CsvArgs) -> Result<HeaderCandida
         }
     }
     Ok(first.clone())
+}
+
+/// Returns a header for a file that has none, and the separator of its first row.
+pub(super) fn supply_header(sample: &[u8], args: &CsvArgs) -> Result<(CsvRow, u8), String> {
+    if let Some(problem) = other_format(sample).filter(|_| args.separator.is_none()) {
+        return Err(problem.to_owned());
+    }
+    let (all, malformed) = candidates(sample, "", args);
+    let first = all.first().ok_or_else(|| malformed.unwrap_or_else(|| "the file is empty".to_owned()))?;
+    let split: Vec<_> = all.iter().filter(|other| other.line == first.line && other.width > 1).collect();
+    let chosen = match split[..] {
+        [only] => only,
+        [] if args.separator.is_some() || all.iter().all(|other| other.width == 1) => first,
+        _ => {
+            return Err(format!(
+                "line {}: it does not show which character separates the columns; choose one with --separator, or \
+                 remove the line if it is a title",
+                first.line
+            ));
+        }
+    };
+    let numbered = || (1..=chosen.width).map(|number| format!("column_{number}")).collect();
+    let names: Vec<String> = if args.columns.is_empty() { numbered() } else { args.columns.clone() };
+    Ok((
+        CsvRow { quoted: vec![true; names.len()], cells: names.into(), ..CsvRow::default() },
+        chosen.separator,
+    ))
 }
 
 /// Reads each of the first lines with each separator. Also reports a line that mentions the key but has broken quotes.
@@ -140,7 +167,7 @@ fn missing_key(candidates: &[HeaderCandidate], key: &str) -> String {
     let advice = if listing.contains(char::REPLACEMENT_CHARACTER) {
         "it is not UTF-8 text, so name its encoding, for example with --encoding windows-1252"
     } else {
-        "check --key-column, add a header, or give --separator or --header-line"
+        "check --key-column, which takes one name each time, or give --no-header, --separator or --header-line"
     };
     format!("no header names the column {key:?}; line {line} has: {listing}; {advice}")
 }

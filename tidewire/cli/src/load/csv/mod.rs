@@ -16,7 +16,7 @@ use encoding_rs::Encoding;
 use xxhash_rust::xxh3::xxh3_64;
 
 use self::columns::{CellType, ColumnLayout, parse_column_type};
-use self::header::{SAMPLE_BYTES, find_header};
+use self::header::{SAMPLE_BYTES, find_header, supply_header};
 use self::rows::{CsvProblem, RowReader, count_lines};
 
 /// The number of keys that are remembered in order to notice a key column that is not unique.
@@ -25,9 +25,10 @@ const REMEMBERED_KEYS: usize = 1 << 18;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "CSV")]
 pub(super) struct CsvArgs {
-    /// Read the file as CSV, and store each row as a JSON object under the key in this column
+    /// Read the file as CSV, and store each row as a JSON object under the key in this column. Repeat it to join
+    /// several columns with slashes
     #[arg(long, value_name = "NAME")]
-    pub(super) key_column: Option<String>,
+    pub(super) key_column: Vec<String>,
     /// Store only the text of this column instead of a JSON object
     #[arg(long, value_name = "NAME", requires = "key_column")]
     value_column: Option<String>,
@@ -43,6 +44,18 @@ pub(super) struct CsvArgs {
     /// The line with the names of the columns; by default, the one that names the key column
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "key_column")]
     header_line: Option<u64>,
+    /// The file has no header. Other options refer to columns by number, counting from 1
+    #[arg(long, requires = "key_column", conflicts_with = "header_line")]
+    no_header: bool,
+    /// The names of the columns of a file without a header, separated by commas
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        requires = "key_column",
+        conflicts_with = "header_line"
+    )]
+    columns: Vec<String>,
     /// Treat cells that are missing at the end of a row as empty
     #[arg(long, requires = "key_column")]
     allow_short_rows: bool,
@@ -52,6 +65,12 @@ pub(super) struct CsvArgs {
     /// Treat quotes as ordinary text, for files that never quote their cells
     #[arg(long, requires = "key_column")]
     no_quoting: bool,
+}
+
+impl CsvArgs {
+    fn has_header(&self) -> bool {
+        !self.no_header && self.columns.is_empty()
+    }
 }
 
 fn parse_separator(text: &str) -> Result<u8, &'static str> {
@@ -83,6 +102,7 @@ pub(super) struct CsvEntries<'a> {
     /// Hashes of keys. Each replaces the one that was in its slot.
     recent_keys: Vec<u64>,
     skipped_title: Option<String>,
+    doubtful_header: Option<String>,
     repeated_header: Option<String>,
     repeated_key: Option<String>,
 }
@@ -94,16 +114,45 @@ impl<'a> CsvEntries<'a> {
         if let Err(error) = (&mut text).take(SAMPLE_BYTES).read_to_end(&mut sample) {
             return Err(format!("line {}: it cannot be read: {error}", 1 + count_lines(&sample, false)));
         }
-        let header = find_header(&sample, args)?;
-        let rest: Box<dyn Read + 'a> = Box::new(Cursor::new(sample.split_off(header.offset)).chain(text));
-        let mut rows = RowReader::new(rest, header.separator, header.line, !args.no_quoting);
-        let layout =
-            rows.advance().map_err(|problem| problem.cause).and_then(|_| ColumnLayout::new(&rows.row, args));
-        let layout = layout.map_err(|cause| format!("line {}: {cause}", header.line))?;
-        let skipped_title = (args.header_line.is_none() && !sample.trim_ascii().is_empty())
-            .then(|| format!("line {} is the header, so the text above it was skipped", header.line));
+        let read = |start: Vec<u8>, separator, line| {
+            let rest: Box<dyn Read + 'a> = Box::new(Cursor::new(start).chain(text));
+            RowReader::new(rest, separator, line, !args.no_quoting)
+        };
+        let (mut skipped_title, mut doubtful_header) = (None, None);
+        let (layout, rows) = if args.has_header() {
+            let header = find_header(&sample, args)?;
+            let line = header.line;
+            let mut rows = read(sample.split_off(header.offset), header.separator, line);
+            let layout = rows
+                .advance()
+                .map_err(|problem| problem.cause)
+                .and_then(|_| ColumnLayout::new(&rows.row, args));
+            let layout = layout.map_err(|cause| format!("line {line}: {cause}"))?;
+            if args.header_line.is_none() {
+                skipped_title = (!sample.trim_ascii().is_empty())
+                    .then(|| format!("line {line} is the header, so the text above it was skipped"));
+                doubtful_header = layout.has_data_in_header().then(|| {
+                    format!(
+                        "line {line} looks like data, but was taken for the header and not stored; load the file \
+                         again with --no-header, or confirm the header with --header-line {line}"
+                    )
+                });
+            }
+            (layout, rows)
+        } else {
+            let (header, separator) = supply_header(&sample, args)?;
+            (ColumnLayout::new(&header, args)?, read(sample, separator, 1))
+        };
         let recent_keys = vec![0; REMEMBERED_KEYS];
-        Ok(Self { rows, layout, recent_keys, skipped_title, repeated_header: None, repeated_key: None })
+        Ok(Self {
+            rows,
+            layout,
+            recent_keys,
+            skipped_title,
+            doubtful_header,
+            repeated_header: None,
+            repeated_key: None,
+        })
     }
 
     /// Returns the next entry whose row starts at `first_line` or later.
@@ -144,6 +193,8 @@ impl<'a> CsvEntries<'a> {
 
     /// Says which text of the file has not been stored.
     pub(super) fn warnings(&self) -> impl Iterator<Item = &String> {
-        [&self.skipped_title, &self.repeated_header, &self.repeated_key].into_iter().flatten()
+        [&self.skipped_title, &self.doubtful_header, &self.repeated_header, &self.repeated_key]
+            .into_iter()
+            .flatten()
     }
 }

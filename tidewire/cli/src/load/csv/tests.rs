@@ -148,7 +148,7 @@ fn an_ambiguous_file_is_refused_with_the_line_and_the_cause() {
         (b"id;a\n1;1,234\n", "--column-type a=number", "line 2: the column \"a\" must be a number"),
         (b"id,a\n1,-\n", "--column-type a=number", "must be a number"),
         (b"id,a\n1,1.5\n", "--column-type a=integer", "must be an integer"),
-        (b"id,a\n", "--value-column b", "line 1: the header has no column \"b\""),
+        (b"id,a\n", "--value-column b", "line 1: the file has no column \"b\""),
         (b"Title\nkey;a\n1;x\n", "", "line 2 has: key, a"),
         (b"", "", "empty"),
         (b"PK\x03\x04", "", "spreadsheet"),
@@ -184,4 +184,67 @@ fn the_limit_of_a_row_does_not_limit_the_file() {
     let last_line = count as u64 + 1;
     assert_eq!(entries.next(last_line).expect("valid").map(|entry| entry.line), Some(last_line));
     assert!(entries.next(last_line).expect("valid").is_none());
+}
+
+/// Parses the options that follow `--key-column`.
+fn keyed_by(rest: &str) -> CsvArgs {
+    TestLine::parse_from(["load", "--key-column"].into_iter().chain(rest.split_whitespace())).csv
+}
+
+#[test]
+fn a_file_without_a_header_keeps_its_first_row() {
+    for (file, more, expected) in [
+        ("1,Ada\n2,Bo\n", "1 --no-header", r#"1 {"column_1":"1","column_2":"Ada"}"#),
+        ("\u{feff}\"1\";\"a,b\"\r\n2;c", "1 --no-header --value-column 2", "1 a,b"),
+        (
+            "\n\na\t7\nb\t8",
+            "column_1 --no-header --column-type 2=integer",
+            r#"a {"column_1":"a","column_2":7}"#,
+        ),
+        ("1,\n2,Bo\n", "id --columns id,name", r#"1 {"id":"1","name":""}"#),
+        ("1,a\n2,b\n", "2 --key-column id --columns id,name", r#"a/1 {"id":"1","name":"a"}"#),
+        ("a\nb\n", "1 --no-header", r#"a {"column_1":"a"}"#),
+    ] {
+        let found = read(file.as_bytes(), &keyed_by(more)).expect(file);
+        assert_eq!((found.len(), found[0].as_str()), (2, expected));
+    }
+}
+
+#[test]
+fn an_ambiguous_file_without_a_header_is_refused() {
+    for (file, more, expected) in [
+        ("1;12,50\n", "1 --no-header", "--separator"),
+        ("Orders\n1;a\n", "1 --no-header", "title"),
+        ("\"1,a\n2,b\n", "1 --no-header", "line 1: the quote"),
+        ("1,a\n", "0 --no-header", "no column \"0\""),
+        ("1,a\n", "3 --no-header", "no column \"3\""),
+        ("1,a,b\n", "id --columns id,name", "line 1: the row has 3 cells"),
+        ("1,\n", "1 --key-column 2 --no-header", "\"column_2\" is empty"),
+        ("a,b\n", "1", "--no-header"),
+    ] {
+        let message = read(file.as_bytes(), &keyed_by(more)).expect_err(file);
+        assert!(message.contains(expected), "{file}: {message}");
+    }
+}
+
+#[test]
+fn a_header_that_looks_like_data_is_reported_unless_it_is_confirmed() {
+    for (file, more, warns) in [
+        ("1,Ada\n", "1", true),
+        ("Ada,12.50\n", "Ada", true),
+        ("A-17,Ada\n", "A-17", true),
+        ("1,2\n", "1 --header-line 1", false),
+        ("id,address2\n", "id", false),
+    ] {
+        let entries = CsvEntries::open(file.as_bytes(), &keyed_by(more)).expect(file);
+        assert_eq!(entries.warnings().any(|warning| warning.contains("--no-header")), warns, "{file}");
+    }
+}
+
+#[test]
+fn different_cells_never_give_the_same_key() {
+    let file = "id,b,v\na/b,é,1\na,b/é,2\na%2Fb,é,3\n".as_bytes();
+    let joined = read(file, &options("--key-column b --value-column v")).expect("valid");
+    assert_eq!(joined, ["a%2Fb/é 1", "a/b%2Fé 2", "a%252Fb/é 3"]);
+    assert_eq!(read(file, &options("--value-column v")).expect("valid"), ["a/b 1", "a 2", "a%2Fb 3"]);
 }
