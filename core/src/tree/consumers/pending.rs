@@ -91,7 +91,7 @@ impl Consumer {
     fn finish_scan(&self, source: &Source, seed: SeedNumber) {
         // The consumer may have been replaced during the scan.
         if let Some(options) = &*self.slot.options.lock()
-            && options.source.like() == source.like()
+            && options.source.pattern_rule() == source.pattern_rule()
         {
             *self.slot.looked.lock() = Some(seed);
         }

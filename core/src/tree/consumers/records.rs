@@ -102,6 +102,9 @@ pub(super) struct ConsumerRecord {
     /// do not apply.
     #[prost(bool, tag = "28")]
     pub(super) has_all_options: bool,
+    /// `**` in the pattern also matches no segment.
+    #[prost(bool, tag = "29")]
+    pub(super) has_optional_segments: bool,
 }
 
 /// The fields of a [`ConsumerRecord`] that decide where and how a call runs. They are cheap to decode.
@@ -126,6 +129,7 @@ impl ConsumerRecord {
             has_default_root: source.has_default_root,
             streams: source.streams,
             pattern: source.pattern,
+            has_optional_segments: source.has_optional_segments,
             passed,
             lease_millis,
             wake_stream,
@@ -141,6 +145,7 @@ impl ConsumerRecord {
         let source = Source {
             streams,
             pattern,
+            has_optional_segments: self.has_optional_segments,
             is_from_now: !passed.is_empty(),
             is_shared: self.is_shared,
             retries_forever: self.retries_forever,
@@ -151,15 +156,21 @@ impl ConsumerRecord {
         ConsumerOptions { source, lease_millis: self.lease_millis, wake_stream, description }
     }
 
-    /// Returns a record with only the creation time and the options that version 0.3 drops.
+    /// Returns a record with only the creation time and the options that older versions drop.
     pub(super) fn newer_options(&self) -> Self {
         Self {
             created_ms: self.created_ms,
+            has_optional_segments: self.has_optional_segments,
             retries_forever: self.retries_forever,
             webhook_url: self.webhook_url.clone(),
             has_default_root: self.has_default_root,
             ..Self::default()
         }
+    }
+
+    /// Returns whether an older version may have dropped the rule for `**` from this record.
+    pub(super) fn may_lack_pattern_rule(&self) -> bool {
+        !self.has_optional_segments && self.pattern.contains("**")
     }
 
     pub(super) fn is_webhook(&self) -> bool {

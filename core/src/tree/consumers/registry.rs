@@ -90,7 +90,9 @@ impl Slot {
     /// Stores the consumer's options. The pending streams of another pattern are discarded.
     fn set_options(&self, new: Option<ConsumerOptions>) {
         let mut options = self.options.lock();
-        if options.as_ref().map(|old| old.source.like()) != new.as_ref().map(|new| new.source.like()) {
+        if options.as_ref().map(|old| old.source.pattern_rule())
+            != new.as_ref().map(|new| new.source.pattern_rule())
+        {
             self.pending.lock().clear();
             *self.looked.lock() = None;
         }

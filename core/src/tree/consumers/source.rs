@@ -13,6 +13,8 @@
 pub struct Source {
     pub(super) streams: Vec<String>,
     pub(super) pattern: String,
+    /// Whether `**` as a whole segment also matches no segment.
+    pub(super) has_optional_segments: bool,
     pub(super) is_from_now: bool,
     pub(super) is_shared: bool,
     pub(super) retries_forever: bool,
@@ -107,13 +109,22 @@ impl Source {
     /// changing the workers.
     pub(super) fn completed_from(&self, existing: &Self) -> Self {
         let retries_forever = self.retries_forever || existing.retries_forever;
-        Self { retries_forever, has_default_root: existing.has_default_root, home: None, ..self.clone() }
+        let Self { has_default_root, has_optional_segments, .. } = *existing;
+        Self { retries_forever, has_default_root, has_optional_segments, home: None, ..self.clone() }
     }
 
     /// Also selects the streams that match `pattern`. Replaces any earlier pattern.
     #[must_use]
     pub fn and_pattern(mut self, pattern: impl Into<String>) -> Self {
         self.pattern = pattern.into();
+        self
+    }
+
+    /// Reads the current pattern as the Durable Streams protocol does, where `**` also matches no segment. Then
+    /// `orders/**/paid` includes `orders/paid`, and `audit/**` includes `audit`. An existing consumer keeps its rule.
+    #[must_use]
+    pub fn with_optional_segments(mut self) -> Self {
+        self.has_optional_segments = self.pattern.split('/').any(|segment| segment == "**");
         self
     }
 
@@ -127,9 +138,15 @@ impl Source {
         Some(self.pattern.as_str()).filter(|pattern| !pattern.is_empty())
     }
 
+    /// Returns everything that decides which paths match the pattern.
+    pub(super) fn pattern_rule(&self) -> (&str, bool) {
+        (&self.pattern, self.has_optional_segments)
+    }
+
     /// Returns the prefix that all paths matching the pattern share.
     pub(super) fn prefix(&self) -> &str {
-        self.pattern.split('*').next().unwrap_or_default()
+        let literal = self.pattern.split('*').next().unwrap_or_default();
+        literal.strip_suffix('/').filter(|parent| self.is_like(parent)).unwrap_or(literal)
     }
 
     /// Returns whether the source includes the stream with this path.
@@ -159,17 +176,24 @@ impl Source {
 
     /// Returns whether a path matches the pattern.
     pub(super) fn is_like(&self, path: &str) -> bool {
-        !self.pattern.is_empty() && is_like(self.pattern.as_bytes(), path.as_bytes())
+        let is_optional = self.has_optional_segments;
+        let matches =
+            |pattern: &str| !pattern.is_empty() && is_like(pattern.as_bytes(), path.as_bytes(), is_optional);
+        matches(&self.pattern) || is_optional && matches(self.pattern.trim_start_matches("**/"))
     }
 }
 
 /// Matches `text` against a glob pattern. On a mismatch, backtracks to the last star only. An earlier `**` has to match
 /// more text only if a slash blocks the last `*`.
-fn is_like(pattern: &[u8], text: &[u8]) -> bool {
+fn is_like(pattern: &[u8], text: &[u8], has_optional_segments: bool) -> bool {
     // For the last star of each kind, track the rest of the pattern and the text that the star has not consumed.
     let (mut pattern, mut text, mut any, mut within) = (pattern, text, None, None);
     loop {
         match (pattern, text) {
+            // The stars take over the slash before them, so `a/**/b` needs only one slash between `a` and `b`.
+            ([b'/', b'*', b'*'] | [b'/', b'*', b'*', b'/', ..], [] | [b'/', ..]) if has_optional_segments => {
+                pattern = &pattern[1..];
+            }
             ([b'*', b'*', rest @ ..], _) => {
                 (any, within) = (Some((rest, text)), None);
                 pattern = rest;
@@ -201,6 +225,39 @@ fn is_like(pattern: &[u8], text: &[u8]) -> bool {
 mod tests {
     use super::*;
 
+    /// Returns every sequence of one to four of the segments.
+    fn sequences(segments: &[&'static str]) -> Vec<Vec<&'static str>> {
+        let mut all = vec![Vec::new()];
+        for at in 0..(0..4).map(|length| segments.len().pow(length)).sum::<usize>() {
+            let start = all[at].clone();
+            all.extend(segments.iter().map(|segment| [&start[..], &[*segment]].concat()));
+        }
+        all.split_off(1)
+    }
+
+    fn matches_by_segment(pattern: &[&str], path: &[&str]) -> bool {
+        match (pattern, path) {
+            (["**", rest @ ..], _) => (0..=path.len()).any(|taken| matches_by_segment(rest, &path[taken..])),
+            ([wanted, rest @ ..], [found, left @ ..]) => {
+                (*wanted == "*" || wanted == found) && matches_by_segment(rest, left)
+            }
+            _ => pattern.is_empty() && path.is_empty(),
+        }
+    }
+
+    #[test]
+    fn optional_segments_follow_the_rule_of_the_protocol() {
+        let paths = sequences(&["a", "b", "ab"]);
+        for pattern in sequences(&["a", "b", "*", "**"]) {
+            let source = Source::pattern(pattern.join("/")).with_optional_segments();
+            for path in &paths {
+                let (expected, path) = (matches_by_segment(&pattern, path), path.join("/"));
+                assert_eq!(source.has(&path), expected, "{pattern:?} {path}");
+                assert!(!expected || path.starts_with(source.prefix()), "{pattern:?} {path}");
+            }
+        }
+    }
+
     #[test]
     fn a_star_ends_at_a_slash_and_two_do_not() {
         let cases = [
@@ -212,6 +269,9 @@ mod tests {
             ("*/log", "eu/log", true),
             ("*/log", "eu/a/log", false),
             ("**/log", "eu/a/log", true),
+            ("**/log", "log", false),
+            ("events/**", "events", false),
+            ("a/**/b", "a/b", false),
             ("a*b*c", "axbxbxc", true),
             ("a*b*c", "axbx/c", false),
             ("**/x/*", "x/x/y/x/z", true),

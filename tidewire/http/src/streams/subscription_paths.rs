@@ -42,7 +42,8 @@ impl<'a> SubscriptionPaths<'a> {
         if is_literal { written } else { bare }.to_owned()
     }
 
-    fn source(&self) -> Option<&Source> {
+    /// Returns the source of the consumer, if it exists.
+    pub(super) fn source(&self) -> Option<&Source> {
         let read = || self.consumer.info().ok().flatten().map(|info| info.options.source);
         self.source.get_or_init(read).as_ref()
     }

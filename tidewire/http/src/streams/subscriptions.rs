@@ -248,6 +248,11 @@ impl Api {
         let refused = |said: &str| refusal(invalid(said));
         let source = Source::streams(asked.streams.iter().map(|path| paths.stream(path)))
             .and_pattern(paths.pattern(&asked.pattern));
+        // Every release of `tidewire consume` sends this request too, and its patterns must keep their meaning.
+        let is_command =
+            parts.headers.get("user-agent").is_some_and(|agent| agent.as_bytes().starts_with(b"tidewire/"));
+        let source =
+            if is_command || paths.source().is_some() { source } else { source.with_optional_segments() };
         let source = match (asked.kind.as_str(), asked.webhook) {
             ("pull-wake", None) if asked.retry_forever => source.retry_forever(),
             ("pull-wake", None) => source,

@@ -1,4 +1,4 @@
-//! Tests that the lists of subscriptions are complete, or say that they are not.
+//! Tests that the lists of subscriptions are complete, or say that they are not, and what their patterns match.
 
 use tidewire_core::tree::{Batch, ConsumerOptions, Source};
 
@@ -29,5 +29,28 @@ async fn long_lists_are_paged_or_marked() {
     }
     let short = server.get(&format!("{SUBSCRIPTIONS}/c0001")).json();
     assert!(short["streams_truncated"] == false && short["skipped_truncated"] == false, "{short}");
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_stars_match_no_segment_only_in_new_subscriptions() {
+    let server = Served::start().await;
+    let tree = &server.parts.tree;
+    tree.consumer("stored").create(ConsumerOptions::new(Source::pattern("audit/**"))).await.expect("created");
+    for path in ["audit", "audit/eu", "auditor"] {
+        tree.stream(path).append("item").await.expect("appended");
+    }
+    let request = br#"{"type":"pull-wake","pattern":"audit/**","from":"beginning"}"#;
+    for (name, agent, status, streams) in [
+        ("new", "curl", 201, 2),
+        ("new", "curl", 200, 2),
+        ("new", "tidewire/0.4.0", 200, 2),
+        ("stored", "curl", 200, 1),
+        ("command", "tidewire/0.4.0", 201, 1),
+    ] {
+        let answer = server.send(&format!("PUT {SUBSCRIPTIONS}/{name}"), &[("User-Agent", agent)], request);
+        let found = answer.json()["streams"].as_array().map(Vec::len);
+        assert_eq!((answer.status, found), (status, Some(streams)), "{name} by {agent}");
+    }
     server.stop().await;
 }

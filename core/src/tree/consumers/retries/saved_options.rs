@@ -1,7 +1,7 @@
-//! Preserves endless retries and webhooks while a site of version 0.3 is a consumer's home.
+//! Preserves endless retries, webhooks and the rule for `**` while a site of an older version is a consumer's home.
 //!
-//! That version drops the fields that it does not know whenever it writes a record. They are therefore also saved under
-//! a key that it never touches.
+//! Such a site drops the fields that it does not know whenever it writes a record. They are therefore also saved under
+//! a separate key.
 
 use bytes::Bytes;
 
@@ -19,13 +19,15 @@ impl Consumer {
     /// Decodes a stored record, and adds the options that were dropped from it.
     pub(in crate::tree::consumers) fn decode_record(&self, bytes: &[u8]) -> Result<ConsumerRecord, Error> {
         let mut record: ConsumerRecord = read(&self.name, bytes)?;
-        if !record.retries_forever
-            && !record.has_all_options
+        let may_lack_retries = !record.retries_forever && !record.has_all_options;
+        if (may_lack_retries || record.may_lack_pattern_rule())
             && let Some(found) = self.tree.get(self.options_key())
         {
             let saved: ConsumerRecord = read(&self.name, &found.value)?;
             // Version 0.3 may have removed the consumer, and created another with the same name.
-            if saved.created_ms == record.created_ms {
+            let is_same = saved.created_ms == record.created_ms;
+            record.has_optional_segments |= is_same && saved.has_optional_segments;
+            if is_same && may_lack_retries {
                 record.retries_forever = saved.retries_forever;
                 record.has_default_root = saved.has_default_root;
                 record.webhook_url = saved.webhook_url;
@@ -40,7 +42,8 @@ impl Consumer {
     }
 
     fn unsaved_options(&self, record: &ConsumerRecord) -> Option<(Bytes, Bytes)> {
-        let options = record.retries_forever.then(|| (self.options_key(), write(&record.newer_options())));
+        let has_newer_options = record.retries_forever || record.has_optional_segments;
+        let options = has_newer_options.then(|| (self.options_key(), write(&record.newer_options())));
         options.filter(|(key, value)| self.tree.get(key).is_none_or(|found| found.value != *value))
     }
 

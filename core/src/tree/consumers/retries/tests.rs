@@ -109,3 +109,13 @@ async fn a_handler_that_has_not_seen_its_new_lease_yet_has_not_disappeared() {
     assert!(matches!(second, Ok(Claimed::Held { .. })), "{second:?}");
     assert!(matches!(first.await, Ok(Claimed::Leased(_))));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_rule_of_a_pattern_outlasts_an_older_home() {
+    let (_site, _disk, tree) = opened(6).await;
+    let consumer = created(&tree, Source::pattern("audit/**").with_optional_segments()).await;
+    rewrite(&consumer, |record| (record.has_optional_segments, record.has_all_options) = (false, true)).await;
+    assert!(source_of(&consumer).has("audit"));
+    consumer.remove().await.expect("removed");
+    assert!(!source_of(&created(&tree, Source::pattern("audit/**")).await).has("audit"));
+}
