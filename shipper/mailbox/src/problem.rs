@@ -18,7 +18,7 @@ pub enum ProblemKind {
     Unsupported,
     /// A bundle contradicts writes that the receiver has, because their origin was restored from an older copy.
     Diverged,
-    /// A bundle was filtered for fewer keys than the receiver holds.
+    /// A bundle was filtered for fewer keys than the receiver holds, or a seed is too old to supply the added keys.
     Interest,
     /// The receiver has refused a bundle for a reason that also applies to live links.
     Refused,

@@ -16,6 +16,7 @@ use super::replay_checks::ReplayChecks;
 use super::replay_monitor::{ReplayMonitor, ReplayProgress};
 use super::replay_saver::ReplaySaver;
 use super::replay_start::ReplayStart;
+use crate::causal::Watermarks;
 use crate::clock::HybridClock;
 use crate::dead_letters::{Fate, TreeLetters};
 use crate::disk::Disk;
@@ -126,9 +127,7 @@ impl TreeRecovery {
             values.finish_opening(&state).map(|()| state)
         };
         let state = self.tasks.blocking(prune).await??;
-        let file = self.seed_file(identity.incarnation);
-        let seeds = self.tasks.blocking(move || SeedBook::new(file, seeds)).await?;
-        let seeds = Arc::new(seeds.owing(&state.progress().watermarks));
+        let seeds = self.open_seed_book(seeds, &state.progress().watermarks, identity.incarnation).await?;
         Ok(Some(RecoveredTree {
             storage: opened.storage,
             mirror: self.mirror.clone(),
@@ -140,6 +139,21 @@ impl TreeRecovery {
             seeds,
             start,
         }))
+    }
+
+    /// Stores what a seed must cover if this start has widened the interest. That is known only after the replay.
+    async fn open_seed_book(
+        &self,
+        mut record: SeedRecord,
+        covered: &Watermarks,
+        incarnation: Incarnation,
+    ) -> Result<Arc<SeedBook>, Error> {
+        let (file, stored) = (self.seed_file(incarnation), record.clone());
+        record.require_coverage(covered);
+        if record != stored {
+            file.store(&record).await?;
+        }
+        Ok(Arc::new(self.tasks.blocking(move || SeedBook::new(file, record)).await?))
     }
 
     fn seed_file(&self, incarnation: Incarnation) -> SeedFile {

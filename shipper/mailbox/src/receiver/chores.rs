@@ -21,7 +21,7 @@ use crate::mailbox::{Channel, Mailbox, MessageId};
 use crate::marks::diverged;
 use crate::pace::Pace;
 use crate::peer::{MailboxPeer, remove_selected_below};
-use crate::problem::Problem;
+use crate::problem::{Problem, ProblemKind};
 use crate::stored::{self, RECEIVER_KEY};
 
 /// How long a receipt waits after a change, so that it includes the frontier that follows.
@@ -329,6 +329,8 @@ impl ReceiverTask {
             received: Some(fed.max(welcome.received)).filter(|received| *received > applied).unwrap_or(0),
             ..welcome
         });
+        // A late file cannot help with bundles that lack keys, so that request does not wait.
+        let lacks_keys = self.stall.as_ref().filter(|stall| stall.problem.kind == ProblemKind::Interest);
         Receipt {
             welcome,
             refusal: self.applier.refusal.clone(),
@@ -338,7 +340,7 @@ impl ReceiverTask {
                 let Problem { kind, number, detail } = stall.problem.clone();
                 ReportedProblem { kind: kind.name().to_owned(), number, detail }
             }),
-            resend_series: stall.map_or(0, |stall| stall.resend_series),
+            resend_series: stall.or(lacks_keys).map_or(0, |stall| stall.resend_series),
             seed_request: self.stored.seed_request,
             wanted: self.applier.wanted.clone(),
             fed: Some(StoredId::of(self.progress.last_fed())),

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire;
+use tidewire_core::tree::SeedLack;
 use tokio::time::Instant;
 
 use super::checks::Objection;
@@ -203,7 +204,7 @@ impl ReceiverTask {
     pub(super) fn refused(&self, id: MessageId, refusal: &wire::Refusal) -> Problem {
         let (number, peer, wire::Refusal { kind, detail, .. }) = (id.number, &self.parts.peer.peer, refusal);
         Problem::new(
-            ProblemKind::Refused,
+            if SeedLack::is_cause_of(refusal) { ProblemKind::Interest } else { ProblemKind::Refused },
             number,
             format!("bundle {number} from {peer} is refused ({kind}): {detail}"),
         )
@@ -320,6 +321,9 @@ impl ReceiverTask {
     fn add_advice(&self, problem: &mut Problem, needs_resend: bool) {
         let (peer, me, number) = (&self.parts.peer.peer, &self.parts.me.cluster, problem.number.unwrap_or(1));
         let tree = &self.parts.me.tree;
+        // Only a seed brings the keys that an interest has added.
+        let number =
+            if problem.kind == ProblemKind::Interest && self.stored.seed_request != 0 { 0 } else { number };
         let resend = format!("run `tidewire peers resend {me} --tree {tree} --from {number}` on {peer}");
         let has_receipts = self.parts.peer.outbox.is_some();
         let advice = match problem.kind {
@@ -334,7 +338,7 @@ impl ReceiverTask {
             ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Altered => {
                 format!("deliver it again, or {resend}")
             }
-            ProblemKind::Interest => format!("correct read_prefixes for {me} on {peer}, and {resend}"),
+            ProblemKind::Interest => format!("check read_prefixes for {me} on {peer}, and {resend}"),
             _ => return,
         };
         problem.detail = format!("{}; {advice}", problem.detail);

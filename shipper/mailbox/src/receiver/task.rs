@@ -11,7 +11,7 @@ use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::marks::{decode_origin, decode_vector, decode_watermarks};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::TreeIdentity;
+use tidewire_core::tree::{SeedLack, TreeIdentity};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -208,6 +208,9 @@ impl ReceiverTask {
         let is_inbox = matches!(interruption, Interruption::Inbox(_));
         match interruption {
             Interruption::Ended => {}
+            Interruption::Refused(refusal) if SeedLack::is_cause_of(&refusal) => {
+                self.blame(feeding, &refusal)
+            }
             Interruption::Refused(refusal) => self.blame(culprit, &refusal),
             Interruption::Inbox(error) => {
                 let action = format!("read the bundles of {}", self.parts.peer.peer);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tidewire_core::record::Interest;
 use tidewire_core::tree::SeedWish;
+use tidewire_shipper::Forward;
 
 use super::site::{Site, bundles, bundles_of, converge, link, name, pair, pass, sites};
 use crate::{MemMailbox, ProblemKind};
@@ -169,4 +170,64 @@ async fn a_seed_that_restarts_have_interrupted_is_completed_by_one_run_that_is_l
         a.crash(sending).await;
         assert_eq!(b.turn().await, digests);
     }
+}
+
+/// Runs a site for a few seconds, in which it writes a key.
+async fn turn_with_write(site: &mut Site, key: &str, crashes: bool) {
+    let run = site.start().await;
+    run.put(key).await;
+    pass(5).await;
+    if crashes { site.crash(run).await } else { site.stop(run).await }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wider_interest_is_served_although_both_sites_write_and_restart_between_deliveries() {
+    for (has_narrowed, crashes) in [(false, false), (false, true), (true, false), (true, true)] {
+        let (mut a, mut b, _) = pair(true);
+        b.forward = Forward::Never;
+        if has_narrowed {
+            turn_with_write(&mut b, "us/dropped", crashes).await;
+        }
+        b.interest = Interest::new(["eu/"]).unwrap();
+        turn_with_write(&mut a, "us/old", crashes).await;
+        b.turn().await;
+        a.turn().await;
+        turn_with_write(&mut b, "eu/unsent", crashes).await;
+        b.interest = Interest::all();
+        // A site that has dropped writes of its own refuses the first seed, which lacks its last write.
+        for trip in 0..=usize::from(has_narrowed) {
+            turn_with_write(&mut b, &format!("us/b{trip}"), crashes).await;
+            turn_with_write(&mut a, &format!("eu/a{trip}"), crashes).await;
+        }
+        let run = b.start().await;
+        pass(5).await;
+        let has_all = ["us/old", "eu/unsent", "us/b0", "eu/a0"].iter().all(|key| run.has(key));
+        assert!(has_all, "narrowed: {has_narrowed}, crashes: {crashes}, {}", run.describe());
+        assert_eq!(run.has("us/dropped"), has_narrowed);
+        assert_eq!((run.orders().seed_wish(), run.receiver("a").status().problem), (None, None));
+        converge(&[&a.start().await, &run], 20).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_that_lacks_skipped_writes_of_a_third_site_is_requested_again() {
+    let [mut a, mut b, mut c] = sites(["a", "b", "c"], 1);
+    let [late, ..] = [link(&mut c, &mut a), link(&mut c, &mut b), link(&mut a, &mut b), link(&mut b, &mut a)];
+    (b.interest, b.forward) = (Interest::new(["eu/"]).unwrap(), Forward::Never);
+    turn_with_write(&mut c, "us/skipped", false).await;
+    late.set_unavailable(true);
+    let sending = a.start().await;
+    b.turn().await;
+    b.interest = Interest::all();
+    let receiving = b.start().await;
+    pass(600).await;
+    receiving.problem("a", ProblemKind::Interest);
+    assert!(sending.sender("b").status().resends < 10, "{}", sending.describe());
+    late.set_unavailable(false);
+    pass(1_200).await;
+    assert!(
+        receiving.has("us/skipped") && receiving.orders().seed_wish().is_none(),
+        "{}",
+        receiving.describe()
+    );
 }

@@ -80,6 +80,7 @@ pub(super) struct Site {
     pub(super) settings: MailboxSettings,
     pub(super) interest: Interest,
     pub(super) shipping: tidewire_shipper::Settings,
+    pub(super) forward: Forward,
     /// Whether the next run behaves as after a restore from a backup.
     pub(super) is_catching_up: bool,
 }
@@ -96,6 +97,7 @@ pub(super) fn sites<const N: usize>(names: [&str; N], seed: u64) -> [Site; N] {
         settings: MailboxSettings::default(),
         interest: Interest::all(),
         shipping: tidewire_shipper::Settings::default(),
+        forward: Forward::Always,
         is_catching_up: false,
     })
 }
@@ -276,7 +278,7 @@ impl Site {
                 let (held, held_key) = (run.held.clone(), key.clone());
                 let config = ShipperConfig {
                     peer: DialTarget { peer: spec.name.clone(), url: String::new() },
-                    forward: Forward::Always,
+                    forward: self.forward,
                     hold: Arc::new(move |cursor| _ = held.lock().insert(held_key.clone(), cursor)),
                     boot: BootId::new(self.random.id()),
                     known_clusters: Arc::new(Vec::new),

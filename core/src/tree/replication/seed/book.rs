@@ -16,7 +16,7 @@ use super::memory::MemoryWait;
 use super::outgoing::Spools;
 use super::record::{SeedRecord, Widening};
 use super::resume::{PartialSeedStore, SeedPins};
-use crate::causal::{OriginMarks, Watermark, Watermarks};
+use crate::causal::{Watermark, Watermarks};
 use crate::disk::Disk;
 use crate::error::{Error, StorageError};
 use crate::id::{Offset, OriginTag, PartitionId, SeedNumber};
@@ -37,8 +37,6 @@ pub(super) struct Owed {
 pub(crate) struct SeedBook {
     file: SeedFile,
     record: RwLock<SeedRecord>,
-    /// The offsets that were covered when the interest was widened. The sender of a seed must cover them too.
-    owed: Mutex<Watermarks>,
     /// The partitions in which each sender is behind, and when that was first noticed.
     lacks: Mutex<SmallMap<String, Vec<(Owed, u64)>>>,
     /// The senders that lack trimmed writes of this site, and whether an operator has accepted their seed anyway.
@@ -89,7 +87,6 @@ impl SeedBook {
             patched: Mutex::default(),
             memory_wait: Mutex::default(),
             record: RwLock::new(record),
-            owed: Mutex::default(),
             lacks: Mutex::default(),
             stranded: Mutex::default(),
             storing: Mutex::default(),
@@ -100,27 +97,19 @@ impl SeedBook {
         }
     }
 
-    /// If the interest was widened, requires senders to cover `covered`. Records that were filtered out or dropped
-    /// below those offsets can only come from the seed.
-    pub(in crate::tree) fn owing(self, covered: &Watermarks) -> Self {
-        let owed =
-            if self.record.read().widening.is_some() { covered.clone() } else { Watermarks::default() };
-        Self { owed: Mutex::new(owed), ..self }
-    }
-
     /// Returns the partitions in which a sender that covers `theirs` is too far behind.
     pub(super) fn owes(&self, theirs: &Watermarks) -> Vec<Owed> {
         if self.record.read().widening.is_none() {
             return Vec::new();
         }
-        let owes = |(origin, owed): (OriginTag, &OriginMarks)| {
-            let theirs = theirs.origin(origin);
-            owed.iter().find_map(|(partition, mark)| {
-                let there = theirs.map_or(Offset::ZERO, |theirs| theirs.get(partition).next);
-                (mark.next > there).then_some(Owed { origin, partition, owed: mark.next, there })
-            })
+        let owes = |((origin, partition), mark): ((OriginTag, PartitionId), Watermark)| {
+            let there = theirs.origin(origin).map_or(Offset::ZERO, |theirs| theirs.get(partition).next);
+            (mark.next > there).then_some(Owed { origin, partition, owed: mark.next, there })
         };
-        self.owed.lock().iter().filter_map(owes).collect()
+        let mut behind: Vec<Owed> =
+            self.record.read().owed.iter().flat_map(Floors::iter).filter_map(owes).collect();
+        behind.dedup_by_key(|owed| owed.origin);
+        behind
     }
 
     /// Records where a sender is behind. Returns whether this includes an origin that was not reported before.
@@ -156,11 +145,14 @@ impl SeedBook {
         if !self.record.read().has_forgone(origin) {
             return Ok(false);
         }
-        if let Some(marks) = covered.origin(origin) {
-            // Set this first, because senders are checked against it as soon as the record changes.
-            self.owed.lock().insert(origin, marks.clone());
-        }
-        self.change(move |record| record.let_return(origin)).await?;
+        let marks = covered.origin(origin).cloned();
+        let request = move |record: &mut SeedRecord| {
+            record.let_return(origin);
+            if let Some(marks) = marks.filter(|_| record.widening.is_some()) {
+                record.owed.get_or_insert_default().raise_to(origin, &marks);
+            }
+        };
+        self.change(request).await?;
         Ok(self.record.read().widening.is_some())
     }
 
@@ -212,10 +204,11 @@ impl SeedBook {
         interest: Interest,
         covered: Watermarks,
     ) -> Result<(), Error> {
-        // Set this first, because senders are checked against it as soon as the record changes. It has no effect if the
-        // change fails.
-        *self.owed.lock() = covered;
-        self.change(move |record| _ = record.hold(&interest, false)).await?;
+        let hold = move |record: &mut SeedRecord| {
+            record.hold(&interest, false);
+            record.require_coverage(&covered);
+        };
+        self.change(hold).await?;
         self.lacks.lock().clear();
         self.stranded.lock().clear();
         Ok(())

@@ -5,10 +5,10 @@
 //! origin. The tree does not wait for a sealed origin, and accepts whichever of its writes the sender has. If that
 //! origin returns, another seed brings the rest.
 //!
-//! This site's own writes are a special case once its log has trimmed them. The sender could then get them only in a
-//! seed from this site, which has to be seeded first, so waiting would never end. If the state still has all of those
-//! writes, the seed is accepted and merged with them. If some may have been dropped with a removed prefix, another peer
-//! may have the only copy, so an operator has to choose the sender.
+//! This site's own writes are a special case. If the state still has all of them, the seed is accepted and merged with
+//! them. If some may have been dropped with a removed prefix, the sender must receive them first. Once the log has
+//! trimmed them, it could get them only in a seed from this site, which has to be seeded first, so waiting would never
+//! end. Another peer may then have the only copy, so an operator has to choose the sender.
 
 use futures::future::BoxFuture;
 
@@ -16,6 +16,7 @@ use super::book::Owed;
 use crate::causal::{OriginMarks, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Incarnation, Offset, OriginTag, PartitionId};
+use crate::transport::wire;
 use crate::tree::Tree;
 use crate::tree::snapshot::SnapshotHeader;
 
@@ -39,6 +40,14 @@ pub struct SeedLack {
     pub there: Offset,
     /// The time at which this was first noticed, in milliseconds since the Unix epoch.
     pub since_ms: u64,
+}
+
+impl SeedLack {
+    /// Returns whether a refusal by this process means that only a newer seed can help. The protocol has no kind for that.
+    #[doc(hidden)]
+    pub fn is_cause_of(refusal: &wire::Refusal) -> bool {
+        refusal.detail.contains("has not yet received writes from")
+    }
 }
 
 /// Returns the watermarks of a seed, excluding those for another incarnation of this site's log.
@@ -85,17 +94,17 @@ impl Tree {
     /// sender if an operator has to decide.
     fn may_lack_own_writes(&self, giver: &str, held: Option<&OriginMarks>) -> bool {
         let (own, seeds) = (self.0.identity.origin(), &self.0.seeds);
-        if !self.lacks_trimmed(own, held) {
-            // The link will deliver them.
-            seeds.stranded.lock().remove(giver);
-            return false;
-        }
         // Writes below a floor came back in a seed after a restore, and that seed was limited to the old interest.
         let has_recovered_writes = (0..self.0.identity.partitions).map(PartitionId::new).all(|partition| {
             seeds.floor(own, partition).next <= held.map_or(Offset::ZERO, |marks| marks.get(partition).next)
         });
         if seeds.never_narrowed() && has_recovered_writes {
             return true;
+        }
+        if !self.lacks_trimmed(own, held) {
+            // The link will deliver them.
+            seeds.stranded.lock().remove(giver);
+            return false;
         }
         *seeds.stranded.lock().entry(giver.to_owned()).or_default()
     }

@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::floors::Floors;
-use crate::causal::Watermark;
+use crate::causal::{Watermark, Watermarks};
 use crate::disk::{Disk, read_whole, write_atomically};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{ClusterId, Hlc, Incarnation, Offset, OriginTag, PartitionId, SeedNumber};
@@ -26,6 +26,8 @@ const MAGIC_OF_RESTORED: &[u8; 4] = b"TWR4";
 const MAGIC_OF_REPLAYED: &[u8; 4] = b"TWR5";
 /// Precedes one of the five formats above. Used if the tree was created with an interest and has never narrowed it.
 const MAGIC_OF_NEVER_NARROWED: &[u8; 4] = b"TWR6";
+/// Precedes one of the six formats above, and adds the offsets that a seed must cover. Used while the interest is widened.
+const MAGIC_OF_OWING: &[u8; 4] = b"TWR7";
 const WHAT: &str = "the seed record";
 const NAME: &str = "SEED";
 
@@ -62,6 +64,8 @@ pub(crate) struct SeedRecord {
     pub(in crate::tree) held: Interest,
     /// Set if the interest was widened and no seed has completed since.
     pub(in crate::tree) widening: Option<Widening>,
+    /// The offsets that were covered when the interest was widened. The sender of a seed must cover them too.
+    pub(in crate::tree) owed: Option<Floors>,
     /// Set if the tree was created with an interest and has never narrowed it, so it has dropped none of its own writes.
     /// Older releases did not record this.
     pub(in crate::tree) never_narrowed: bool,
@@ -89,7 +93,7 @@ impl SeedRecord {
             self.imported_replays = self.replays;
             self.floors.join(&floors);
             self.wish = None;
-            self.widening = None;
+            (self.widening, self.owed) = (None, None);
             self.holes.clear();
         }
     }
@@ -117,7 +121,7 @@ impl SeedRecord {
         }
         let (whole, widened) = (self.whole(), self.widening.is_some());
         self.never_narrowed = new || self.never_narrowed && interest.includes(&self.held);
-        (self.held, self.widening) = (interest.clone(), None);
+        (self.held, self.widening, self.owed) = (interest.clone(), None, None);
         if !new {
             self.widen_from(whole);
         }
@@ -126,6 +130,20 @@ impl SeedRecord {
             self.wish.take_if(|wish| wish.from.is_none());
         }
         true
+    }
+
+    /// If the interest was widened, requires senders to cover `covered`. Records that were filtered out or dropped
+    /// below those offsets can only come from the seed.
+    ///
+    /// Offsets that are already stored never rise, because later records have arrived unfiltered. Otherwise each restart
+    /// would invalidate a seed that is on its way. They do fall if a restore has shortened the log.
+    pub(in crate::tree) fn require_coverage(&mut self, covered: &Watermarks) {
+        let mut owed = Floors::default();
+        for ((origin, partition), mark) in Floors::between(&Watermarks::default(), covered).iter() {
+            let stored = self.owed.as_ref().map_or(mark, |stored| stored.get(origin, partition));
+            owed.raise(origin, partition, if stored.next < mark.next { stored } else { mark });
+        }
+        self.owed = self.widening.is_some().then_some(owed);
     }
 
     /// Returns the keys for which this site has all data, or `None` if there are none.
@@ -285,6 +303,10 @@ impl SeedRecord {
             forgone.origins.iter().for_each(|origin| bytes.extend_from_slice(&origin.get().to_le_bytes()));
             put_whole(&mut bytes, forgone.whole.as_ref());
         }
+        if let Some(owed) = &self.owed {
+            bytes = [&MAGIC_OF_OWING[..], &bytes].concat();
+            put_floors(&mut bytes, owed);
+        }
         let crc = checksum(incarnation.get(), &[&bytes]);
         bytes.extend_from_slice(&crc.to_le_bytes());
         bytes
@@ -292,8 +314,9 @@ impl SeedRecord {
 
     pub(super) fn decode(bytes: &[u8], incarnation: Incarnation) -> Result<Self, FormatError> {
         let (whole, crc) = bytes.split_last_chunk::<4>().ok_or(FormatError::Short(WHAT))?;
-        let never_narrowed = whole.starts_with(MAGIC_OF_NEVER_NARROWED);
-        let ([], body) = read_prefix::<0>(whole, MAGIC_OF_NEVER_NARROWED)?;
+        let ([], body) = read_prefix::<0>(whole, MAGIC_OF_OWING)?;
+        let never_narrowed = body.starts_with(MAGIC_OF_NEVER_NARROWED);
+        let ([], body) = read_prefix::<0>(body, MAGIC_OF_NEVER_NARROWED)?;
         let ([replays, imported_replays], body) = read_prefix(body, MAGIC_OF_REPLAYED)?;
         let ([restored_ms], body) = read_prefix(body, MAGIC_OF_RESTORED)?;
         let has_forgone = body.starts_with(MAGIC_WITH_FORGONE);
@@ -334,6 +357,7 @@ impl SeedRecord {
             let origins = origins.collect::<Result<_, FormatError>>()?;
             forgone = Some(Forgone { origins, whole: read_part(&mut fields)?.ok_or_else(odd)? });
         }
+        let owed = whole.starts_with(MAGIC_OF_OWING).then(|| read_floors(&mut fields)).transpose()?;
         fields.finish()?;
         Ok(Self {
             wish,
@@ -343,6 +367,7 @@ impl SeedRecord {
             pending,
             held,
             widening,
+            owed,
             never_narrowed,
             forgone,
             restored_ms,

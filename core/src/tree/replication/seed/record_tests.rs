@@ -149,3 +149,22 @@ fn who_takes_back_that_more_keys_are_held_waits_for_no_seed_unless_one_was_order
     assert!(holed.hold(&more, false) && holed.hold(&few, false));
     assert_eq!(holed.wish, Some(SeedWish { from: None }));
 }
+
+#[test]
+fn what_a_seed_must_cover_survives_restarts_and_rises_only_with_another_interest() {
+    let (origin, partition, log) = (OriginTag::new(3), PartitionId::new(0), Incarnation::new(7));
+    let restart = |record: &mut SeedRecord, covered: u64| {
+        let (mut marks, mut watermarks) = (crate::causal::OriginMarks::new(log, 1), Watermarks::default());
+        marks.advance(partition, Offset::new(covered), Hlc::new(covered));
+        watermarks.insert(origin, marks);
+        *record = SeedRecord::decode(&record.encode(log), log).expect("readable");
+        record.require_coverage(&watermarks);
+        record.owed.as_ref().map(|owed| owed.get(origin, partition).next.get())
+    };
+    let mut record = SeedRecord { never_narrowed: true, ..interested() };
+    assert_eq!([5, 9, 3].map(|covered| restart(&mut record, covered)), [Some(5), Some(5), Some(3)]);
+    record.hold(&Interest::all(), false);
+    assert_eq!(restart(&mut record, 12), Some(12));
+    record.settle();
+    assert!(restart(&mut record, 20).is_none() && record.never_narrowed);
+}
