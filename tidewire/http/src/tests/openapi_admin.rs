@@ -1,4 +1,5 @@
-//! Generates the paths and response schemas of the admin commands in `openapi.json` from their declarations.
+//! Generates the paths and response schemas of the admin commands in `openapi.json` from their declarations, and
+//! the paths of the default tree from those of a named tree.
 //!
 //! The test fails if the file is outdated. With `TIDEWIRE_UPDATE_OPENAPI=1`, it rewrites the generated parts instead.
 
@@ -32,8 +33,8 @@ const LINE_WIDTH: usize = 160;
 /// The generated parts of the description.
 #[derive(Default)]
 struct Generated {
-    paths: BTreeMap<&'static str, Value>,
-    schemas: BTreeMap<&'static str, Value>,
+    paths: BTreeMap<String, Value>,
+    schemas: BTreeMap<String, Value>,
 }
 
 impl Generated {
@@ -41,11 +42,16 @@ impl Generated {
         let mut generated = Self::default();
         for endpoint in endpoints() {
             let operation = generated.operation(endpoint);
-            let path = generated.paths.entry(endpoint.path).or_default();
+            let path = generated.paths.entry(endpoint.path.to_owned()).or_default();
             path[endpoint.method.name().to_lowercase()] = operation;
             let parameters: Vec<Value> = endpoint.parameters_in(Location::Path).map(parameter).collect();
             if !parameters.is_empty() {
                 path["parameters"] = parameters.into();
+            }
+        }
+        for (template, path) in description()["paths"].as_object().expect("paths") {
+            if let Some(rest) = template.strip_prefix("/v1/trees/{tree}/streams") {
+                generated.paths.insert(format!("/v1/stream{rest}"), of_default_tree(path));
             }
         }
         generated
@@ -96,7 +102,7 @@ impl Generated {
             Schema::Described(name) => reference(name),
             Schema::Object(name, fields) => {
                 let object = self.object(fields);
-                let earlier = self.schemas.insert(name, object.clone());
+                let earlier = self.schemas.insert(name.to_owned(), object.clone());
                 assert!(
                     earlier.is_none_or(|earlier| earlier == object),
                     "two response types are called {name}"
@@ -120,6 +126,24 @@ impl Generated {
         }
         json!({"type": "object", "required": required, "properties": properties})
     }
+}
+
+/// Returns the operations of a path without its parameter `tree`.
+fn of_default_tree(path: &Value) -> Value {
+    let mut path = path.as_object().expect("an object").clone();
+    let Some(Value::Array(mut parameters)) = path.remove("parameters") else {
+        panic!("{FILE}: a path lacks its tree")
+    };
+    for operation in path.values_mut() {
+        for (field, suffix) in [("operationId", "OfDefaultTree"), ("summary", " (default tree)")] {
+            operation[field] = format!("{}{suffix}", operation[field].as_str().expect("text")).into();
+        }
+    }
+    parameters.retain(|parameter| parameter["$ref"] != "#/components/parameters/tree");
+    if !parameters.is_empty() {
+        path.insert("parameters".to_owned(), parameters.into());
+    }
+    path.into()
 }
 
 fn flattened(fields: &'static [Field]) -> Vec<&'static Field> {
@@ -185,14 +209,14 @@ fn formatted(value: &Value, indent: Option<usize>) -> String {
 
 /// Rewrites the object that opens on the line `header`, whose members each start on a line of their own. The members
 /// that are written by hand keep their text, and the `generated` ones follow them.
-fn rewritten(text: &str, header: &str, generated: &BTreeMap<&str, Value>) -> String {
+fn rewritten(text: &str, header: &str, generated: &BTreeMap<String, Value>) -> String {
     let outer = " ".repeat(header.len() - header.trim_start().len());
     let (before, rest) = text.split_once(&format!("\n{header}")).expect("the start of the object");
     let (body, after) = rest.split_once(&format!("\n{outer}}}")).expect("the end of the object");
     let member_start = format!("\n{outer}  \"");
     let is_handwritten = |member: &&str| {
         let key = member.split('"').next().unwrap_or_default();
-        !generated.contains_key(key) && !key.starts_with("/v1/admin/")
+        !generated.contains_key(key) && !key.starts_with("/v1/admin/") && !key.starts_with("/v1/stream")
     };
     let kept = body
         .split(&member_start)
