@@ -130,7 +130,7 @@ fn the_house_is_tidy() {
     let mut findings: Vec<String> = files.iter().flat_map(|(path, text)| findings_of(path, text)).collect();
     findings.extend(docs::findings(&files));
     findings.extend(facade::findings(&files));
-    findings.extend(order::floors_of_a_tree(&files));
+    findings.extend(order::floors(&files));
     findings.extend(walls::crowded_folders(&files));
     findings.extend(grafana::findings(&files));
     assert!(findings.is_empty(), "{} findings:\n{}", findings.len(), findings.join("\n"));

@@ -1,4 +1,5 @@
-//! Rules about who may use whom: the rooms of core stand in order, and so do the floors of a tree and the crates.
+//! Rules about who may use whom: the rooms of core stand in order, and so do the floors of a tree and of a
+//! cluster, and the crates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,26 +48,74 @@ const ROOMS: &[&[&str]] = &[
 /// The words that a far side shares with this one; the transport uses nothing else.
 const TRANSPORT_USES: &[&str] = &["transport", "record", "causal", "reports"];
 
-/// The source folder of a tree.
-const TREE: &str = "core/src/tree/";
-/// The folders of a tree, from the bottom up. A floor uses only those before it, and the files directly in [`TREE`].
-const FLOORS: &[&str] = &[
-    "formats",
-    "store",
-    "merged",
-    "write",
-    "read",
-    "snapshot",
-    "values",
-    "streams",
-    "sagas",
-    "consumers",
-    "commit",
-    "transfer",
-    "replication",
-    "lifecycle",
-    "typed",
-];
+/// A module whose submodules are ordered.
+struct Building {
+    /// The name of the module, which is at the root of its crate.
+    name: &'static str,
+    folder: &'static str,
+    /// The submodules, from the bottom up. Each uses only those before it.
+    floors: &'static [&'static str],
+    /// The submodules outside the order, which every floor may use.
+    shared: &'static [&'static str],
+}
+
+const TREE: Building = Building {
+    name: "tree",
+    folder: "core/src/tree/",
+    floors: &[
+        "formats",
+        "store",
+        "merged",
+        "write",
+        "read",
+        "snapshot",
+        "values",
+        "streams",
+        "sagas",
+        "consumers",
+        "commit",
+        "transfer",
+        "replication",
+        "lifecycle",
+        "typed",
+    ],
+    shared: &["handle", "decoders", "metrics", "sources"],
+};
+
+const CLUSTER: Building = Building {
+    name: "cluster",
+    folder: "tidewire/cluster/src/cluster/",
+    floors: &[
+        "findings",
+        "meta_store",
+        "start_markers",
+        "reloaded",
+        "owned_work",
+        "log_maintenance",
+        "directory",
+        "directory_watch",
+        "certificates",
+        "redis_port",
+        "shutdowns",
+        "consumers",
+        "sagas",
+        "cross_tree",
+        "log_ends",
+        "peers",
+        "homes",
+        "trees",
+        "sinks",
+        "sources",
+        "backup",
+        "retirement",
+        "reload",
+        "stopping",
+        "site",
+        "health",
+        "api",
+    ],
+    shared: &["handle"],
+};
 
 /// The crate without code that the tests of every crate depend on.
 const TEST_FEATURES: &str = "tidewire-test-features";
@@ -216,14 +265,18 @@ pub(super) fn provider_of_a_tree(source: &Source) -> Vec<String> {
         .collect()
 }
 
-/// Paths in the folders of a tree against the order of its floors. Tests may use what they need.
-///
-/// A name that the tree's `mod.rs` exports, such as `crate::tree::Stream`, counts for the floor that it comes from.
-pub(super) fn floors_of_a_tree(files: &[(String, String)]) -> Vec<String> {
+/// Paths in a tree or a cluster against the order of its floors. Tests may use what they need.
+pub(super) fn floors(files: &[(String, String)]) -> Vec<String> {
+    [TREE, CLUSTER].iter().flat_map(|building| floors_of(building, files)).collect()
+}
+
+/// A name that the building's `mod.rs` exports, such as `crate::tree::Stream`, counts for the floor that it comes from.
+fn floors_of(building: &Building, files: &[(String, String)]) -> Vec<String> {
     let mut exports = BTreeMap::new();
     let mut sources = Vec::new();
     for (path, text) in files {
-        let Some(inside) = path.strip_prefix(TREE).and_then(|inside| inside.strip_suffix(".rs")) else {
+        let Some(inside) = path.strip_prefix(building.folder).and_then(|inside| inside.strip_suffix(".rs"))
+        else {
             continue;
         };
         let module: Vec<&str> = inside.split('/').filter(|part| *part != "mod").collect();
@@ -233,19 +286,24 @@ pub(super) fn floors_of_a_tree(files: &[(String, String)]) -> Vec<String> {
                 let name = used.rsplit([':', ' ']).next().unwrap_or_default();
                 exports.insert(name.to_owned(), head(used.trim_start_matches("self::")));
             }
-        } else if inside.contains('/') && !is_test {
+        } else if !building.shared.contains(&module[0]) && !is_test {
             sources.push((module, Source::new(path, text)));
         }
     }
-    sources.iter().flat_map(|(module, source)| upward_paths(source, module, &exports)).collect()
+    sources.iter().flat_map(|(module, source)| upward_paths(building, source, module, &exports)).collect()
 }
 
-/// `module` is the path of `source` within the tree, and `exports` has the floor of each name in the tree's `mod.rs`.
-fn upward_paths(source: &Source, module: &[&str], exports: &BTreeMap<String, String>) -> Vec<String> {
-    let level = |folder: &str| FLOORS.iter().position(|floor| *floor == folder);
+/// `module` is the path of `source` within the building, and `exports` has the floor of each name in its `mod.rs`.
+fn upward_paths(
+    building: &Building,
+    source: &Source,
+    module: &[&str],
+    exports: &BTreeMap<String, String>,
+) -> Vec<String> {
+    let level = |folder: &str| building.floors.iter().position(|floor| *floor == folder);
     let own = module[0];
     if level(own).is_none() {
-        return vec![format!("{}: the folder {own:?} has no place in the order of floors", source.path)];
+        return vec![format!("{}: the module {own:?} has no place in the order of floors", source.path)];
     }
     let code = source.shipped_code();
     let mut paths = imports(code);
@@ -259,10 +317,10 @@ fn upward_paths(source: &Source, module: &[&str], exports: &BTreeMap<String, Str
     }
     let mut findings = BTreeSet::new();
     for (at, path) in paths {
-        let Some(first) = first_within_tree(&path, module) else { continue };
+        let Some(first) = first_within(building.name, &path, module) else { continue };
         let used = exports.get(&first).unwrap_or(&first);
         if first.is_empty() {
-            findings.insert(source.finding(at, "an import of the whole tree hides which floors are used"));
+            findings.insert(source.finding(at, "an import of the whole module hides which floors are used"));
         } else if level(used) > level(own) {
             findings.insert(source.finding(at, &format!("{own} uses {used}, which is a higher floor")));
         }
@@ -270,9 +328,9 @@ fn upward_paths(source: &Source, module: &[&str], exports: &BTreeMap<String, Str
     findings.into_iter().collect()
 }
 
-/// The segment after `crate::tree` of a path that is written in `module`. It is empty for the tree itself or a glob.
-fn first_within_tree(path: &str, module: &[&str]) -> Option<String> {
-    let mut absolute = [&["tree"], module].concat();
+/// The segment after the building in a path that is written in `module`. It is empty for the building itself or a glob.
+fn first_within(building: &str, path: &str, module: &[&str]) -> Option<String> {
+    let mut absolute = [&[building], module].concat();
     let mut segments = path.split(' ').next()?.split("::").peekable();
     if !matches!(segments.peek(), Some(&("crate" | "super" | "self"))) {
         return None;
@@ -285,7 +343,7 @@ fn first_within_tree(path: &str, module: &[&str]) -> Option<String> {
             name => absolute.push(name),
         }
     }
-    (absolute.first() == Some(&"tree")).then(|| absolute.get(1).copied().unwrap_or_default().to_owned())
+    (absolute.first() == Some(&building)).then(|| absolute.get(1).copied().unwrap_or_default().to_owned())
 }
 
 /// Every path that the code imports, with the position of its `use`.
@@ -425,7 +483,7 @@ mod tests {
     fn caught_on_floor(inside: &str, text: &str) -> usize {
         let exports = "pub use store::Row;\npub use handle::Tree;\npub use streams::{\n    Append, Handle as Stream,\n};";
         let files = [("mod.rs", exports), (inside, text)];
-        floors_of_a_tree(&files.map(|(inside, text)| (format!("{TREE}{inside}"), text.to_owned()))).len()
+        floors(&files.map(|(inside, text)| (format!("{}{inside}", TREE.folder), text.to_owned()))).len()
     }
 
     #[test]
@@ -460,6 +518,20 @@ mod tests {
             ("handle.rs", "use super::lifecycle::Reaper;"),
         ] {
             assert_eq!(caught_on_floor(inside, text), 0, "{inside}: {text}");
+        }
+    }
+
+    #[test]
+    fn single_files_of_a_cluster_are_floors_too() {
+        for (inside, text, expected) in [
+            ("directory.rs", "use super::peers::links::Links;", 1),
+            ("peers/links.rs", "use crate::cluster::reload::apply;", 1),
+            ("attic.rs", "", 1),
+            ("peers/links.rs", "use crate::cluster::{directory::Layout, handle::Cluster};", 0),
+            ("handle.rs", "use super::health::stalls::Delivery;", 0),
+        ] {
+            let files = [(format!("{}{inside}", CLUSTER.folder), text.to_owned())];
+            assert_eq!(floors(&files).len(), expected, "{inside}: {text}");
         }
     }
 

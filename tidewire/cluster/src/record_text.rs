@@ -24,3 +24,7 @@ pub(crate) fn op_name(kind: Kind) -> String {
     };
     name.to_owned()
 }
+
+pub(crate) fn records(count: u64) -> String {
+    if count == 1 { "1 record".to_owned() } else { format!("{count} records") }
+}

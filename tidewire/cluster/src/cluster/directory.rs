@@ -12,8 +12,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_site::node::{NODE_LAYOUT, RevocableDisk};
 
-use super::peers::first_catch_up::CATCHING_UP;
-use super::trees::verification::comparison_request_key;
+use super::start_markers::{CATCHING_UP, comparison_request_key};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The layout of a new directory, which every release can open.

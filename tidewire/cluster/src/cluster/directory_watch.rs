@@ -15,7 +15,8 @@ use tidewire_core::opaque::Opaque;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
-use super::handle::{Cluster, Inner, Meta};
+use super::handle::{Cluster, Inner};
+use super::meta_store::Meta;
 
 /// The time between two checks.
 const CHECK_EVERY: Duration = Duration::from_secs(1);

@@ -13,7 +13,6 @@ use tidewire_core::disk::Disk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::limits::Limits;
-use tidewire_core::meta::{MetaStore, RedbMeta};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::opaque::{self, Opaque};
 use tidewire_core::random::Random;
@@ -26,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 #[cfg(feature = "server")]
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
-use super::builder::ClusterBuilder;
+use super::backup::rejoin::Rejoin;
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
@@ -34,39 +33,24 @@ use super::health::stall_timers::StallTimers;
 use super::health::stalls::Delivery;
 use super::homes::TreeHomes;
 use super::log_ends::LogEnds;
+use super::meta_store::Meta;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
 use super::retirement::Retirements;
 use super::shutdowns::ShutdownHistory;
 use super::sinks::Sinks;
-use super::site::Tenure;
+use super::site::{ClusterBuilder, Tenure};
 use super::sources::Sources;
 use super::stopping::StopState;
 use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
-use super::trees::rejoin::Rejoin;
 use super::trees::verification::ScheduledComparisons;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
 use crate::status::HealthProblem;
 use crate::status::problem_starts::ProblemStarts;
-
-/// The metadata store, and whether the cluster must close it.
-pub(super) enum Meta {
-    Given(Arc<dyn MetaStore>),
-    Own(Arc<RedbMeta>),
-}
-
-impl Meta {
-    pub(super) fn store(&self) -> Arc<dyn MetaStore> {
-        match self {
-            Self::Given(store) => store.clone(),
-            Self::Own(store) => store.clone(),
-        }
-    }
-}
 
 pub(super) struct Inner {
     pub(super) config: Mutex<Arc<ClusterConfig>>,

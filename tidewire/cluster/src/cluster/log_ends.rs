@@ -22,7 +22,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
 use tidewire_core::wal::LogIdentity;
 
-use super::cross_tree::LastBatches;
+use super::cross_tree::{LastBatches, parse_pair};
 use super::handle::Cluster;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
@@ -42,11 +42,6 @@ pub(super) async fn damaged_log_end(meta: &dyn MetaStore, tree: &TreeName) -> Re
     let key = log_end_key(tree.as_str());
     let stored = meta.get(&key).await?;
     Ok(stored.is_some_and(|bytes| LogEnd::decode(&bytes).is_none()).then_some(key))
-}
-
-pub(super) fn parse_pair(word: &str) -> Option<(u64, u64)> {
-    let (first, second) = word.split_once(':')?;
-    first.parse().ok().zip(second.parse().ok())
 }
 
 /// The end of a log, and the writes that the tree had there.

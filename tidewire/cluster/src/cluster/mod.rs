@@ -3,13 +3,23 @@
 //! Opening a site locks the data directory, opens the metadata and the clock, replays the trees, completes any batch
 //! across trees that a crash interrupted, and then starts the receiving and the sending side of replication. Shutting
 //! down stops new writes, drains and syncs the pending ones, stores positions, and closes the files.
+//!
+//! # Floors
+//!
+//! The modules are ordered, and each imports only from those before it:
+//!
+//! 1. The basics: `findings`, `meta_store`, `start_markers`, `reloaded`, `owned_work`, `log_maintenance`.
+//! 2. The process and its files: `directory`, `directory_watch`, `certificates`, `redis_port`, `shutdowns`.
+//! 3. Work inside trees: `consumers`, `sagas`, `cross_tree`, `log_ends`.
+//! 4. Replication and delivery: `peers`, `homes`, `trees`, `sinks`, `sources`.
+//! 5. The site as a whole: `backup`, `retirement`, `reload`, `stopping`, `site`, `health`, `api`.
+//!
+//! `handle` holds the state of them all, and each may name [`Cluster`] and that state. `tests/tidy` checks the order.
 
 #[cfg(feature = "server")]
 mod api;
 pub(crate) mod backup;
-mod builder;
 pub(crate) mod certificates;
-mod components;
 mod consumers;
 mod cross_tree;
 mod directory;
@@ -18,20 +28,24 @@ mod handle;
 mod health;
 mod homes;
 mod log_ends;
+mod log_maintenance;
+mod meta_store;
 mod owned_work;
 mod peers;
 mod redis_port;
 mod reload;
+mod reloaded;
 mod retirement;
 mod sagas;
 pub(crate) mod shutdowns;
 mod sinks;
 pub(crate) mod site;
 mod sources;
+mod start_markers;
 mod stopping;
 pub(crate) mod trees;
 
-pub use builder::ClusterBuilder;
 pub use handle::Cluster;
-pub use reload::Reloaded;
+pub use reloaded::Reloaded;
 pub use sinks::SinkOptions;
+pub use site::ClusterBuilder;

@@ -1,7 +1,7 @@
 //! [`OwnedWork`]: one interface for everything that runs on one site at a time, and that another site can take over.
 //!
 //! Each kind has its own protocol and stored format, and implements the trait next to its commands. A retirement knows
-//! the kinds only through [`all_kinds`].
+//! the kinds only through the list in `retirement::handover`.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -13,7 +13,6 @@ use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use super::handle::Cluster;
-use super::trees::{ConsumerHomes, StreamHomes};
 
 /// How long a takeover command waits for the new owner to start working, and how often it checks.
 const COMMAND_PATIENCE: Duration = Duration::from_secs(10);
@@ -87,12 +86,6 @@ pub(super) trait OwnedWork: Sync {
     /// Takes over the items of `lost` in a tree that [can move](OwnedItem::can_move_to) to this site, and returns their
     /// number. The caller must have sealed `lost`. After an error, call it again to take over the rest.
     async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error>;
-}
-
-/// Returns every kind of owned work, in the order in which an heir takes over. Sinks come last, because their takeover
-/// waits until they deliver.
-pub(super) fn all_kinds(cluster: &Cluster) -> [&dyn OwnedWork; 5] {
-    [&cluster.0.homes, &StreamHomes, &ConsumerHomes, &cluster.0.sources, &cluster.0.sinks]
 }
 
 /// The time for which a takeover command waits for its sink or source. The takeover itself continues after that.

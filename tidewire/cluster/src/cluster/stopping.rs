@@ -12,7 +12,8 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::{CloseCause, Tree, watch_runtime};
 use tokio::time::{Instant, timeout};
 
-use super::handle::{Cluster, Inner, Meta};
+use super::handle::{Cluster, Inner};
+use super::meta_store::Meta;
 
 /// The time that a step of a shutdown gets if earlier steps have used up the drain budget.
 const STEP_MINIMUM: Duration = Duration::from_secs(5);

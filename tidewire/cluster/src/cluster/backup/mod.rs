@@ -5,7 +5,7 @@
 //! `writer` creates a backup, `trees` chooses the moment at which each tree is captured, and `restore` reads a backup.
 //! They work on a directory (`directory_backup`) or on a store (`store_backup`), through the traits in `storage`.
 //! `catch_up` blocks writes on a restored site until it has recovered its later writes from its peers, and `old_seals`
-//! checks the peers that the backup has sealed.
+//! checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers alone.
 
 mod catch_up;
 #[cfg(feature = "server")]
@@ -23,6 +23,7 @@ mod old_seals;
 mod ownership;
 #[cfg(feature = "server")]
 mod reader;
+pub(super) mod rejoin;
 #[cfg(feature = "server")]
 mod restore;
 mod seed_retries;

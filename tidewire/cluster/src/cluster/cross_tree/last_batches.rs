@@ -11,7 +11,6 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::log_ends::parse_pair;
 
 /// The local batches across trees after the stored ends. They are whole unless `INTENTS` was lost in a crash.
 #[derive(Default)]
@@ -107,4 +106,9 @@ impl Cluster {
             ends.stored.lock().await.retain(|name, _| checked.iter().all(|(other, _)| *other != name.tag()));
         }
     }
+}
+
+pub(in crate::cluster) fn parse_pair(word: &str) -> Option<(u64, u64)> {
+    let (first, second) = word.split_once(':')?;
+    first.parse().ok().zip(second.parse().ok())
 }

@@ -8,5 +8,5 @@ mod last_batches;
 mod lifecycle;
 mod status;
 
-pub(super) use last_batches::LastBatches;
+pub(super) use last_batches::{LastBatches, parse_pair};
 pub(super) use status::long_partial_seed;

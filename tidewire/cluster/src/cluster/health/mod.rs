@@ -13,16 +13,15 @@ mod value_files;
 use std::collections::BTreeMap;
 
 use tidewire_core::causal::VersionVector;
-use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
-use self::stalls::link_subject;
 use super::consumers::paused_consumers;
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
+use super::peers::link_status::link_subject;
 use super::peers::site_links::{LinksByTree, links_by_tree};
-use super::site::Tenure;
+use super::site::{Tenure, panicked_tasks};
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
@@ -307,12 +306,6 @@ impl Cluster {
             comparisons: self.0.comparisons.status(&tree.identity().tree),
         }
     }
-}
-
-/// Describes the tasks of a site or a node that have panicked.
-pub(super) fn panicked_tasks(tasks: &Tasks, subject: &ProblemSubject) -> Vec<HealthProblem> {
-    let describe = |error| causes::site::TASK_PANICKED.problem(subject.clone(), &[("error", &error)]);
-    tasks.panics().into_iter().map(describe).collect()
 }
 
 fn failing_log(tree: &Tree) -> Option<HealthProblem> {

@@ -14,6 +14,9 @@ use tokio::time::{Instant, sleep};
 use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
 use crate::cluster::handle::Cluster;
+use crate::cluster::peers::link_status::link_subject;
+use crate::cluster::sinks::status::sink_letters_problem;
+use crate::record_text::records;
 use crate::status::{
     Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject, SinkStatus, causes,
 };
@@ -331,33 +334,6 @@ impl Cluster {
             &[("records", &records), ("seconds", &seconds), ("reason", &reason), ("stream", &stream)];
         Some(cause.problem(ProblemSubject::of_tree(name), facts).since(oldest.first_seen_ms))
     }
-}
-
-/// Returns the subject of a problem with this link.
-pub(in crate::cluster) fn link_subject(link: &PeerStatus) -> ProblemSubject {
-    let direction = if link.direction == Direction::Send { "send" } else { "receive" };
-    ProblemSubject::of_tree(&link.tree).peer(&link.id).direction(direction)
-}
-
-/// Returns the health reason about the dead letters of a sink, if it has any.
-pub(in crate::cluster) fn sink_letters_reason(
-    tree: &str,
-    name: &str,
-    count: u64,
-    are_items: bool,
-) -> Option<String> {
-    sink_letters_problem(tree, name, count, are_items).map(|problem| problem.to_string())
-}
-
-fn sink_letters_problem(tree: &str, name: &str, count: u64, are_items: bool) -> Option<HealthProblem> {
-    let cause =
-        if are_items { &causes::delivery::ITEMS_REJECTED } else { &causes::delivery::RECORDS_REJECTED };
-    (count > 0)
-        .then(|| cause.problem(ProblemSubject::of_tree(tree).sink(name), &[("records", &records(count))]))
-}
-
-fn records(count: u64) -> String {
-    if count == 1 { "1 record".to_owned() } else { format!("{count} records") }
 }
 
 /// Describes a log that accepts writes but completes none. A log that rejects writes is reported as failing instead.

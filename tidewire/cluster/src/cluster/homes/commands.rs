@@ -10,6 +10,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Tree, TreeHome};
 
+use super::ConsumerHomes;
 use super::keeper::HomeKeeper;
 use super::messages::{HomeRecord, StoredHome};
 use super::registry::TreeHomes;
@@ -17,7 +18,6 @@ use super::survey::{HomeSurvey, no_answer};
 use super::wait::{OtherSite, SiteVoice};
 use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
-use crate::cluster::trees::ConsumerHomes;
 use crate::status::{HomeMove, HomeStatus, ProblemSeverity, SourceStatus};
 
 /// How long a move waits for an earlier one.

@@ -9,13 +9,20 @@
 //!
 //! `messages` and `wait` make the decisions without I/O, and `survey` collects their input. `keeper` carries them out
 //! for one tree, and `commands` and `health` serve the operator.
+//!
+//! Streams and consumers have homes of their own, which `stream_homes`, `consumer_homes` and `home_checks` look after.
 
 mod commands;
+mod consumer_homes;
 mod health;
+mod home_checks;
 mod keeper;
 mod messages;
 mod registry;
+mod stream_homes;
 mod survey;
 mod wait;
 
+pub(super) use consumer_homes::ConsumerHomes;
 pub(super) use registry::{TreeHomes, home_key};
+pub(super) use stream_homes::StreamHomes;

@@ -22,10 +22,9 @@ use tokio::time::Instant;
 
 use super::links::Links;
 use crate::cluster::handle::Cluster;
+use crate::cluster::start_markers::CATCHING_UP;
 use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, causes};
 
-/// The key of the marker. Its value is empty while the site is unready, and then lists the peers that it gave up on.
-pub(in crate::cluster) const CATCHING_UP: &str = "catching_up";
 /// How long an unreachable peer keeps the site unready.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(30);
 /// How long to wait for a peer's reply to this site's own link, which may be a refusal, after catching up with it.

@@ -7,7 +7,8 @@ use tidewire_shipper::{ShipError, ShipperStatus};
 
 use super::links::{Links, ReplicatedTree, consumer};
 use crate::status::{
-    ComesFrom, Direction, Lag, PeerState, PeerStatus, RefusedStatus, WaitingPins, WaitingStatus, WaitsFor,
+    ComesFrom, Direction, Lag, PeerState, PeerStatus, ProblemSubject, RefusedStatus, WaitingPins,
+    WaitingStatus, WaitsFor,
 };
 
 impl Links {
@@ -177,4 +178,10 @@ fn receive_status(status: ReceiveStatus, now: u64) -> PeerStatus {
         dead_letters: status.dead_letters,
         applied_without_dependencies: status.applied_without_dependencies,
     }
+}
+
+/// Returns the subject of a problem with this link.
+pub(in crate::cluster) fn link_subject(link: &PeerStatus) -> ProblemSubject {
+    let direction = if link.direction == Direction::Send { "send" } else { "receive" };
+    ProblemSubject::of_tree(&link.tree).peer(&link.id).direction(direction)
 }

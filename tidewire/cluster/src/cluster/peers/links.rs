@@ -29,8 +29,7 @@ use super::refused_logs::RefusedLogs;
 use super::registry::PeerRegistry;
 use super::reports;
 use super::transports::Transports;
-use crate::cluster::trees::gc::window;
-use crate::cluster::trees::log_maintenance::{hold, keep_collected, keep_cursors};
+use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
 use crate::config::Peer;
 
 /// A tree that takes part in the exchange.

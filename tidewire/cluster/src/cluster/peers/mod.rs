@@ -10,7 +10,7 @@ mod commands;
 pub(super) mod first_catch_up;
 pub(super) mod flow_control;
 mod joined_listener;
-mod link_status;
+pub(super) mod link_status;
 pub(super) mod links;
 pub(super) mod mailboxes;
 mod named_transport;

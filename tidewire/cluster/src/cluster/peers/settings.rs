@@ -6,7 +6,7 @@ use tidewire_core::id::ClusterId;
 use super::links::{Links, consumer};
 use super::registry::StoredPeer;
 use crate::cluster::handle::Cluster;
-use crate::cluster::trees::gc::release;
+use crate::cluster::log_maintenance::release;
 use crate::config::Peer;
 
 impl Cluster {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_shipper::ShipperState;
 
 use super::links::Links;
-use crate::cluster::trees::log_maintenance::flush;
+use crate::cluster::log_maintenance::flush;
 
 /// How long a stopping site waits for peers to acknowledge the remaining writes.
 const FAREWELL: Duration = Duration::from_secs(5);

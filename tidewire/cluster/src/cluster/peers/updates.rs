@@ -13,7 +13,7 @@ use tidewire_shipper::ShipperHandle;
 
 use super::links::{Links, PEER, ReplicatedTree, consumer};
 use super::registry::{PeerEntry, PeerRegistry, StoredPeer, store};
-use crate::cluster::trees::gc::release;
+use crate::cluster::log_maintenance::release;
 use crate::config::Peer;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, Member, ProblemSubject};

@@ -9,7 +9,8 @@ use super::driver::Retirements;
 use super::estate::{Estate, StrandedItem};
 use super::table::NoticeRecord;
 use crate::cluster::handle::Cluster;
-use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind, all_kinds};
+use crate::cluster::homes::{ConsumerHomes, StreamHomes};
+use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
 use crate::retirement::NameList;
 
 /// The work of one lost site, as this site sees it.
@@ -192,4 +193,10 @@ impl Retirements {
     pub(in crate::cluster) fn notice_number(&self, site: &ClusterId) -> u32 {
         self.state.lock().table.get(site).map_or(0, |record| record.notice.number)
     }
+}
+
+/// Returns every kind of owned work, in the order in which an heir takes over. Sinks come last, because their takeover
+/// waits until they deliver.
+fn all_kinds(cluster: &Cluster) -> [&dyn OwnedWork; 5] {
+    [&cluster.0.homes, &StreamHomes, &ConsumerHomes, &cluster.0.sources, &cluster.0.sinks]
 }

@@ -10,7 +10,7 @@ mod registry;
 mod resend;
 mod risks;
 mod selection;
-mod status;
+pub(super) mod status;
 mod takeover;
 mod trace;
 mod unstarted;
@@ -41,7 +41,7 @@ use self::registry::kept_key;
 use self::selection::Selection;
 use self::status::status_of;
 use self::unstarted::UnstartedSink;
-use super::trees::gc::release;
+use super::log_maintenance::release;
 use crate::status::causes::delivery as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject, SinkStatus};
 

@@ -10,7 +10,7 @@ use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::meta::MetaChange;
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::reload::Reloaded;
+use crate::cluster::reloaded::Reloaded;
 use crate::config::{ClusterConfig, SinkConfig};
 
 const PREFIX: &str = "sink/";

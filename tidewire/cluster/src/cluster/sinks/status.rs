@@ -10,7 +10,7 @@ use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::health::stalls::sink_letters_reason;
+use crate::record_text::records;
 use crate::status::causes::delivery as causes;
 use crate::status::{
     Facts, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds,
@@ -188,4 +188,20 @@ fn lack_of_replicas(
     let facts: Facts<'_> =
         &[("needed", &min_replicas), ("count", &remaining), ("sites", &sites), ("peers", &peers)];
     (remaining < min_replicas).then(|| cause.problem(subject, facts))
+}
+
+/// Returns the health reason about the dead letters of a sink, if it has any.
+pub(super) fn sink_letters_reason(tree: &str, name: &str, count: u64, are_items: bool) -> Option<String> {
+    sink_letters_problem(tree, name, count, are_items).map(|problem| problem.to_string())
+}
+
+pub(in crate::cluster) fn sink_letters_problem(
+    tree: &str,
+    name: &str,
+    count: u64,
+    are_items: bool,
+) -> Option<HealthProblem> {
+    let cause = if are_items { &causes::ITEMS_REJECTED } else { &causes::RECORDS_REJECTED };
+    (count > 0)
+        .then(|| cause.problem(ProblemSubject::of_tree(tree).sink(name), &[("records", &records(count))]))
 }

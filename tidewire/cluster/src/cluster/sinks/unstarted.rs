@@ -8,9 +8,9 @@ use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::sink::{Backlog, DeadLetters, SinkSeries, SinkState};
 use tidewire_core::tree::{LogView, Tree};
 
+use super::status::sink_letters_reason;
 use super::{SinkKey, Sinks};
 use crate::cluster::handle::Cluster;
-use crate::cluster::health::stalls::sink_letters_reason;
 use crate::status::{Lag, SinkStatus};
 
 #[derive(Clone)]

@@ -5,13 +5,14 @@ use std::time::Duration;
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::error::Error;
 use tidewire_core::metrics::Metrics;
+use tidewire_core::tasks::Tasks;
 use tidewire_site::node::{NodeView, OwnerAddress, Role, StandbyNote, TakeoverPhases};
 use tidewire_site::protocol::{OwnerStats, ResignationKind};
 
 use super::node::SiteNode;
 use super::tenure::Tenure;
-use crate::cluster::health::panicked_tasks;
 use crate::status::causes::nodes as causes;
+use crate::status::causes::site::TASK_PANICKED;
 use crate::status::{
     Facts, Health, HealthProblem, NodeList, NodeOwner, NodeRole, NodeStatus, ProblemSubject, StandbyStatus,
     TakeoverPhase,
@@ -331,4 +332,10 @@ fn phases(takeover: &TakeoverPhases) -> Vec<TakeoverPhase> {
     let phase =
         |(name, took): (&str, Duration)| TakeoverPhase { name: name.to_owned(), seconds: took.as_secs_f64() };
     PHASES.into_iter().zip(finished.into_iter().chain(takeover.open)).map(phase).collect()
+}
+
+/// Describes the tasks of a site or a node that have panicked.
+pub(in crate::cluster) fn panicked_tasks(tasks: &Tasks, subject: &ProblemSubject) -> Vec<HealthProblem> {
+    let describe = |error| TASK_PANICKED.problem(subject.clone(), &[("error", &error)]);
+    tasks.panics().into_iter().map(describe).collect()
 }

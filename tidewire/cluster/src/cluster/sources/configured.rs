@@ -5,7 +5,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_source::SourceSettings;
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::reload::Reloaded;
+use crate::cluster::reloaded::Reloaded;
 use crate::config::{ClusterConfig, SourceConfig};
 
 impl Cluster {

@@ -10,7 +10,6 @@ use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::{Feature, LogView, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
-use crate::cluster::site::Tenure;
 
 pub(super) fn features_key(tree: &str) -> String {
     format!("features/{tree}")
@@ -80,7 +79,7 @@ impl Cluster {
         if let Some(tenure) = &self.0.tenure {
             tree.declare_node_features(tenure.follow_common_features());
         }
-        let of_nodes = self.0.tenure.as_ref().map(Tenure::follow_common_features);
+        let of_nodes = self.0.tenure.as_ref().map(|tenure| tenure.follow_common_features());
         let (follower, stop) = (tree.clone(), tree.tasks().stop_token());
         tree.tasks().spawn(format!("upgrade of {name}"), async move {
             stop.run_until_cancelled(follower.follow_deadline_support(of_nodes)).await;

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tidewire_core::cursors::{Consumer, Registry, Window, consumer_of_reader};
+use tidewire_core::cursors::consumer_of_reader;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::gc::{self, Claim, GcReport, Holder, PassOptions, Retention};
+use tidewire_core::gc::{self, GcReport, Holder, PassOptions};
 use tidewire_core::id::Lsn;
 use tidewire_core::tree::{LogView, Tree};
 
 use crate::cluster::handle::Cluster;
+use crate::cluster::log_maintenance::of_consumers;
 use crate::status::{PinnedBy, ReaderStatus};
 
 /// How often the trees with deleted or expired keys are collected while memory is full.
@@ -107,33 +108,4 @@ impl Cluster {
         let bytes = tree.bytes_after(retention.keep);
         (bytes > 0).then(|| PinnedBy { consumer, bytes, since: retention.keep.to_string() })
     }
-}
-
-/// Returns the range of valid positions in a tree's log.
-pub(in crate::cluster) fn window(tree: &Tree) -> Window {
-    let bounds = tree.bounds();
-    // Consumers acknowledge only what they have read, and read only what is applied.
-    Window { incarnation: tree.identity().incarnation, floor: bounds.first, head: tree.end().lsn }
-}
-
-/// Removes a consumer and returns the number of log bytes that were retained only for it.
-pub(in crate::cluster) async fn release(
-    tree: &Tree,
-    registry: &Registry,
-    consumer: &str,
-) -> Result<u64, Error> {
-    let known = registry.consumers();
-    let others = known.iter().filter(|other| other.name != consumer).cloned().collect();
-    let (all, others) = (of_consumers(tree, known), of_consumers(tree, others));
-    let held = all
-        .standings
-        .iter()
-        .any(|standing| standing.consumer == consumer && standing.claim != Claim::FellOff);
-    registry.remove(consumer).await?;
-    let freed = tree.bytes_after(all.keep).saturating_sub(tree.bytes_after(others.keep));
-    Ok(if held { freed } else { 0 })
-}
-
-pub(super) fn of_consumers(tree: &Tree, consumers: Vec<Consumer>) -> Retention {
-    Retention::of_consumers(consumers, tree.identity().incarnation, &tree.bounds())
 }

@@ -7,8 +7,8 @@ use tidewire_core::id::Lsn;
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::Instant;
 
-use super::gc::of_consumers;
 use crate::cluster::handle::Cluster;
+use crate::cluster::log_maintenance::of_consumers;
 use crate::cluster::peers::links::LogConsumers;
 use crate::config::HumanDuration;
 use crate::status::causes::trees as causes;

@@ -31,7 +31,7 @@ const REMEMBERED: &str = "\n";
 #[serde(deny_unknown_fields, default)]
 pub(in crate::cluster) struct StoredTree {
     /// Whether the tree is being deleted. Its remains must be removed before the name is used again.
-    pub(super) deleting: bool,
+    pub(in crate::cluster) deleting: bool,
     /// Created at run time. Together with `deleting`, the tree is only emptied, because its site rejoins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(in crate::cluster) kept: Option<TreeConfig>,

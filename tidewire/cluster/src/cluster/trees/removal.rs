@@ -16,10 +16,10 @@ use tidewire_core::tree::{LogView, Tree, lone_parts_key, partners_key};
 
 use super::features::features_key;
 use super::registry::{StoredTree, end_of_deletion, note_key, store};
-use super::verification::comparison_request_key;
 use crate::cluster::handle::Cluster;
 use crate::cluster::homes::home_key;
 use crate::cluster::peers::links::{Links, PEER};
+use crate::cluster::start_markers::comparison_request_key;
 use crate::config::TreeConfig;
 use crate::status::TreeSource;
 
@@ -156,7 +156,7 @@ impl Cluster {
     }
 
     /// Removes the files of a deleted tree, then its metadata together with the record of the deletion.
-    pub(super) async fn remove_remains(&self, name: &str) -> Result<(), Error> {
+    pub(in crate::cluster) async fn remove_remains(&self, name: &str) -> Result<(), Error> {
         if let Some(tenure) = &self.0.tenure {
             tenure.ownership.journaled().remove_tree(&TreeName::new(name)?).await?;
         }

@@ -14,7 +14,7 @@ use tidewire_core::opaque::Opaque;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Replica, Tree, Verified};
 
-pub(in crate::cluster) use self::schedule::{ScheduledComparisons, comparison_request_key};
+pub(in crate::cluster) use self::schedule::ScheduledComparisons;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::peers::links::Links;
 
@@ -82,7 +82,7 @@ impl Links {
     }
 
     /// Whether a cluster was sealed out.
-    pub(super) fn is_sealed(&self, cluster: &str) -> bool {
+    pub(in crate::cluster) fn is_sealed(&self, cluster: &str) -> bool {
         self.state.lock().roll.sealed().any(|sealed| sealed.as_str() == cluster)
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::units::HumanDuration;
 
-use crate::cluster::health::stalls::link_subject;
+use crate::cluster::peers::link_status::link_subject;
 use crate::cluster::peers::links::Links;
 use crate::status::causes::links as causes;
 use crate::status::{Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject};

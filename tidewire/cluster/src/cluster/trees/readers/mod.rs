@@ -12,8 +12,8 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ReaderName;
 use tidewire_core::tree::Tree;
 
-use super::gc::release;
 use crate::cluster::handle::Cluster;
+use crate::cluster::log_maintenance::release;
 
 /// The delay before retrying a failed expiry.
 const AGAIN: Duration = Duration::from_secs(10);

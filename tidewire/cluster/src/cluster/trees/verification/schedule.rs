@@ -17,6 +17,7 @@ use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::handle::Cluster;
+use crate::cluster::start_markers::{REQUEST_PREFIX, comparison_request_key};
 use crate::status::causes::links as causes;
 use crate::status::{ComparisonStatus, Facts, HealthProblem, ProblemSubject};
 
@@ -30,13 +31,6 @@ const RETRY_DIVISOR: u32 = 10;
 const FAILURES_TO_REPORT: u32 = 2;
 /// The interval of a requested comparison, which determines how often it is retried.
 const REQUESTED_INTERVAL: Duration = Duration::from_secs(1_800);
-/// The start of the metadata keys of requests.
-const REQUEST_PREFIX: &str = "compare/";
-
-/// Returns the metadata key that requests a comparison of a tree with all its peers.
-pub(in crate::cluster) fn comparison_request_key(tree: &str) -> String {
-    format!("{REQUEST_PREFIX}{tree}")
-}
 
 /// The names and help texts of the gauges, in the order in which [`ScheduledComparisons::show`] sets them.
 const GAUGES: [(&str, &str); 3] = [

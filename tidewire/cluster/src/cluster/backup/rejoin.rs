@@ -19,9 +19,9 @@ use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
 
-use super::registry::{StoredTree, store};
-use crate::cluster::backup::RESTORED;
+use super::RESTORED;
 use crate::cluster::handle::Cluster;
+use crate::cluster::trees::registry::{StoredTree, store};
 use crate::config::{Peer, TreeConfig};
 
 /// The pause before the peers are asked again.

@@ -9,7 +9,7 @@ use tidewire_core::disk::{Disk, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::limits::Limits;
-use tidewire_core::meta::{MetaStore, RedbMeta, StoredCeiling};
+use tidewire_core::meta::{MetaStore, StoredCeiling};
 use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
@@ -17,12 +17,12 @@ use tidewire_core::transport::Transport;
 use tidewire_core::tree::{ReplayMonitor, TreeMetrics};
 use tidewire_core::wal::{CommitRunner, LogSource};
 
-use super::certificates::CertificateWatch;
-use super::directory::DataDirectory;
-use super::directory_watch::SiteFiles;
-use super::handle::Meta;
-use super::peers::transports::Transports;
-use super::site::Tenure;
+use super::Tenure;
+use crate::cluster::certificates::CertificateWatch;
+use crate::cluster::directory::DataDirectory;
+use crate::cluster::directory_watch::SiteFiles;
+use crate::cluster::meta_store::Meta;
+use crate::cluster::peers::transports::Transports;
 use crate::config::{ClusterConfig, Types};
 
 /// How often a start tries again to lock the data directory, and the pause before each attempt.
@@ -188,21 +188,6 @@ pub(super) fn transports(
         None => default_transport(config, &certificates)?,
     };
     Ok((Transports::new(own, config, types)?.default_on_demand(is_built_in), certificates))
-}
-
-impl Meta {
-    /// Uses the given store, or opens the one at `path`.
-    async fn open(
-        given: Option<Arc<dyn MetaStore>>,
-        tasks: &Tasks,
-        path: std::path::PathBuf,
-    ) -> Result<Self, Error> {
-        if let Some(given) = given {
-            return Ok(Self::Given(given));
-        }
-        let opened = tasks.blocking(move || RedbMeta::open(&path)).await??;
-        Ok(Self::Own(Arc::new(opened)))
-    }
 }
 
 #[cfg(feature = "grpc")]

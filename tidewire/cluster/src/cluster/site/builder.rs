@@ -23,25 +23,26 @@ use tidewire_mailbox::Mailbox;
 use tidewire_site::store::Store;
 use tokio::time::Instant;
 
-#[cfg(feature = "server")]
-use super::backup::BackupJobs;
-use super::backup::RestoreState;
+use super::Tenure;
 use super::components::{
     boot_ids, ceiling, checked, commit_runner, new_metrics, open_clock, open_coordinator, open_directory,
     site_limits, transports, tree_metrics, with_log,
 };
-use super::directory_watch::SiteFiles;
-use super::handle::{Cluster, Inner};
-use super::homes::TreeHomes;
-use super::peers::first_catch_up::FirstCatchUp;
-use super::peers::flow_control::{FlowControl, PeerFreshness};
-use super::peers::links::Links;
-use super::peers::mailboxes::Mailboxes;
-use super::retirement::Retirements;
-use super::sinks::Sinks;
-use super::site::{NodeTuner, Tenure};
-use super::trees::log_providers::LogProviders;
-use super::trees::rejoin::Rejoin;
+use super::offline::NodeTuner;
+#[cfg(feature = "server")]
+use crate::cluster::backup::BackupJobs;
+use crate::cluster::backup::RestoreState;
+use crate::cluster::backup::rejoin::Rejoin;
+use crate::cluster::directory_watch::SiteFiles;
+use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::homes::TreeHomes;
+use crate::cluster::peers::first_catch_up::FirstCatchUp;
+use crate::cluster::peers::flow_control::{FlowControl, PeerFreshness};
+use crate::cluster::peers::links::Links;
+use crate::cluster::peers::mailboxes::Mailboxes;
+use crate::cluster::retirement::Retirements;
+use crate::cluster::sinks::Sinks;
+use crate::cluster::trees::log_providers::LogProviders;
 use crate::config::{ClusterConfig, Peer, Types};
 
 /// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
@@ -103,7 +104,7 @@ pub struct ClusterBuilder {
 }
 
 impl ClusterBuilder {
-    pub(super) fn new(config: ClusterConfig) -> Self {
+    pub(in crate::cluster) fn new(config: ClusterConfig) -> Self {
         Self {
             config,
             disk: None,

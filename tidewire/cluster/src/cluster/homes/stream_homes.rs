@@ -149,7 +149,7 @@ impl Cluster {
         Some(causes::NOT_RENEWED.problem(ProblemSubject::of_tree(name).stream(path), facts))
     }
 
-    pub(super) fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
+    pub(in crate::cluster) fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
         self.find_tree(name).ok_or_else(missing)
     }
