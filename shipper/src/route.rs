@@ -9,6 +9,7 @@ use std::time::Duration;
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
+use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Located, TreeIdentity};
 
@@ -88,7 +89,10 @@ impl Route {
             if self.left_out.is_subset(barred) {
                 tracing::info!(tree = %me.tree, %peer, reason, "the peer does not accept a forwarded origin");
             } else {
-                tracing::warn!(tree = %me.tree, %peer, reason, "an origin cannot be forwarded over a link");
+                log_at!(
+                    warn_if(self.conflicts.contains(reason)), tree = %me.tree, %peer, reason,
+                    "an origin cannot be forwarded over a link"
+                );
             }
         }
     }

@@ -29,11 +29,14 @@ const MOVED_MODULES: &[(&str, &str)] = &[
     ("tidewire_core::tree::lifecycle::snapshot", "tidewire_core::tree::snapshot"),
 ];
 
+/// Silences the libraries that log data: the parameters and notices of SQL statements, and the paths of requests.
+const SILENCED: &str = "tokio_postgres=off,h2=off,ureq=off";
+
 /// Writes log lines to standard error from now on. `RUST_LOG` changes the level, which is `info`.
 pub(crate) fn init() {
     // Put the default first, so that an empty or misspelled `RUST_LOG` does not silence the log.
     let directives = std::env::var("RUST_LOG").unwrap_or_default();
-    let filter = EnvFilter::new(format!("info,{}", with_moved_modules(&directives)));
+    let filter = EnvFilter::new(format!("info,{},{SILENCED}", with_moved_modules(&directives)));
     let fields = debug_fn(|writer, field, value| {
         let said = on_one_line(&format!("{value:?}"));
         if field.name() == "message" { write!(writer, "{said}") } else { write!(writer, "{field}={said}") }

@@ -12,6 +12,7 @@ use tidewire_core::causal::VersionVector;
 use tidewire_core::dead_letters::RecordFault;
 use tidewire_core::error::Error;
 use tidewire_core::id::Hlc;
+use tidewire_core::logging::log_at;
 use tidewire_core::tasks::{BackgroundLoop, Tasks};
 use tidewire_core::tree::{Applied, Applying, TreeIdentity};
 use tokio::sync::mpsc;
@@ -399,10 +400,8 @@ impl Runner {
     }
 
     fn stall(&mut self, error: &Error) {
-        if self.stalled.is_none() {
-            tracing::warn!(tree = %self.shared.identity.tree, %error,
+        log_at!(self.rounds.log_level(), tree = %self.shared.identity.tree, %error,
                 "cannot append replicated writes to the log; keeping them and retrying");
-        }
         let said = error.to_string();
         self.stalled = Some(Arc::new(if error.is_memory_full() {
             Stall::MemoryFull { live_bytes: self.shared.target.live_bytes(), said }

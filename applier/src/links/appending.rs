@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::transport::Link;
 use tidewire_core::transport::append_parts::AppendAssembler;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -33,7 +34,7 @@ pub(super) async fn serve(mut link: Link, request: wire::AppendRequest, server: 
     let caller = match authenticate(&request, &link, server) {
         Ok(caller) => caller,
         Err(refusal) => {
-            tracing::warn!(remote = link.remote, %refusal, "append refused");
+            server.log_refusal("append", &link.remote, &refusal);
             return farewell(link.sender, link.receiver, vec![refused(&refusal)]).await;
         }
     };
@@ -112,7 +113,10 @@ impl AppendInbox<'_> {
         let was_refused = std::mem::replace(&mut self.is_refused, tree.is_err());
         tree.map_err(|refusal| {
             if !was_refused {
-                tracing::warn!(peer = %self.caller.peer, tree = %self.caller.tree, %refusal, "append refused");
+                log_at!(
+                    warn_if(!refusal.kind.is_ordinary()), peer = %self.caller.peer, tree = %self.caller.tree, %refusal,
+                    "append refused"
+                );
             }
             // Not `Refused`: to a client of a stream, status 403 means that its producer is fenced.
             Error::new(ErrorKind::Unavailable, refusal.detail)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
+use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::transport::marks::{encode_vector, encode_watermarks};
 use tidewire_core::transport::pages::Page;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -79,7 +80,7 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
     let admission = match admitted {
         Ok(admission) => admission,
         Err(refusal) => {
-            tracing::warn!(remote = link.remote, %refusal, "link refused");
+            server.log_refusal("link", &link.remote, &refusal);
             let frame = Frame::new(0, Body::Refusal(refusal.to_wire()));
             return farewell(link.sender, link.receiver, vec![frame]).await;
         }
@@ -109,7 +110,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let (origins, refused) = match entered {
         Ok(entered) => entered,
         Err(refusal) => {
-            tracing::warn!(%tree, %peer, %refusal, "link refused");
+            server.log_refusal("link", &link.remote, &refusal);
             slot.refused(&refusal);
             let frame = Frame::new(0, Body::Refusal(refusal.to_wire()));
             return farewell(link.sender, link.receiver, vec![frame]).await;
@@ -405,7 +406,7 @@ impl Running {
                 vec![self.session.goodbye(reason)]
             }
             End::Here(Ending::Refused(refusal)) => {
-                tracing::warn!(%tree, %peer, %session, %refusal, "link ended");
+                log_at!(warn_if(!refusal.kind.is_ordinary()), %tree, %peer, %session, %refusal, "link ended");
                 self.slot.refused(refusal);
                 if matches!(refusal.kind, RefusalKind::NotPermitted | RefusalKind::Reaped) {
                     self.count_seed();

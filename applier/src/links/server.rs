@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire_core::id::{BootId, ClusterId, OriginTag, SessionNumber, TreeName};
+use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::sink::RetrySignal;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::{CertificateNames, Link, Listener, PeerIdentity, wire};
 use tokio::sync::Semaphore;
+use tokio::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -26,6 +28,11 @@ use crate::protocol::hello::{Caller, Known};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::rights::Rights;
 use crate::settings::MAX_STRANGERS;
+
+/// A refusal is logged again only after it has not occurred for this long. Callers retry about every 30 s.
+const REFUSAL_MEMORY: Duration = Duration::from_mins(2);
+/// The number of refusals that are remembered. Further ones are logged every time.
+const MAX_REFUSALS: usize = 256;
 
 /// The configuration of a [`Server`].
 #[derive(Clone, Debug)]
@@ -83,6 +90,8 @@ pub(crate) struct ServerInner {
     /// Looks up the trees that peers may compare. If `None`, comparisons are refused.
     pub(super) readable: Mutex<Option<ReadableTree>>,
     pub(super) clients: Mutex<Option<ClientHandler>>,
+    /// When each recent refusal last occurred, by its detail.
+    refusals: Mutex<SmallMap<String, Instant>>,
     /// Whether every caller must present a certificate.
     proves_identity: bool,
     links: TaskTracker,
@@ -116,6 +125,7 @@ impl Server {
             state: Mutex::default(),
             readable: Mutex::default(),
             clients: Mutex::default(),
+            refusals: Mutex::default(),
             proves_identity: listener.proves_identity(),
             links: TaskTracker::new(),
             accepting: TaskTracker::new(),
@@ -277,6 +287,18 @@ impl Server {
 }
 
 impl ServerInner {
+    /// Logs the refusal of a link or request, unless its caller is only retrying.
+    pub(super) fn log_refusal(&self, what: &str, remote: &str, refusal: &Refusal) {
+        let mut recent = self.refusals.lock();
+        recent.retain(|_, last| last.elapsed() < REFUSAL_MEMORY);
+        if recent.remove(&refusal.detail).is_none() {
+            log_at!(warn_if(!refusal.kind.is_ordinary()), remote, %refusal, "{what} refused");
+        }
+        if recent.len() < MAX_REFUSALS {
+            recent.insert(refusal.detail.clone(), Instant::now());
+        }
+    }
+
     /// Decides whether a caller may come in, and gives its session a number.
     pub(crate) fn admit(
         &self,

@@ -86,6 +86,21 @@ impl RefusalKind {
         }
     }
 
+    /// Whether this also happens while sites are started or changed one after another. If it lasts, the caller warns.
+    pub(crate) const fn is_ordinary(self) -> bool {
+        matches!(
+            self,
+            Self::UnknownPeer
+                | Self::UnknownTree
+                | Self::Gap
+                | Self::Unavailable
+                | Self::Busy
+                | Self::Paused
+                | Self::Sealed
+                | Self::Interest
+        )
+    }
+
     /// Whether the same attempt may succeed later. A peer or a tree that is not known yet may be added at any moment, and a
     /// certificate or a right changed.
     pub(crate) const fn may_retry(self) -> bool {

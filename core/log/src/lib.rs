@@ -16,6 +16,8 @@ pub mod heap;
 pub mod id;
 pub mod latest;
 pub mod limits;
+#[doc(hidden)]
+pub mod logging;
 pub mod meta;
 pub mod metrics;
 #[doc(hidden)]

@@ -16,6 +16,7 @@ use super::schedule::{PassOutcome, Schedule};
 use crate::cursors::Registry;
 use crate::latest::Latest;
 use crate::limits::Limits;
+use crate::logging::{RetryLog, log_at};
 use crate::random::Random;
 use crate::tree::Tree;
 
@@ -78,6 +79,7 @@ impl Keeper {
         let mut snapshots = self.tree.scheduled_snapshots();
         let mut shortages = self.tree.memory_shortages();
         let mut excesses = self.pressure.excesses();
+        let (retries, alarms) = (RetryLog::default(), RetryLog::default());
         loop {
             self.tree.gc_metrics().show_interval(&self.tree.identity().tree, wait);
             // A snapshot frees segments, so it cuts short the long interval of an idle log.
@@ -108,11 +110,11 @@ impl Keeper {
             snapshots.mark_seen();
             shortages.mark_seen();
             excesses.mark_seen();
-            wait = schedule.after(self.pass().await);
+            wait = schedule.after(self.pass(&retries, &alarms).await);
         }
     }
 
-    async fn pass(&self) -> PassOutcome {
+    async fn pass(&self, retries: &RetryLog, alarms: &RetryLog) -> PassOutcome {
         let _one = self.turn.lock().await;
         let bounds = self.bounds.get();
         let bound = bounds.wal_max_bytes;
@@ -126,13 +128,16 @@ impl Keeper {
             Ok(report) => report,
             Err(error) => {
                 let tree = &self.tree.identity().tree;
-                tracing::warn!(%tree, %error, "log collection failed and will be retried");
+                log_at!(retries.failed(), %tree, %error, "log collection failed and will be retried");
                 return PassOutcome { trimmed: false, blocked: true };
             }
         };
+        retries.succeeded();
         let urgent = self.pressure.look(report.after.retained_bytes, bound);
         if urgent {
-            alarm(&report, bound);
+            alarm(&report, bound, alarms);
+        } else {
+            alarms.succeeded();
         }
         let waits = matches!(report.holder, Holder::Consumer(_)) && report.held_bytes > 0;
         let (gone, left) = (report.reaping.gone.total(), report.reaping.left.total());
@@ -141,9 +146,10 @@ impl Keeper {
     }
 }
 
-fn alarm(report: &GcReport, wal_max_bytes: u64) {
+fn alarm(report: &GcReport, wal_max_bytes: u64, alarms: &RetryLog) {
     let retained = report.after.retained_bytes;
-    tracing::warn!(
+    log_at!(
+        alarms.failed_with_grace(Duration::ZERO),
         tree = %report.tree,
         retained,
         wal_max_bytes,

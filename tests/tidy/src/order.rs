@@ -23,6 +23,7 @@ const ROOMS: &[&[&str]] = &[
         "testing",
         "opaque",
         "backoff",
+        "logging",
         "ownership",
         "heap",
         "small_map",

@@ -3,7 +3,6 @@
 use std::ops::ControlFlow;
 use std::pin::pin;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use tidewire_cluster::cluster::Cluster;
 use tidewire_cluster::config::{ClusterConfig, SiteSettings};
@@ -11,17 +10,14 @@ use tidewire_cluster::internal::Types;
 use tidewire_cluster::site::SiteNode;
 use tidewire_cluster::status::NodeRole;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_http::HttpConfig;
-use tokio::time::Instant;
 
 use super::ports::NodePorts;
 use super::reload::Reloader;
 use super::settings::server_limits;
 use super::signals::{SignalRequest, Signals};
 use super::{ServeArgs, exit_immediately, finish_opening, stop};
-
-/// The shortest time between two warnings that the node cannot take over.
-const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(super) async fn serve(
     (config, site): (ClusterConfig, SiteSettings),
@@ -169,15 +165,11 @@ impl NodeProcess<'_> {
 
 /// Stands by until this node owns the cluster. The node paces its own attempts.
 async fn acquire(node: &SiteNode) -> Result<Cluster, Error> {
-    let mut last_logged = None;
+    let retries = RetryLog::default();
     loop {
         match node.acquire().await {
             Err(error) if error.kind() == ErrorKind::Unavailable => {
-                // Messages about one cause differ in the names of objects, so the log is limited by time.
-                if last_logged.is_none_or(|at: Instant| at.elapsed() >= LOG_INTERVAL) {
-                    tracing::warn!(%error, "cannot take over at the moment; this node keeps standing by");
-                    last_logged = Some(Instant::now());
-                }
+                log_at!(retries.failed(), %error, "cannot take over at the moment; this node keeps standing by");
             }
             acquired => return acquired,
         }

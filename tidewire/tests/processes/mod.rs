@@ -10,6 +10,7 @@ mod at_rest;
 mod backups;
 mod batch_parts;
 mod batches_across_trees;
+mod calm;
 mod causality;
 mod certificates;
 mod changes_by_prefix;

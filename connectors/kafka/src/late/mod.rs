@@ -268,13 +268,12 @@ impl KafkaRun {
                 Err(error) if error.kind() == SinkErrorKind::Record => {
                     // The brokers may have accepted this value the first time, under a higher size limit.
                     if let Some(key) = self.late.with_repair(|repair| repair.rejected(keys.len())).flatten() {
-                        let key = String::from_utf8_lossy(&key);
-                        tracing::warn!(topic = %self.topic, %key, %error, "a key keeps an old value in the topic");
+                        let key = String::from_utf8_lossy(&key[..key.len().min(200)]);
+                        tracing::warn!(topic = %self.topic, %error, "a key keeps an old value in the topic");
                         let cause = "could not repair a key after a late request, because the brokers reject its value";
-                        let remedy = "fix the rejection that the log describes, and resend that key";
-                        self.ctx
-                            .findings
-                            .note_risk("rejected_repair", || (cause.to_owned(), remedy.to_owned()));
+                        let remedy =
+                            format!("fix the rejection that the log describes, and resend the key {key:?}");
+                        self.ctx.findings.note_risk("rejected_repair", || (cause.to_owned(), remedy));
                     }
                     return Err(SinkError::new_run("the brokers reject a key that is sent again"));
                 }

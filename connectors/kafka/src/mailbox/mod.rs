@@ -91,7 +91,7 @@ impl ClientContext for MailboxCallbacks {
     fn error(&self, error: KafkaError, reason: &str) {
         // The reader reaches the end of its topic all the time.
         if error.rdkafka_error_code() != Some(RDKafkaErrorCode::PartitionEOF) {
-            tracing::warn!(%error, reason, "the Kafka client of a mailbox reports an error");
+            tracing::info!(%error, reason, "the Kafka client of a mailbox reports an error");
         }
     }
 }

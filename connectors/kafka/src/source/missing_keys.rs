@@ -22,9 +22,9 @@ use crate::topic::admin::Retention;
 
 /// The number and the size of the rows that are read from the tree at a time.
 const PAGE: (usize, usize) = (10_000, 4 << 20);
-/// The number of missing keys that are logged.
-const LOGGED_KEYS: u64 = 10_000;
-/// The length of the key that health shows. It is part of every position.
+/// The number of missing keys that health shows.
+const EXAMPLE_KEYS: u64 = 10;
+/// The length of each key that health shows. They are part of every position.
 const EXAMPLE_BYTES: usize = 64;
 /// After a comparison, the source reads for this many times as long before it starts another. It falls behind while it
 /// compares, so with a short `delete.retention.ms` each comparison can cause the next.
@@ -86,11 +86,10 @@ pub(super) async fn compare(
                 continue;
             }
             state.missing_keys += 1;
-            if state.missing_keys == 1 {
-                state.example = key[..key.len().min(EXAMPLE_BYTES)].escape_ascii().to_string();
-            }
-            if state.missing_keys <= LOGGED_KEYS {
-                tracing::info!(source = ctx.name(), key = %key.escape_ascii(), "the topic has no message for a key");
+            if state.missing_keys <= EXAMPLE_KEYS {
+                // The report adds the first and the last quote.
+                state.example += if state.missing_keys == 1 { "" } else { "\", \"" };
+                state.example.extend(key[..key.len().min(EXAMPLE_BYTES)].escape_ascii().map(char::from));
             }
         }
     }

@@ -46,6 +46,7 @@ use parking_lot::Mutex;
 use prost::Message as _;
 use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::id::TreeName;
+use tidewire_core::logging::redacted;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_source::{Source, SourceContext, SourceError, SourceReporter};
 use tokio::sync::mpsc::{Receiver, channel};
@@ -305,7 +306,13 @@ async fn write_chunks(
         run.lag.set_written(chunk.next, chunk.timestamp);
         if let Some((count, first)) = chunk.invalid.filter(|_| Instant::now() >= next_warning) {
             next_warning = Instant::now() + WARNING_INTERVAL;
-            tracing::warn!(source = ctx.name(), topic = run.topic, count, first, "skipped invalid messages");
+            tracing::warn!(
+                source = ctx.name(),
+                topic = run.topic,
+                count,
+                first = redacted(first),
+                "skipped invalid messages"
+            );
         }
     }
     ctx.flush().await

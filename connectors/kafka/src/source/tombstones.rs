@@ -86,7 +86,7 @@ impl TombstoneState {
              DescribeConfigs on the topic and then pause and resume the source, or set on_missing_key = \"keep\""
         } else {
             "If all keys come from this topic, set on_missing_key = \"delete\". Otherwise delete the outdated ones, \
-             which the log lists, and set it to \"keep\". Then reload the configuration"
+             and set it to \"keep\". Then reload the configuration"
         };
         (self.missing_keys > 0).then(|| {
             format!(

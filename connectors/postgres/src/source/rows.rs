@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use tidewire_core::limits::MAX_KEY_BYTES;
+use tidewire_core::logging::redacted;
 use tidewire_source::{BatchLimits, SourceBatch, SourceContext, SourceError};
 
 use super::fingerprints::{Fingerprint, LARGE_ROWS};
@@ -144,9 +145,9 @@ impl LargeRow {
         ))
     }
 
-    /// Records that the row was left out. Health names the first one of each table, and the log names all.
+    /// Records that the row was left out. Health names the first one of each table.
     pub(super) fn skip(self, ctx: &SourceContext, table: &mut Fingerprint) {
-        tracing::warn!(source = ctx.name(), reason = self.fault, "skipped a row of PostgreSQL");
+        tracing::warn!(source = ctx.name(), reason = redacted(&self.fault), "skipped a row of PostgreSQL");
         ctx.reporter().add_skipped(1);
         if table.findings & LARGE_ROWS == 0 {
             (table.findings, table.detail) = (table.findings | LARGE_ROWS, self.fault);

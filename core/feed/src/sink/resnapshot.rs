@@ -12,6 +12,7 @@ use super::pump::worker::PumpWorker;
 use crate::error::SinkErrorKind;
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::Version;
+use crate::logging::redacted;
 
 /// The policy for a sink whose position is lost, because the destination changed or the log does not contain the
 /// position.
@@ -86,7 +87,7 @@ impl PumpWorker {
     fn cannot_list(&self, reason: &str) {
         tracing::warn!(
             consumer = self.pump.name,
-            reason,
+            reason = redacted(&reason),
             "cannot list the destination's keys; keys whose deletes the sink missed may remain there"
         );
     }

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::Tasks;
 use crate::backoff::{Backoff, BackoffSettings};
 use crate::health::HealthProblem;
+use crate::logging::RetryLog;
 
 /// The problem of a loop whose rounds keep failing.
 #[derive(Debug)]
@@ -69,6 +70,7 @@ pub struct BackgroundLoop {
     /// How long rounds may fail before their problem is published.
     grace: Duration,
     problem: Arc<ProblemSlot>,
+    retries: RetryLog,
 }
 
 impl BackgroundLoop {
@@ -120,10 +122,17 @@ impl BackgroundLoop {
 
     /// Notes that a round has succeeded. This resets the backoff and withdraws the problem.
     pub fn succeeded(&mut self) {
+        self.retries.succeeded();
         if self.failing_since.take().is_some() {
             self.backoff.iter_mut().for_each(Backoff::reset);
             *self.problem.lock() = None;
         }
+    }
+
+    /// Returns the level at which to log a failed round, as `RetryLog::failed` does.
+    #[doc(hidden)]
+    pub fn log_level(&self) -> Option<tracing::Level> {
+        self.retries.failed()
     }
 
     /// Notes that a round has failed for a reason that health already shows in another way.
@@ -146,7 +155,15 @@ impl Tasks {
         slots.retain(|slot| slot.strong_count() > 0);
         slots.push(Arc::downgrade(&problem));
         let (stop, grace) = (self.stop_token(), Duration::ZERO);
-        BackgroundLoop { stop, interval, backoff: None, failing_since: None, grace, problem }
+        BackgroundLoop {
+            stop,
+            interval,
+            backoff: None,
+            failing_since: None,
+            grace,
+            problem,
+            retries: RetryLog::default(),
+        }
     }
 
     /// Like [`spawn`](Self::spawn), but the stop signal drops the task at its current await point.

@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 pub use self::background::BackgroundLoop;
 use self::background::ProblemSlot;
 use crate::error::{Error, ErrorKind};
+use crate::logging::redacted;
 
 /// The place where blocking work runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,7 +106,7 @@ impl Tasks {
         running.spawn(async move {
             if let Err(panic) = AssertUnwindSafe(task).catch_unwind().await {
                 let said = panic_text(panic.as_ref());
-                tracing::error!(task = name, panic = said, "task panicked");
+                tracing::error!(task = name, panic = redacted(&said), "task panicked");
                 if let Some(inner) = inner.upgrade() {
                     inner.panics.lock().push(format!("{name}: {said}"));
                 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::Latest;
+use tidewire_core::logging::{RetryLog, log_at};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -64,6 +65,7 @@ pub(super) struct Checkpointer {
     wanted: Notify,
     /// When this owner last completed a checkpoint.
     completed: Mutex<Option<Instant>>,
+    retries: RetryLog,
     /// Held while `STORED` is updated.
     recording: Arc<Mutex<()>>,
 }
@@ -106,6 +108,7 @@ impl Checkpointer {
             audit: Mutex::default(),
             wanted: Notify::new(),
             completed: Mutex::default(),
+            retries: RetryLog::default(),
             recording: Arc::default(),
         }
     }
@@ -243,6 +246,7 @@ impl Checkpointer {
     /// Stores a checkpoint from `draft`, and reports the result in the view.
     pub(super) async fn checkpoint_with(&self, draft: &mut Draft) -> Result<(), Error> {
         let Err(error) = self.attempt(draft).await else {
+            self.retries.succeeded();
             self.context.update(|view| view.checkpoints.failing = None);
             return Ok(());
         };
@@ -250,9 +254,7 @@ impl Checkpointer {
             self.owner.resign(error.clone());
         }
         if self.owner.resignation().is_none() {
-            if self.context.view.get().checkpoints.failing.is_none() {
-                tracing::warn!(%error, "cannot store a checkpoint; retrying");
-            }
+            log_at!(self.retries.failed(), %error, "cannot store a checkpoint; retrying");
             let now = Instant::now();
             self.context.update(|view| {
                 let since = view.checkpoints.failing.as_ref().map_or(now, |(since, _)| *since);

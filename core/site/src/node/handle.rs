@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Follower;
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::tree::Feature;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout};
@@ -104,6 +105,7 @@ impl Node {
             let protocol = ProtocolConfig { stores: context.stores().all(), ..context.config.protocol() };
             (directory.standby(context.place(), protocol), context.store_locations())
         };
+        let retries = RetryLog::default();
         let (mut standby, mut known_stores) = new_standby();
         loop {
             let error = match stand_by(context, directory, &mut standby).await {
@@ -113,7 +115,7 @@ impl Node {
                         return Ok(Ownership::new(tenure));
                     }
                     Err(error) if error.kind() == ErrorKind::Unavailable => {
-                        tracing::warn!(%error, "the takeover failed; standing by again");
+                        log_at!(retries.failed(), %error, "the takeover failed; standing by again");
                         continue;
                     }
                     Err(error) => error,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::logging::{RetryLog, log_at};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -59,6 +60,7 @@ struct Watch<'a> {
     renewed: Option<(u64, Instant)>,
     /// The number of consecutive revisions whose owner had this node's name.
     namesake_renewals: u32,
+    retries: RetryLog,
     /// The place, settings and stores for which a note was last requested.
     announced: Option<(String, u64, Vec<String>)>,
     download: Option<BoxFuture<'a, Downloaded>>,
@@ -97,6 +99,7 @@ pub(super) async fn stand_by(
         latest: None,
         renewed: None,
         namesake_renewals: 0,
+        retries: RetryLog::default(),
         announced: None,
         download: None,
         ready: None,
@@ -256,11 +259,13 @@ impl<'a> Watch<'a> {
         let problem = problem.or_else(|| self.bar.clone());
         if self.context.view.get().problem.is_some() != problem.is_some() {
             self.note_wanted.notify_one();
-            if let Some(problem) = &problem {
-                tracing::warn!(problem, "this standby cannot take over at the moment");
-            } else {
+            if problem.is_none() {
+                self.retries.succeeded();
                 tracing::info!("this standby can take over again");
             }
+        }
+        if let Some(problem) = &problem {
+            log_at!(self.retries.failed(), problem, "this standby cannot take over at the moment");
         }
         self.context.update(|view| view.problem.clone_from(&problem));
     }

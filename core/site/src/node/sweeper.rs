@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::latest::Latest;
+use tidewire_core::logging::{RetryLog, log_at};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -66,6 +67,7 @@ impl Sweeper {
 
     /// Deletes objects until the queue is empty.
     pub(super) async fn drain(&self, named: &Latest<Arc<NamedObjects>>) {
+        let retries = RetryLog::default();
         while let Some((place, batch)) = self.take_batch() {
             let names: Vec<String> = batch.iter().map(|garbage| garbage.name.clone()).collect();
             let Err(error) = retry(|| place.store().delete_many(&names)).await else {
@@ -80,9 +82,7 @@ impl Sweeper {
                 .lock()
                 .extend(again.map(|garbage| Garbage { failures: garbage.failures + 1, ..garbage }));
             let earlier = self.failing.lock().as_ref().map(|(since, _)| *since);
-            if earlier.is_none() {
-                tracing::warn!(%error, store = place.name(), "cannot delete unused objects; retrying");
-            }
+            log_at!(retries.failed(), %error, store = place.name(), "cannot delete unused objects; retrying");
             let since = earlier.unwrap_or_else(Instant::now);
             *self.failing.lock() = Some((since, error.to_string()));
             sleep((since.elapsed() / 4).clamp(RETRY_PAUSES.0, RETRY_PAUSES.1)).await;

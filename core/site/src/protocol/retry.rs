@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
+use tidewire_core::logging::{RetryLog, log_at};
 use tokio::time::{Instant, timeout_at};
 
 use crate::store::{Latency, StoreError, StoreErrorKind};
@@ -26,6 +27,7 @@ pub(super) struct RequestHealth {
     retries: AtomicU64,
     /// The last error, until a request succeeds.
     error: Mutex<Option<StoreError>>,
+    log: RetryLog,
 }
 
 impl RequestHealth {
@@ -39,9 +41,8 @@ impl RequestHealth {
 
     fn record_failure(&self, error: &StoreError) {
         self.retries.fetch_add(1, Ordering::Relaxed);
-        if self.error.lock().replace(error.clone()).is_none() {
-            tracing::warn!(%error, "a request to the site's store failed or is slow; retrying");
-        }
+        *self.error.lock() = Some(error.clone());
+        log_at!(self.log.failed(), %error, "a request to the site's store failed or is slow; retrying");
     }
 }
 
@@ -84,7 +85,8 @@ impl<'a> Retry<'a> {
             let wake_at = self.until.map_or(resend_at, |until| until.min(resend_at));
             match timeout_at(wake_at, first_finished(&mut running)).await {
                 Ok(Ok(value)) => {
-                    if self.health.is_some_and(|health| health.error.lock().take().is_some()) {
+                    if let Some(health) = self.health.filter(|health| health.error.lock().take().is_some()) {
+                        health.log.succeeded();
                         tracing::info!("the site's store is responding again");
                     }
                     return Ok(value);

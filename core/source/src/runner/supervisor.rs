@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::logging::{RetryLog, log_at, redacted};
 use tidewire_core::ownership::{HEARING_PATIENCE, TakeoverWait};
 use tidewire_core::tasks::BackgroundLoop;
 use tidewire_core::tree::TreeHome;
@@ -39,6 +40,7 @@ pub(super) struct Supervisor {
     pub(super) is_stopped: bool,
     /// The error that ended the last run, and when the next one may start. There is no such time after a halt.
     pub(super) failure: Option<(SourceError, Option<Instant>)>,
+    retries: RetryLog,
     /// When the source was started, until this site has had a chance to hear of a takeover that happened before.
     uninformed_since: Option<Instant>,
     takeover: TakeoverWait<u64>,
@@ -53,6 +55,7 @@ impl Supervisor {
             is_paused,
             is_stopped: false,
             failure: None,
+            retries: RetryLog::default(),
             uninformed_since,
             takeover: TakeoverWait::default(),
         }
@@ -103,6 +106,7 @@ impl Supervisor {
         let mut status = self.shared.status.lock();
         if status.state != state {
             let (tree, source) = (&self.shared.host.tree().identity().tree, &self.shared.name);
+            let reason = reason.as_ref().map(redacted);
             match state {
                 SourceState::Halted => tracing::error!(%tree, source, reason, "the source has halted"),
                 SourceState::Standby => tracing::info!(%tree, source, "another site runs the source"),
@@ -243,10 +247,15 @@ impl Supervisor {
         status.failures = status.failures.saturating_add(1);
         status.next_try = error.is_retryable().then(|| Instant::now() + pause);
         status.extend_series(error.to_string(), lasted, pause, self.shared.source.response_timeout());
-        // Logs the first, second and fourth failure in a row, and so on.
-        if error.is_retryable() && status.failures.is_power_of_two() {
+        if status.failures == 1 {
+            self.retries.succeeded();
+        }
+        if error.is_retryable() {
             let (tree, source) = (&self.shared.host.tree().identity().tree, &self.shared.name);
-            tracing::warn!(%tree, source, %error, failures = status.failures, "the source failed; retrying");
+            log_at!(
+                self.retries.failed(), %tree, source, error = redacted(&error), failures = status.failures,
+                "the source failed; retrying"
+            );
         }
         self.failure = Some((error, status.next_try));
     }

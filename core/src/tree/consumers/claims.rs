@@ -315,7 +315,7 @@ impl Consumer {
         paused.release(self.tree.0.clock.shown_millis());
         if self.write_if(vec![(self.key(), Some(bytes.clone()))], vec![(self.key(), write(&paused))]).await? {
             tracing::warn!(
-                tree = %self.tree.identity().tree, consumer = %self.name, why,
+                tree = %self.tree.identity().tree, consumer = %self.name,
                 "a consumer is paused until an operator intervenes; see `tidewire consumers list`"
             );
         }

@@ -23,13 +23,12 @@ use super::handle::Consumer;
 use super::source::Source;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::latest::Latest;
+use crate::logging::{RetryLog, WARN_AFTER, log_at, redacted};
 use crate::tree::merged::TreeHome;
 use crate::tree::write::batch::Batch;
 
 /// The retry delay after a log error, or while another worker holds the lease.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
-/// Claims also fail while the home restarts, so only this many failures in a row cause a warning.
-const CLAIMS_BEFORE_WARNING: u64 = 30;
 /// The delay after a handler has released an item. It doubles up to [`TRY_AGAIN`] until an item is completed.
 const FIRST_RELEASE_DELAY: Duration = Duration::from_millis(100);
 /// The longest retry delay while the consumer's effects are refused because another site is the home of the tree.
@@ -150,7 +149,7 @@ async fn run<F, W>(
     W: Future<Output = Outcome>,
 {
     let mut moved = consumer.slot.moved.follow();
-    let (mut release_delay, mut failed_claims) = (Duration::ZERO, 0_u64);
+    let (mut release_delay, claims, outcomes) = (Duration::ZERO, RetryLog::default(), RetryLog::default());
     while !stop.is_cancelled() {
         moved.mark_seen();
         let claimed = tokio::select! {
@@ -158,8 +157,7 @@ async fn run<F, W>(
             claimed = consumer.claim_as(holder) => claimed,
             () = give_up_claim(consumer, stop) => return,
         };
-        failed_claims = if claimed.is_err() { failed_claims + 1 } else { 0 };
-        let pause = match claimed {
+        let pause = match claimed.inspect(|_| claims.succeeded()) {
             Ok(Claimed::Leased(lease)) => {
                 let epoch = lease.epoch;
                 last.store(epoch, Ordering::Release);
@@ -169,13 +167,15 @@ async fn run<F, W>(
                     Some(ErrorDetail::Fenced) => Ok(()),
                     _ => Err(error),
                 }) else {
+                    outcomes.succeeded();
                     if !release_delay.is_zero() {
                         stop.run_until_cancelled(sleep(release_delay)).await;
                     }
                     continue;
                 };
-                tracing::warn!(
-                    consumer = %consumer.name, %error,
+                log_at!(
+                    outcomes.failed_with_grace(grace(consumer, &error)),
+                    consumer = %consumer.name, error = redacted(&error),
                     "a consumer could not store the outcome of an item; the item will be delivered again"
                 );
                 // Give up the lease and wait for the full delay, because new items do not fix the error.
@@ -199,9 +199,10 @@ async fn run<F, W>(
             }
             Err(error) if error.kind() == ErrorKind::NotFound => return,
             Err(error) => {
-                if failed_claims == CLAIMS_BEFORE_WARNING {
-                    tracing::warn!(consumer = %consumer.name, %error, "a consumer could not acquire its lease; retrying");
-                }
+                log_at!(
+                    claims.failed_with_grace(grace(consumer, &error)), consumer = %consumer.name, error = redacted(&error),
+                    "a consumer could not acquire its lease; retrying"
+                );
                 // Wait for the full delay, because new items do not fix the error.
                 tokio::select! {
                     biased;
@@ -218,6 +219,12 @@ async fn run<F, W>(
             () = sleep_until(until) => {}
         }
     }
+}
+
+/// Returns how long an error may last without a warning. If the home is unreachable, the site warns about that peer.
+fn grace(consumer: &Consumer, error: &Error) -> Duration {
+    let is_away = error.kind() == ErrorKind::Unavailable && consumer.current().remote_home().is_some();
+    if is_away { Duration::MAX } else { WARN_AFTER }
 }
 
 /// Returns shortly after a stop if the home is another site, so that an unanswered claim does not delay a shutdown.

@@ -19,6 +19,7 @@ use super::stalls::{ForwardingFailures, WorkerActivity};
 use super::webhooks::{WebhookService, WebhookTask};
 use crate::id::{SeedNumber, TreeName};
 use crate::latest::Latest;
+use crate::logging::RetryLog;
 use crate::record::{Group, Kind};
 use crate::tree::streams::{Stream, path_of_state, read};
 
@@ -43,6 +44,7 @@ pub(super) struct Slot {
     /// Streams that were found with a failed item or a lost position, if the consumer retries forever.
     pub(super) stuck: Mutex<BTreeSet<Arc<str>>>,
     pub(super) webhook: Mutex<WebhookTask>,
+    pub(super) upkeep_retries: RetryLog,
     /// The latest seed at the time of the last full scan of the streams, or `None` if there was no scan.
     pub(super) looked: Mutex<Option<SeedNumber>>,
     /// Changes when an item arrives or an operator changes the consumer.
@@ -73,6 +75,7 @@ impl Slot {
             departed: Mutex::default(),
             stuck: Mutex::default(),
             webhook: Mutex::default(),
+            upkeep_retries: RetryLog::default(),
             looked: Mutex::default(),
             moved: Latest::new(0),
             life: Mutex::default(),

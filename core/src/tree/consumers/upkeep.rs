@@ -14,6 +14,7 @@ use super::records::ConsumerRecord;
 use crate::error::Error;
 use crate::id::SeedNumber;
 use crate::latest::Follower;
+use crate::logging::{log_at, redacted};
 use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 
@@ -181,15 +182,17 @@ impl Consumer {
         let mut failing = self.tree.0.consumers.failing.lock();
         let error = match outcome {
             Ok(is_polled) => {
+                self.slot.upkeep_retries.succeeded();
                 failing.remove(&self.name);
                 return is_polled;
             }
             Err(error) => error,
         };
         let since = failing.get(&self.name).map(|(since, _)| *since);
-        if since.is_none() {
-            tracing::warn!(consumer = %self.name, %error, "could not update a consumer; will retry");
-        }
+        log_at!(
+            self.slot.upkeep_retries.failed(), consumer = %self.name, error = redacted(&error),
+            "could not update a consumer; will retry"
+        );
         failing.insert(self.name.clone(), (since.unwrap_or_else(Instant::now), error.to_string()));
         true
     }

@@ -269,7 +269,7 @@ impl TreeRecovery {
         self.seed_file(incarnation).store(&record).await?;
         if !new {
             let seeded = record.widening.is_some();
-            tracing::warn!(%tree, %before, now = %record.held, seeded, "the tree's interest has changed");
+            tracing::info!(%tree, %before, now = %record.held, seeded, "the tree's interest has changed");
         }
         Ok(record)
     }

@@ -127,7 +127,8 @@ impl<'a> RoundDecider<'a> {
         let decision = transaction.decision.expect("a transaction keeps its decision");
         if let Some(error) = decision.oversized {
             let Some(key) = decision.large_removal else { return Err((error, decision.shrinkable)) };
-            let message = format!("cannot remove the elements of {} at once: {error}", key.escape_ascii());
+            let message =
+                format!("cannot remove the elements of \"{}\" at once: {error}", key.escape_ascii());
             return Err((error.reworded(message), decision.shrinkable));
         }
         let decided = decided.unwrap_or_else(|_| {
@@ -183,7 +184,7 @@ pub(super) fn missing_feature(overlay: &Overlay, features: FeatureSet) -> Option
 
 fn too_large_to_remove(key: &[u8]) -> Error {
     let message =
-        format!("the write that removes the elements of {} is too large; split it", key.escape_ascii());
+        format!("the write that removes the elements of \"{}\" is too large; split it", key.escape_ascii());
     Error::new(ErrorKind::TooLarge, message)
 }
 

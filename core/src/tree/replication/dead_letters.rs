@@ -9,6 +9,7 @@ use crate::contract::{Parking, Progress};
 use crate::dead_letters::{Letter, Stretch, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Lsn, OriginTag, PartitionId, Version};
+use crate::logging::redacted;
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Kind, RecordView};
 use crate::small_map::SmallMap;
@@ -82,7 +83,7 @@ impl Tree {
                 %offset,
                 hlc = %letter.hlc,
                 bytes = letter.bytes.len(),
-                reason = letter.reason,
+                reason = redacted(&letter.reason),
                 "a record cannot be applied and is stored as a dead letter"
             );
             self.log_incomplete_batches(letter);

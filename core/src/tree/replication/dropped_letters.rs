@@ -144,7 +144,7 @@ impl Tree {
             letters.settle(dot, Fate::Dropped(end)).await?;
             self.0.applied.write().set_parked(letters.parked());
             self.0.applied.moved.modify(|(_, count)| *count += 1);
-            tracing::warn!(
+            tracing::info!(
                 tree = %self.0.identity.tree,
                 origin = %letter.origin,
                 partition = %dot.partition,

@@ -71,7 +71,7 @@ impl Tree {
             self.0.applied.write().set_interest(interest.clone());
             *self.0.interest.write() = interest.clone();
             let seeded = self.0.seeds.wish().is_some();
-            tracing::warn!(%tree, %before, now = %interest, seeded, "the tree's interest has changed");
+            tracing::info!(%tree, %before, now = %interest, seeded, "the tree's interest has changed");
             if fewer {
                 self.0.dropping.store(true, Ordering::Relaxed);
                 let dropped = self.take_out_unheld().await;

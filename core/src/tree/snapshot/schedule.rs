@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use crate::error::Error;
 use crate::id::Lsn;
 use crate::latest::Follower;
+use crate::logging::{RetryLog, log_at};
 use crate::opaque::Opaque;
 use crate::tree::Tree;
 use crate::tree::handle::TreeInner;
@@ -98,6 +99,7 @@ pub(in crate::tree) async fn keep_snapshots(
     });
     let Some((mut triggers, mut reloads, mut requests)) = followers else { return };
     let mut age = SnapshotAge { number: None, first_seen: Instant::now() };
+    let retries = RetryLog::default();
     let mut patience = 1;
     loop {
         moved.mark_seen();
@@ -109,11 +111,15 @@ pub(in crate::tree) async fn keep_snapshots(
         if due_in == Some(Duration::ZERO) {
             patience = match tree.snapshot().await {
                 Ok(_) => {
+                    retries.succeeded();
                     tree.0.snapshots.scheduled.set(());
                     1
                 }
                 Err(error) => {
-                    tracing::warn!(tree = %tree.0.identity.tree, %error, "snapshot failed and will be retried");
+                    log_at!(
+                        retries.failed(), tree = %tree.0.identity.tree, %error,
+                        "snapshot failed and will be retried"
+                    );
                     let mut failing = tree.0.snapshots.failing.lock();
                     let since = failing.take().map_or_else(Instant::now, |(since, _)| since);
                     *failing = Some((since, error));

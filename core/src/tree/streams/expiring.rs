@@ -9,6 +9,7 @@ use super::key_streams::start_key_streams;
 use super::rules::start_rules;
 use super::visits::{start_renewals, start_storing_visits};
 use crate::error::Error;
+use crate::logging::{log_at, redacted};
 use crate::opaque::Opaque;
 use crate::tasks::BackgroundLoop;
 use crate::tree::handle::{Tree, TreeInner};
@@ -44,13 +45,11 @@ async fn watch(tree: Weak<Opaque<TreeInner>>, mut rounds: BackgroundLoop) {
             look_around(&tree).await;
             is_listed = true;
         }
+        let mut failure = None;
         let released = std::mem::take(&mut *tree.0.streams.released.lock());
         for path in released {
             if let Err(error) = tree.stream(&*path).clear().await {
-                tracing::warn!(
-                    tree = %tree.0.identity.tree, %error,
-                    "could not remove the items of a deleted stream; will retry"
-                );
+                failure = Some(error);
                 tree.0.streams.released.lock().insert(path);
             }
         }
@@ -62,14 +61,16 @@ async fn watch(tree: Weak<Opaque<TreeInner>>, mut rounds: BackgroundLoop) {
             match stream.expire().await {
                 Ok(false) => continue,
                 Ok(true) => {}
-                Err(error) => {
-                    tracing::warn!(
-                        tree = %tree.0.identity.tree, %error,
-                        "could not delete an expired stream; will retry"
-                    );
-                }
+                Err(error) => failure = Some(error),
             }
             tree.0.streams.expiring.lock().insert(path);
+        }
+        match failure {
+            Some(error) => log_at!(
+                rounds.log_level(), tree = %tree.0.identity.tree, error = redacted(error),
+                "could not remove a deleted or expired stream; will retry"
+            ),
+            None => rounds.succeeded(),
         }
     }
 }
@@ -79,7 +80,10 @@ async fn look_around(tree: &Tree) {
     for path in StreamCatalog::of(tree).paths("", None) {
         let stream = tree.stream(path);
         if let Err(error) = stream.clear().await {
-            tracing::warn!(tree = %tree.0.identity.tree, %error, "could not remove the items of a deleted stream");
+            tracing::warn!(
+                tree = %tree.0.identity.tree, error = redacted(&error),
+                "could not remove the items of a deleted stream"
+            );
         }
         if stream
             .chain()

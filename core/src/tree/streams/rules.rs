@@ -14,6 +14,7 @@ use super::handle::Stream;
 use super::position::StreamEpoch;
 use crate::error::Error;
 use crate::limits::StreamRule;
+use crate::logging::{RetryLog, log_at, redacted};
 use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 
@@ -103,6 +104,7 @@ async fn find_ruled(catalog: StreamCatalog<'_>, rules: &[StreamRule]) {
 
 async fn keep(tree: Weak<Opaque<TreeInner>>) {
     let mut keeper = Keeper::default();
+    let retries = RetryLog::default();
     let mut is_found = false;
     loop {
         tokio::time::sleep(PAUSE).await;
@@ -114,7 +116,14 @@ async fn keep(tree: Weak<Opaque<TreeInner>>) {
             find_ruled(StreamCatalog::of(&tree), &tree.0.limits.stream_rules).await;
             is_found = true;
         }
-        let (failure, oldest_trim) = (keeper.look(&tree).await.err(), keeper.consumed.oldest(&tree));
+        let (failure, oldest_trim) =
+            (retries.error_of(keeper.look(&tree).await), keeper.consumed.oldest(&tree));
+        if let Some((_, error)) = &failure {
+            log_at!(
+                retries.failed(), tree = %tree.0.identity.tree, error = redacted(error),
+                "could not trim a stream according to its rule; will retry"
+            );
+        }
         let mut unfinished = tree.0.streams.unfinished_rules.lock();
         let since = unfinished.failure.as_ref().map_or_else(Instant::now, |(since, ..)| *since);
         let failure = failure.map(|(path, error)| (since, path, error));
@@ -142,10 +151,6 @@ impl Keeper {
             match kept {
                 Ok(due) => self.due.extend(due.map(|due| (due, path.clone()))),
                 Err(error) => {
-                    tracing::warn!(
-                        tree = %tree.0.identity.tree, %error,
-                        "could not trim a stream according to its rule; will retry"
-                    );
                     // The others would fail, too: they are tried again.
                     paths.insert(path.clone());
                     tree.0.streams.touched.lock().append(&mut paths);

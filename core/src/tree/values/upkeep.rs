@@ -14,6 +14,7 @@ use super::{file_format, policy};
 use crate::clock::HybridClock;
 use crate::disk::OpenMode;
 use crate::error::{Error, ErrorKind};
+use crate::logging::{RetryLog, log_at};
 use crate::tree::snapshot::{Snapshots, uncompressed_bytes};
 use crate::tree::store::{FileUse, ValueDirectory, ValueFile};
 use crate::tree::write::applied_state::AppliedState;
@@ -117,6 +118,7 @@ impl ValueUpkeep {
     async fn run(self: Arc<Self>) {
         let ValueDirectory { pressure, tasks, .. } = &*self.mover.directory;
         let mut snapshots = self.snapshots.generation.follow();
+        let retries = RetryLog::default();
         while self.is_active.load(Ordering::Acquire) {
             snapshots.mark_seen();
             let upkeep = self.clone();
@@ -137,9 +139,9 @@ impl ValueUpkeep {
             if self.mover.stop.is_cancelled() {
                 return;
             }
-            let previous = std::mem::replace(&mut *self.failure.lock(), outcome.clone().err());
-            if let (Err(error), None) = (&outcome, previous) {
-                tracing::warn!(%error, "cannot maintain the value files; retrying");
+            *self.failure.lock() = outcome.clone().err();
+            if let Some(error) = retries.error_of(outcome.as_ref()) {
+                log_at!(retries.failed(), %error, "cannot maintain the value files; retrying");
             }
             let pause = outcome.unwrap_or(Some(RETRY_INTERVAL));
             if pause == Some(Duration::ZERO) {

@@ -18,6 +18,7 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{Change, MergedChange};
 use crate::feed::Cursor;
 use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, TreeName, Version};
+use crate::logging::redacted;
 use crate::record::merged::is_merged_key;
 use crate::record::{Group, Kind, RecordView};
 use crate::tree::store::Superseded;
@@ -140,7 +141,10 @@ impl Observers {
             let shown = catch_unwind(AssertUnwindSafe(|| show(observer.as_ref(), own, group, lost, merged)));
             if let Err(panic) = shown {
                 let said = message(panic.as_ref());
-                tracing::error!(%tree, observer = number, panic = said, "an observer panicked and was removed");
+                tracing::error!(
+                    %tree, observer = number, panic = redacted(&said),
+                    "an observer panicked and was removed"
+                );
                 self.remove(number, true);
             }
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use prost::Message;
 use tidewire_core::causal::{OriginMarks, Watermarks};
 use tidewire_core::error::Error;
+use tidewire_core::logging::{RetryLog, log_at, warn_if};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::transport::marks::{decode_watermarks, encode_vector, encode_watermarks};
 use tidewire_core::transport::wire;
@@ -148,6 +149,7 @@ pub(super) struct Chores {
     last_stored: StoredReceiver,
     envelope: Envelope,
     failure: Option<Problem>,
+    retries: RetryLog,
 }
 
 impl Chores {
@@ -170,6 +172,7 @@ impl Chores {
             last_stored: stored.clone(),
             envelope: Envelope { from, to, channel, secret: parts.peer.secret.clone(), noun: "receipt" },
             failure: None,
+            retries: RetryLog::default(),
         }
     }
 
@@ -193,17 +196,18 @@ impl ReceiverTask {
 
     pub(super) async fn do_chores(&mut self) {
         self.inbox.refresh();
-        let failure = self.try_chores().await.err();
+        let outcome = self.try_chores().await;
+        let failure = self.chores.retries.error_of(outcome);
         let (tree, peer, settings) = (&self.parts.me.tree, &self.parts.peer.peer, &self.parts.peer.settings);
         let is_lasting = self.is_stall_lasting();
         let stall = self.stall.as_mut().filter(|stall| is_lasting && !stall.is_logged);
         let new_stall = stall.map(|stall| {
             stall.is_logged = true;
-            &stall.problem
+            (warn_if(true), &stall.problem)
         });
-        for problem in new_stall.into_iter().chain(failure.as_ref().filter(|_| self.chores.failure.is_none()))
-        {
-            tracing::warn!(%tree, %peer, %problem, "bundles from a peer are not being applied or confirmed");
+        let failed = failure.as_ref().map(|problem| (self.chores.retries.failed(), problem));
+        for (level, problem) in new_stall.into_iter().chain(failed) {
+            log_at!(level, %tree, %peer, %problem, "bundles from a peer are not being applied or confirmed");
         }
         self.chores.failure = failure;
         self.chores.rounds += 1;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
+use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::transport::wire;
 use tidewire_core::tree::SeedLack;
 use tokio::time::Instant;
@@ -175,7 +176,10 @@ impl ReceiverTask {
     /// Counts and logs a message that is damaged or from another site.
     pub(super) fn reject(&self, problem: Problem) {
         let (tree, peer) = (&self.parts.me.tree, &self.parts.peer.peer);
-        tracing::warn!(%tree, %peer, %problem, "ignoring a message in a mailbox");
+        log_at!(
+            warn_if(problem.kind != ProblemKind::Truncated), %tree, %peer, %problem,
+            "ignoring a message in a mailbox"
+        );
         let mut status = self.parts.status.lock();
         status.rejected += 1;
         status.last_rejected = Some(problem);

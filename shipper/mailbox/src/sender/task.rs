@@ -6,6 +6,7 @@ use std::time::Duration;
 use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Lsn;
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
@@ -81,6 +82,7 @@ pub(super) struct SenderTask {
     pub(super) receipts: ReceiptReader,
     /// Why the last write to the outbox or the metadata store failed.
     pub(super) write_failure: Option<Problem>,
+    retries: RetryLog,
 }
 
 enum Event {
@@ -138,6 +140,7 @@ impl SenderTask {
             schedule: Schedule::new(settings),
             receipts: ReceiptReader::new(&parts.peer, &me),
             write_failure: None,
+            retries: RetryLog::default(),
             state,
             me,
             parts,
@@ -261,8 +264,10 @@ impl SenderTask {
             self.write_failure.clone().or_else(|| self.receipts.problem(state.stored.receipt.as_ref()));
         let mut guard = shared.status.lock();
         let (status, shown_unreceipted) = &mut *guard;
-        if let Some(problem) = problem.as_ref().filter(|problem| status.problem.as_ref() != Some(*problem)) {
-            tracing::warn!(tree = %self.me.tree, %peer, %problem, "bundles do not reach a peer");
+        if let Some(problem) = &problem {
+            log_at!(self.retries.failed(), tree = %self.me.tree, %peer, %problem, "bundles do not reach a peer");
+        } else {
+            self.retries.succeeded();
         }
         status.problem = problem;
         status.receipted = state.stored.receipt.as_ref().map(|receipt| receipt.applied.get().number);

@@ -97,7 +97,7 @@ impl DataDirectory {
         match disk.keep_strangers_out(root) {
             Ok(false) => {}
             Ok(true) => {
-                tracing::warn!(data_dir = %root.display(),
+                tracing::info!(data_dir = %root.display(),
                     "the data directory was readable by every user; restricted it to its owner and group");
             }
             Err(error) => {

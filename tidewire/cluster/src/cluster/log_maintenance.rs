@@ -7,6 +7,7 @@ use tidewire_core::cursors::{Consumer, Registry, Window};
 use tidewire_core::error::Error;
 use tidewire_core::gc::{Claim, Keeper, Retention};
 use tidewire_core::id::TreeName;
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{LogView, Tree};
 
@@ -17,6 +18,7 @@ const FLUSH_EVERY: Duration = Duration::from_secs(1);
 pub(super) fn keep_cursors(tasks: &Tasks, tree: &TreeName, cursors: Arc<Registry>) {
     let (stop, tree) = (tasks.stop_token(), tree.clone());
     tasks.spawn(format!("cursors of {tree}"), async move {
+        let retries = RetryLog::default();
         loop {
             // Nothing ticks while no position moves.
             let due = async {
@@ -26,16 +28,16 @@ pub(super) fn keep_cursors(tasks: &Tasks, tree: &TreeName, cursors: Arc<Registry
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return,
-                () = due => flush(&tree, &cursors).await,
+                () = due => flush(&tree, &cursors, &retries).await,
             }
         }
     });
 }
 
 /// Stores positions now; a failure is logged, and the next call stores them.
-pub(super) async fn flush(tree: &TreeName, cursors: &Registry) {
-    if let Err(error) = cursors.flush().await {
-        tracing::warn!(%tree, %error, "cannot store the positions of consumers; retrying in a second");
+pub(super) async fn flush(tree: &TreeName, cursors: &Registry, retries: &RetryLog) {
+    if let Some(error) = retries.error_of(cursors.flush().await) {
+        log_at!(retries.failed(), %tree, %error, "cannot store the positions of consumers; retrying in a second");
     }
 }
 

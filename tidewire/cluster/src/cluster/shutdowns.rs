@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::Tree;
 
@@ -72,7 +73,9 @@ pub(super) struct ShutdownHistory {
 /// Logs the counts unless all are zero.
 pub fn log_abandoned(work: AbandonedWork) {
     if work != AbandonedWork::default() {
-        tracing::warn!(
+        // Unsent and undelivered records stay in the log. They are usual when a peer has stopped first.
+        log_at!(
+            warn_if(work.requests > 0 || work.uncommitted_records > 0),
             requests = work.requests,
             connections = work.connections,
             uncommitted_records = work.uncommitted_records,

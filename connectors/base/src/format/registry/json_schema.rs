@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{Draft, ValidationError, Validator};
 use serde_json::Value;
+use tidewire_core::id::Hlc;
 
 use super::Mismatch;
 use super::json_structure::structure_of;
@@ -60,7 +61,7 @@ impl JsonSchema {
         Ok(())
     }
 
-    pub(super) fn check(&self, key: &[u8], json: &str) -> Result<(), Mismatch> {
+    pub(super) fn check(&self, hlc: Hlc, json: &str) -> Result<(), Mismatch> {
         let value: Value = serde_json::from_str(json).map_err(|_| {
             Mismatch::new("is nested too deeply, or has a number that is too large or invalid Unicode")
         })?;
@@ -80,7 +81,7 @@ impl JsonSchema {
         if self.whole.is_ok() && count.is_power_of_two() {
             let Mismatch { path, problem } = self.explain(&value);
             tracing::warn!(
-                key = %key.escape_ascii(), field = ?path, %problem, count,
+                %hlc, field = ?path, %problem, count,
                 "a value that does not fit schema_file is delivered; set strict_schema = true to reject such values"
             );
         }

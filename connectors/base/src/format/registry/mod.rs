@@ -148,7 +148,7 @@ impl Format for RegisteredFormat {
             DataWriter::AvroDocument(schema) => avro_document::write(into, schema, document()?)?,
             DataWriter::JsonDocument(schema) => {
                 let json = document()?;
-                schema.check(&change.key, json)?;
+                schema.check(change.version.hlc, json)?;
                 into.extend_from_slice(json.as_bytes());
             }
         }

@@ -10,21 +10,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::transport::PeerIdentity;
 use tokio::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::config::{HELLO_DEADLINE, MAX_STRANGERS};
 
-/// How often refused connections are logged.
-const REPORT_EVERY: Duration = Duration::from_secs(30);
+/// Refused connections that are further apart than this are unrelated. A peer retries about every 30 s.
+const SERIES_GAP: Duration = Duration::from_secs(45);
 
 #[derive(Debug, Default)]
 struct Register {
     next: u64,
     waiting: BTreeMap<u64, Weak<Visitor>>,
     refused: u64,
-    reported: Option<Instant>,
+    last_refused: Option<Instant>,
+    retries: RetryLog,
 }
 
 /// The pending connections of one listener.
@@ -73,20 +75,21 @@ impl PendingConnections {
         self.0.lock().waiting.remove(&number);
     }
 
-    /// Counts a pending connection that was turned away, and logs the count now and then.
+    /// Counts a pending connection that was turned away, and warns if that keeps happening.
     pub(super) fn refused(&self, remote: SocketAddr, reason: &str) {
         tracing::debug!(%remote, reason, "rejected a connection that sent no Hello");
         let mut register = self.0.lock();
         register.refused += 1;
-        if register.reported.is_none_or(|last| last.elapsed() >= REPORT_EVERY) {
-            register.reported = Some(Instant::now());
-            tracing::warn!(
-                %remote,
-                reason,
-                count = register.refused,
-                "the replication port rejected connections that sent no Hello"
-            );
+        if register.last_refused.replace(Instant::now()).is_some_and(|last| last.elapsed() > SERIES_GAP) {
+            register.retries.succeeded();
         }
+        log_at!(
+            register.retries.failed_with_grace(SERIES_GAP),
+            %remote,
+            reason,
+            count = register.refused,
+            "the replication port rejected connections that sent no Hello"
+        );
     }
 }
 
@@ -125,9 +128,12 @@ impl Visitor {
         let _ = self.identity.set(identity);
     }
 
-    /// Records the first I/O error.
+    /// Records the first I/O error, unless the caller has merely disconnected.
     pub(super) fn fails(&self, error: &std::io::Error) {
-        self.standing.lock().failure.get_or_insert_with(|| error.to_string());
+        use std::io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        if !matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof) {
+            self.standing.lock().failure.get_or_insert_with(|| error.to_string());
+        }
     }
 
     /// Returns when to check the connection again, or `None` if its deadline has passed.
@@ -181,7 +187,8 @@ impl Visitor {
     /// A stream was turned away before it had a link.
     pub(super) fn turned_away(&self, reason: &str) {
         self.standing.lock().hello_pending = false;
-        self.pending.refused(self.remote, reason);
+        // A peer abandons its attempt whenever it has a reason to dial again.
+        tracing::debug!(remote = %self.remote, reason, "rejected a stream that sent no Hello");
     }
 
     fn link_ended(self: &Arc<Self>, admitted: bool) {
@@ -207,9 +214,11 @@ impl Visitor {
         if let Some((number, _)) = pending {
             self.pending.leave(number);
         }
-        if !said_hello {
-            let reason = failure.as_deref().unwrap_or("the connection ended without a Hello");
-            self.pending.refused(self.remote, reason);
+        match failure {
+            _ if said_hello => {}
+            Some(reason) => self.pending.refused(self.remote, &reason),
+            // Load balancers check a port in this way, and a peer may stop while it connects.
+            None => tracing::debug!(remote = %self.remote, "a connection ended without a Hello"),
         }
     }
 }

@@ -208,8 +208,7 @@ impl SinkTenure {
                 if let Ok(Ok(resent)) = requests.ask(keys).await {
                     remaining = resent.rest;
                 } else {
-                    let key = correction.0.escape_ascii();
-                    tracing::warn!(sink = %owned.name, %key, "the destination rejected the key of a dropped write");
+                    tracing::warn!(sink = %owned.name, "the destination rejected the key of a dropped write");
                     while owned.doubt(Doubt::DroppedWrites).await.is_err() {
                         sleep(CHECK_EVERY).await;
                     }

@@ -109,7 +109,7 @@ impl Standby {
 
     pub(super) async fn close(&self, sink: &mut dyn Sink) {
         if timeout(self.settings.pump.stop_budget, sink.close()).await.is_err() {
-            tracing::warn!(sink = %self.owned.name, "sink not closed in time");
+            tracing::info!(sink = %self.owned.name, "sink not closed in time");
         }
     }
 

@@ -1,8 +1,12 @@
 //! Maintains the parts of a pump's status that show whether its destination works.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 
 use super::worker::PumpWorker;
+use crate::logging::{WARN_AFTER, log_at, redacted};
+use crate::sink::fault::RunFault;
 
 impl PumpWorker {
     /// Ends a series of failures. Call it after every completed delivery, whether or not the position has moved.
@@ -11,8 +15,32 @@ impl PumpWorker {
         if failures > 0 {
             tracing::info!(consumer = self.pump.name, failures, "delivering again");
             self.backoff.reset();
+            self.retries.succeeded();
+            self.halts.succeeded();
             self.status.send_modify(|status| (status.failures, status.error) = (0, None));
         }
+    }
+
+    /// An idle sink completes no delivery, so a long run also ends a series of failures. Time spent waiting for the
+    /// destination does not count, or one that always times out would never cause a warning.
+    pub(super) fn note_end_of_run(&self, started: Instant) {
+        let worked_until = self.status.borrow().waiting_since.unwrap_or_else(Instant::now);
+        if worked_until.saturating_duration_since(started) >= WARN_AFTER {
+            self.retries.succeeded();
+            self.halts.succeeded();
+        }
+    }
+
+    /// Logs a failed run. A halt needs an operator, so it warns at once.
+    pub(super) fn log_failure(&self, fault: &RunFault, error: &str, wait: Option<Duration>) {
+        let (log, grace) =
+            if fault.is_passing() { (&self.retries, WARN_AFTER) } else { (&self.halts, Duration::ZERO) };
+        let level =
+            log.failed_with_grace(if self.pump.settings.caller_warns { Duration::MAX } else { grace });
+        // The field is left out if the sink does not retry by itself.
+        let (failures, retry_in) = (self.backoff.failures(), wait.map(tracing::field::debug));
+        let message = if failures == 1 && fault.is_transient() { "reconnecting" } else { "not delivering" };
+        log_at!(level, consumer = self.pump.name, failures, error = redacted(error), retry_in, "{message}");
     }
 
     /// Awaits a call of the sink. The status shows the wait even if no records are pending, so that a hang is noticed.

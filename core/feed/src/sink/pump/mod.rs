@@ -71,6 +71,9 @@ pub struct PumpSettings {
     pub dormant: bool,
     /// How to handle a record that the destination refuses. Default: stop.
     pub on_poison: OnPoison,
+    /// Whether the caller warns of lasting failures, so that the pump does not. Default `false`.
+    #[doc(hidden)]
+    pub caller_warns: bool,
 }
 
 /// The policy for a record that the destination permanently rejects.
@@ -94,6 +97,7 @@ impl Default for PumpSettings {
             stop_budget: Duration::from_secs(3),
             dormant: false,
             on_poison: OnPoison::Stop,
+            caller_warns: false,
         }
     }
 }

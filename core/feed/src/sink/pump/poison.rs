@@ -5,6 +5,7 @@ use super::isolation::{PoisonSearch, Refused};
 use super::worker::PumpWorker;
 use crate::error::SinkError;
 use crate::feed::Cursor;
+use crate::logging::redacted;
 use crate::sink::dead_letter::DeadLetter;
 use crate::sink::fault::RunFault;
 
@@ -26,7 +27,12 @@ impl PumpWorker {
             if records == 0 {
                 return Next::Wait(fault);
             }
-            tracing::info!(consumer = self.pump.name, records, %error, "searching for a rejected record");
+            tracing::info!(
+                consumer = self.pump.name,
+                records,
+                error = redacted(&error),
+                "searching for a rejected record"
+            );
             self.isolation.insert(PoisonSearch::new(self.written, records)).suspect(error.suspect());
             return Next::Again;
         };
@@ -63,7 +69,10 @@ impl PumpWorker {
             return Err(RunFault::Poison { lsn: at.lsn, dot, error });
         }
         letters.park(&letter).await.map_err(RunFault::Parking)?;
-        tracing::warn!(consumer = self.pump.name, lsn = %at.lsn, dot, %error, "record stored as a dead letter");
+        tracing::warn!(
+            consumer = self.pump.name, lsn = %at.lsn, dot, error = redacted(&error),
+            "record stored as a dead letter"
+        );
         Ok(())
     }
 }

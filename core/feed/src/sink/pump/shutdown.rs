@@ -11,6 +11,7 @@ use tokio::time::{Instant, timeout};
 use super::in_flight::InFlightBatches;
 use super::worker::PumpWorker;
 use crate::feed::{Batch, FeedError};
+use crate::logging::redacted;
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
 
@@ -39,8 +40,10 @@ impl PumpWorker {
         let patience = if self.is_stopped() { self.ending.left() } else { self.pump.settings.stop_budget };
         match AssertUnwindSafe(timeout(patience, sink.close())).catch_unwind().await {
             Ok(Ok(Ok(()))) => {}
-            Ok(Ok(Err(error))) => tracing::warn!(consumer, %error, "sink not closed cleanly"),
-            Ok(Err(_)) => tracing::warn!(consumer, "sink not closed in time"),
+            Ok(Ok(Err(error))) => {
+                tracing::info!(consumer, error = redacted(&error), "sink not closed cleanly")
+            }
+            Ok(Err(_)) => tracing::info!(consumer, "sink not closed in time"),
             Err(_) => tracing::error!(consumer, "sink panicked while it was closed"),
         }
     }
@@ -100,7 +103,11 @@ impl PumpWorker {
                 self.advance(taken, cursor)?;
             }
             Ok(Err(error)) => {
-                tracing::info!(consumer = self.pump.name, %error, "cannot sync the sink while stopping")
+                tracing::info!(
+                    consumer = self.pump.name,
+                    error = redacted(&error),
+                    "cannot sync the sink while stopping"
+                )
             }
             Err(_) => {
                 tracing::info!(consumer = self.pump.name, "timed out syncing the sink while stopping")

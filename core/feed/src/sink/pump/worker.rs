@@ -21,6 +21,7 @@ use crate::cursors::StoredSink;
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, SnapshotPosition};
 use crate::id::Lsn;
 use crate::latest::Follower;
+use crate::logging::{RetryLog, redacted};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
 use crate::sink::identity::{GONE_HALT, PositionLost, SinkIdentity};
@@ -52,6 +53,9 @@ pub(crate) struct PumpWorker {
     /// The snapshot rows that the destination had when the run started.
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) backoff: Backoff,
+    pub(super) retries: RetryLog,
+    /// Separate from `retries`, so that a halt is logged even if it follows a long outage.
+    pub(super) halts: RetryLog,
     pub(super) isolation: Option<PoisonSearch>,
     /// The positions of a scan between which the destination has rejected an item.
     pub(super) suspect_items: Option<std::ops::Range<Option<bytes::Bytes>>>,
@@ -85,6 +89,8 @@ impl PumpWorker {
             known: StoredSink::default(),
             snapshot: None,
             backoff,
+            retries: RetryLog::default(),
+            halts: RetryLog::default(),
             isolation: None,
             suspect_items: None,
             looks_again: false,
@@ -105,6 +111,7 @@ impl PumpWorker {
             self.news = self.pump.news.follow();
             let run = AssertUnwindSafe(self.run(sink)).catch_unwind().await;
             let run = run.unwrap_or_else(|panic| Err(RunFault::Panicked(panic_text(panic.as_ref()))));
+            self.note_end_of_run(started);
             self.status.send_modify(|status| (status.buffered, status.waiting_since) = (0, None));
             self.close(sink).await;
             let Err(fault) = run else {
@@ -145,13 +152,7 @@ impl PumpWorker {
             false => self.pump.settings.halted_retry,
         };
         let (failures, error) = (self.backoff.failures(), self.explain(fault));
-        if failures == 1 && fault.is_transient() {
-            tracing::info!(consumer = self.pump.name, reason = error, "reconnecting");
-        } else if self.backoff.complains(Instant::now()) {
-            // The field is left out if the sink does not retry by itself.
-            let retry_in = wait.map(tracing::field::debug);
-            tracing::warn!(consumer = self.pump.name, failures, error, retry_in, "not delivering");
-        }
+        self.log_failure(fault, &error, wait);
         let state = if passing { PumpState::BackingOff } else { PumpState::Halted };
         self.status.send_modify(|status| {
             (status.state, status.failures, status.error) = (state, failures, Some(error));
@@ -346,7 +347,11 @@ impl PumpWorker {
         match reader.idle().await {
             Err(FeedError::Failed(error)) => {
                 // No timestamp can be closed at the moment, but records can still be delivered.
-                tracing::debug!(consumer = self.pump.name, %error, "cannot report idle progress");
+                tracing::debug!(
+                    consumer = self.pump.name,
+                    error = redacted(&error),
+                    "cannot report idle progress"
+                );
                 Ok(None)
             }
             other => Ok(other?),

@@ -18,7 +18,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use self::beginning::Beginning;
 use self::handle::SinkHandle;
@@ -45,6 +45,7 @@ use crate::cursors::{Registry, StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, SinkName, TreeName};
+use crate::logging::{RetryLog, log_at, redacted};
 use crate::random::Random;
 use crate::tasks::Tasks;
 
@@ -136,6 +137,7 @@ struct Running {
     tasks: Tasks,
     board: Arc<RunnerState>,
     backoff: Backoff,
+    retries: RetryLog,
     /// Set if the sink has an owner.
     standby: Option<Standby>,
 }
@@ -174,8 +176,15 @@ impl SinkRunner {
         let name = format!("sink {} of {}", self.name, self.tree);
         let backoff = Backoff::new(self.settings.pump.backoff.clone());
         let now = self.log.end();
-        let mut running =
-            Running { runner: self, now, tasks: tasks.clone(), board: board.clone(), backoff, standby };
+        let mut running = Running {
+            runner: self,
+            now,
+            tasks: tasks.clone(),
+            board: board.clone(),
+            backoff,
+            retries: RetryLog::default(),
+            standby,
+        };
         tasks.spawn(name, async move {
             let _ended = Ended(board);
             running.work(sink.as_mut()).await;
@@ -223,9 +232,10 @@ impl Running {
                 Err(error) => format!("cannot start: {error}"),
             };
             let wait = self.backoff.failed(&self.runner.random);
-            if self.backoff.complains(Instant::now()) {
-                tracing::warn!(sink = %self.runner.name, tree = %self.runner.tree, reason, retry_in = ?wait, "not running");
-            }
+            log_at!(
+                self.retries.failed(), sink = %self.runner.name, tree = %self.runner.tree, reason = redacted(&reason),
+                "not running"
+            );
             self.board.enter(Phase::Starting, Some(reason));
             tokio::select! { biased;
                 () = stop.cancelled() => return,
@@ -300,6 +310,7 @@ impl Running {
             return Ok(());
         }
         self.backoff.reset();
+        self.retries.succeeded();
         let ended = tokio::select! { biased;
             lost = self.keep(&mut lease, tenure.as_deref()) => Err(lost),
             never = serve_tenure(tenure.as_deref(), &handle, &self.board) => match never {},
@@ -311,7 +322,7 @@ impl Running {
             Err(lost) => {
                 // Changes in flight may have arrived; the present holder of the lease delivers them again.
                 if timeout(settings.pump.stop_budget, sink.close()).await.is_err() {
-                    tracing::warn!(sink = %name, "sink not closed in time");
+                    tracing::info!(sink = %name, "sink not closed in time");
                 }
                 return Err(format!("the lease was lost: {lost}"));
             }
@@ -348,7 +359,7 @@ impl Running {
 
     /// Periodically stores the position and renews the lease. Returns when the lease is lost.
     async fn keep(&self, lease: &mut Lease, tenure: Option<&SinkTenure>) -> Error {
-        let mut troubles = Backoff::new(BackoffSettings::default());
+        let retries = RetryLog::default();
         loop {
             let passed = self.board.passed_records();
             sleep(self.runner.settings.checkpoint_every).await;
@@ -365,13 +376,13 @@ impl Running {
                 Err(error) => Err(error.into()),
             };
             match kept {
-                Ok(()) => troubles.reset(),
+                Ok(()) => retries.succeeded(),
                 Err(error) if error.kind() == ErrorKind::Conflict || lease.is_stale() => return error,
                 Err(error) => {
-                    troubles.failed(&self.runner.random);
-                    if troubles.complains(Instant::now()) {
-                        tracing::warn!(sink = %self.runner.name, %error, "cannot store the position; retrying");
-                    }
+                    log_at!(
+                        retries.failed(), sink = %self.runner.name, %error,
+                        "cannot store the position; retrying"
+                    );
                 }
             }
         }
@@ -386,7 +397,7 @@ impl Running {
             tracing::warn!(
                 sink = %name,
                 %tree,
-                reason = lost.reason,
+                reason = redacted(&lost.reason),
                 "the position of the sink is lost; redelivering all data"
             );
         }

@@ -67,7 +67,7 @@ impl StreamListener {
                             return;
                         }
                         if failures == 1 {
-                            tracing::warn!(address, %error, "a transport cannot accept a connection; retrying");
+                            tracing::info!(address, %error, "a transport cannot accept a connection; retrying");
                         }
                         sleep(RETRY_PAUSE).await;
                         continue;

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::addresses::WebhookUrl;
 use super::service::{WebhookReply, WebhookService, WebhookWake};
 use crate::error::{Error, ErrorDetail, ErrorKind};
+use crate::logging::{RetryLog, log_at, redacted};
 use crate::tree::consumers::claims::MAX_FAILURES;
 use crate::tree::consumers::handle::{Consumer, ConsumerStream};
 use crate::tree::consumers::pending::{IN_A_ROW, Next};
@@ -35,6 +36,8 @@ pub(in crate::tree::consumers) struct WebhookTask {
     is_running: bool,
     /// The number of consecutive steps that could not read or write the tree, and the latest error.
     storage_errors: (u32, String),
+    storage_retries: RetryLog,
+    call_retries: RetryLog,
 }
 
 /// What the worker does after a step.
@@ -132,8 +135,12 @@ impl WebhookWorker {
     fn note_storage_error(&self, error: &Error) {
         let mut task = self.consumer.slot.webhook.lock();
         if task.storage_errors.0 == 0 {
-            tracing::warn!(consumer = %self.consumer.name, %error, "could not update a webhook consumer; will retry");
+            task.storage_retries.succeeded();
         }
+        log_at!(
+            task.storage_retries.failed(), consumer = %self.consumer.name, error = redacted(&error),
+            "could not update a webhook consumer; will retry"
+        );
         task.storage_errors = (task.storage_errors.0.saturating_add(1), error.to_string());
     }
 
@@ -284,9 +291,14 @@ impl WebhookWorker {
         record.webhook_error = shortened(reason);
         if self.store(&record, bytes).await? {
             consumer.tree.0.consumers.gauges.webhook_failures.inc();
+            let retries = &consumer.slot.webhook.lock().call_retries;
             if record.webhook_failures == 1 {
-                tracing::warn!(tree = consumer.tree(), consumer = %consumer.name, reason, "a webhook failed; will retry");
+                retries.succeeded();
             }
+            log_at!(
+                retries.failed(), tree = consumer.tree(), consumer = %consumer.name, reason = redacted(reason),
+                "a webhook failed; will retry"
+            );
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ use super::report::{ReapHold, ReapReport};
 use super::skipped_deletes::SkippedDeleteStore;
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SeedNumber};
+use crate::logging::redacted;
 use crate::tree::Tree;
 use crate::tree::merged::{CleanupRules, Outdated, Pipeline, Transaction};
 use crate::tree::replication::late_removals::LateRemovals;
@@ -486,7 +487,7 @@ impl Tree {
 
     fn log_failed_cleanup(&self, error: &Error) {
         let tree = &self.0.identity.tree;
-        tracing::warn!(%tree, %error, "cannot clean up merged values; the next collection tries again");
+        tracing::warn!(%tree, error = redacted(&error), "cannot clean up merged values; the next collection tries again");
     }
 }
 

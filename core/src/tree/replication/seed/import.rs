@@ -26,6 +26,7 @@ use super::survey::SeedSummary;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Lsn, PartitionId};
+use crate::logging::{RetryLog, log_at};
 use crate::record::merged::is_merged_key;
 use crate::tree::replication::partners::EarlierSeeds;
 use crate::tree::snapshot::{
@@ -276,12 +277,16 @@ impl Tree {
 
     /// Marks the pending seed as complete. The snapshot already exists, so this retries until it succeeds.
     async fn settle(&self) -> Result<(), Error> {
+        let retries = RetryLog::default();
         loop {
             match self.0.seeds.change(SeedRecord::settle).await {
                 Ok(()) => return Ok(()),
                 Err(error) if error.is_shutting_down() => return Err(error),
                 Err(error) => {
-                    tracing::warn!(tree = %self.0.identity.tree, %error, "cannot complete a seed; retrying");
+                    log_at!(
+                        retries.failed(), tree = %self.0.identity.tree, %error,
+                        "cannot complete a seed; retrying"
+                    );
                     tokio::time::sleep(PAUSE).await;
                 }
             }
@@ -395,6 +400,7 @@ impl Tree {
         reservation: &mut SeedReservation,
     ) -> Result<u64, Error> {
         let (mut join, mut changed) = (Join::new(file, &self.interest()), 0);
+        let retries = RetryLog::default();
         loop {
             let (applied, rules) = (self.0.applied.clone(), rules.clone());
             let (most, spills) = (self.0.limits.snapshot_chunk_bytes, self.0.limits.values_on_disk);
@@ -417,7 +423,7 @@ impl Tree {
                 }
                 // The import cannot be undone, and merging a row twice is harmless, so start over.
                 Err(fault) => {
-                    tracing::warn!(tree = %self.0.identity.tree, %fault, "cannot read a seed; retrying");
+                    log_at!(retries.failed(), tree = %self.0.identity.tree, %fault, "cannot read a seed; retrying");
                     tokio::time::sleep(PAUSE).await;
                     join = Join::new(file, &self.interest());
                 }

@@ -77,7 +77,7 @@ impl Tree {
         let Some(first) = owed.first() else { return Ok(()) };
         let lack = self.lack(giver, first, self.0.clock.wall_millis());
         if new {
-            tracing::warn!(
+            tracing::info!(
                 tree = %self.0.identity.tree,
                 giver = lack.giver,
                 origin = lack.origin,
@@ -169,7 +169,7 @@ impl Tree {
             let wanted = self.0.seeds.let_return(cluster.tag(), &covered).await?;
             self.remove_open_span(cluster).await?;
             if wanted {
-                tracing::warn!(
+                tracing::info!(
                     tree = %self.0.identity.tree,
                     %cluster,
                     "requesting a seed, because writes that the returning site made before it was sealed may be missing"

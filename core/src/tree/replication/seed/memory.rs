@@ -18,6 +18,7 @@ use super::rules::{MergeChoice, MergeRules};
 use super::staging::ROOM_LEFT;
 use crate::error::{Error, StorageError, StorageErrorKind};
 use crate::limits::MemoryBound;
+use crate::logging::{RetryLog, log_at};
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
@@ -168,10 +169,14 @@ impl Tree {
 
     /// Waits until there is memory for the next rows. The merge cannot be undone, so this retries until it succeeds.
     pub(super) async fn make_room_for_rows(&self) -> Result<(), Error> {
+        let retries = RetryLog::default();
         loop {
             match self.await_value_room().await {
                 Err(error) if !error.is_shutting_down() => {
-                    tracing::warn!(tree = %self.0.identity.tree, %error, "cannot store the values of a seed; retrying");
+                    log_at!(
+                        retries.failed(), tree = %self.0.identity.tree, %error,
+                        "cannot store the values of a seed; retrying"
+                    );
                     let stop = self.0.tasks.stop_token();
                     stop.run_until_cancelled(tokio::time::sleep(PAUSE))
                         .await

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::bounds::{KeyIndex, Lookup, key_numbers};
 use super::registry::KeyStreams;
 use crate::error::Error;
+use crate::logging::redacted;
 use crate::opaque::Opaque;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::streams::catalog::StreamCatalog;
@@ -92,7 +93,9 @@ async fn watch(tree: Weak<Opaque<TreeInner>>) {
                 Ok(true) => {}
                 Ok(false) => key_streams.release(&index),
                 // Health already reports a log that takes no writes. The next pass tries again.
-                Err(error) => tracing::debug!(%error, "cannot record the progress of a key stream"),
+                Err(error) => {
+                    tracing::debug!(error = redacted(&error), "cannot record the progress of a key stream");
+                }
             }
             tokio::task::yield_now().await;
         }

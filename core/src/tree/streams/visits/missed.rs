@@ -11,6 +11,7 @@ use tokio::sync::Notify;
 
 use super::early_expiry::DeletionWatch;
 use crate::error::Error;
+use crate::logging::redacted;
 use crate::meta::{MetaChange, MetaStore};
 use crate::tree::handle::Tree;
 use crate::tree::streams::expiring::start_upkeep;
@@ -137,7 +138,7 @@ impl VisitList {
             Some(known) if known.end_ms() >= visit.end_ms() => return false,
             Some(known) => !known.ends_near(&visit),
             None => {
-                tracing::warn!(stream = %visit.path, "too many failed renewals of streams; further ones are not retried");
+                tracing::warn!("too many failed renewals of streams; further ones are not retried");
                 true
             }
         };
@@ -208,10 +209,10 @@ impl MissedVisits {
         Ok(())
     }
 
-    /// Records a failed visit like [`add`](Self::add). Warns unless earlier ones are still waiting.
+    /// Records a failed visit like [`add`](Self::add). Logs it unless earlier ones are still waiting.
     pub(super) fn note(&self, visit: MissedVisit, error: &Error, deletion: &DeletionWatch) {
         if self.list.lock().by_path.is_empty() {
-            tracing::warn!(stream = %visit.path, %error, "could not renew a stream's time to live; will retry");
+            tracing::info!(error = redacted(error), "could not renew a stream's time to live; will retry");
         }
         self.add(visit, deletion);
     }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::error::Error;
+use crate::logging::redacted;
 use crate::tree::handle::Tree;
 use crate::tree::streams::Stream;
 use crate::tree::streams::records::StreamState;
@@ -57,7 +58,10 @@ impl Stream {
     /// On the home, renews the stream as of its newest checkpoint. After a failure, the checkpoint still keeps the stream.
     pub(in crate::tree::streams) async fn renew_from_checkpoints(&self) {
         if let Err(error) = self.store_consumed_time().boxed().await {
-            tracing::debug!(stream = %self.path, %error, "could not renew a stream for its consumers; will retry");
+            tracing::debug!(
+                error = redacted(error),
+                "could not renew a stream for its consumers; will retry"
+            );
         }
     }
 

@@ -14,6 +14,7 @@ use tidewire_applier::RefusalCause;
 use tidewire_core::cursors::Consumer;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
+use tidewire_core::logging::log_at;
 use tidewire_core::meta::MetaChange;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{LogView, SeedWish, Tree};
@@ -179,7 +180,7 @@ impl Cluster {
         if self.0.restored.reason.lock().is_none() {
             return;
         }
-        tracing::warn!(
+        tracing::info!(
             "this site was restored from a backup and accepts no writes until it has heard from its peers"
         );
         let (inner, mut rounds) = (std::sync::Arc::downgrade(&self.0), self.0.tasks.background_loop(LOOK));
@@ -190,9 +191,9 @@ impl Cluster {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 match cluster.look_who_is_missing(&mut seeded, &mut retries, &mut seals).await {
                     Ok(true) => return,
-                    Ok(false) => {}
+                    Ok(false) => rounds.succeeded(),
                     Err(error) => {
-                        tracing::warn!(%error, "cannot catch up after the restore; retrying")
+                        log_at!(rounds.log_level(), %error, "cannot catch up after the restore; retrying")
                     }
                 }
                 drop(cluster);

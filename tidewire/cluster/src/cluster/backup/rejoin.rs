@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tidewire_applier::parse_known_incarnation;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
 use tidewire_core::small_map::SmallMap;
@@ -85,7 +86,10 @@ impl Cluster {
         self.look_if_restored().await?;
         for (settings, incarnation) in lost {
             self.clear_closed_tree(settings).await?;
-            tracing::warn!(tree = settings.name, %incarnation, "rejoining; writes that no peer has received are lost");
+            tracing::info!(
+                tree = settings.name, %incarnation,
+                "rejoining; writes that no peer has received are lost"
+            );
             self.0.rejoin.incarnations.lock().insert(settings.name.clone(), incarnation);
         }
         Ok(())
@@ -142,7 +146,8 @@ impl Cluster {
             );
             return Err(Error::new(ErrorKind::Refused, message));
         }
-        let (interruption, mut logged) = (self.0.tree_metrics.replay_monitor().interruption(), String::new());
+        let (interruption, retries) =
+            (self.0.tree_metrics.replay_monitor().interruption(), RetryLog::default());
         loop {
             let linked = peers.iter().filter(|peer| peer.mailbox.is_none());
             let calls: Vec<_> = linked.map(|peer| self.ask_peer(settings, peer)).collect();
@@ -172,10 +177,7 @@ impl Cluster {
                 );
                 return Err(Error::new(ErrorKind::Refused, message));
             }
-            if reason != logged {
-                tracing::warn!(%tree, reason, "waiting for a peer in order to rejoin");
-                logged = reason;
-            }
+            log_at!(retries.failed(), %tree, reason, "waiting for a peer in order to rejoin");
             tokio::select! { biased;
                 () = interruption.cancelled() => return Err(Error::shutting_down()),
                 () = sleep(RETRY) => {}

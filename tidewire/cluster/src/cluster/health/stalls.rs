@@ -15,6 +15,7 @@ use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::link_status::link_subject;
+use crate::cluster::peers::outages::PeerOutages;
 use crate::cluster::sinks::status::sink_letters_problem;
 use crate::record_text::records;
 use crate::status::{
@@ -54,10 +55,13 @@ impl Cluster {
         self.watch_rolled_back_items();
         let (inner, clock) = (Arc::downgrade(&self.0), self.0.clock.clone());
         let sampling = async move {
+            let mut outages = PeerOutages::default();
             loop {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let links = cluster.0.links.status();
+                outages.observe(&links);
+                cluster.0.links.retry_created_trees(&links);
                 cluster.report_links(&links);
                 cluster.0.links.report_mailbox_delays();
                 cluster.release_unneeded_seeds(&links);

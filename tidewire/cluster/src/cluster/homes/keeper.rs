@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, OriginTag};
+use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::{Tree, TreeHome};
 use tokio::time::{Instant, timeout};
@@ -46,6 +47,7 @@ pub(super) struct KeeperState {
     has_named_home: bool,
     /// Why the last round failed.
     pub(super) failure: Option<Error>,
+    retries: RetryLog,
     /// Since when the home has been waiting, or the sites have disagreed about it.
     pub(super) unsettled_since: Option<Instant>,
 }
@@ -150,8 +152,13 @@ impl HomeKeeper {
             let failure = advanced.and(self.publish(cluster)).err();
             let is_settled = self.findings(cluster, &others).is_empty();
             let mut state = self.state.lock();
-            if let Some(error) = failure.as_ref().filter(|_| state.failure.is_none()) {
-                tracing::warn!(tree = %self.tree.identity().tree, %error, "cannot update the home of a tree; retrying");
+            if let Some(error) = &failure {
+                log_at!(
+                    state.retries.failed(), tree = %self.tree.identity().tree, %error,
+                    "cannot update the home of a tree; retrying"
+                );
+            } else {
+                state.retries.succeeded();
             }
             state.failure = failure;
             state.unsettled_since = (!is_settled).then(|| state.unsettled_since.unwrap_or_else(Instant::now));

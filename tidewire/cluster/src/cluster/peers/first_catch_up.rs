@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tidewire_applier::{Applier, RefusalCause};
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::logging::log_at;
 use tidewire_core::meta::MetaChange;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
@@ -141,15 +142,16 @@ impl Cluster {
         let (inner, began) = (Arc::downgrade(&self.0), Instant::now());
         let mut rounds = self.0.tasks.background_loop(CHECK_EVERY.0);
         self.0.tasks.spawn("first catch-up", async move {
-            let mut has_failed = false;
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 match cluster.update_marker().await {
                     Ok(true) => return,
-                    Err(error) if !has_failed => {
-                        has_failed = true;
-                        tracing::warn!(%error, "cannot store that the new site has caught up; retrying");
+                    Err(error) => {
+                        log_at!(
+                            rounds.log_level(), %error,
+                            "cannot store that the new site has caught up; retrying"
+                        );
                     }
-                    Ok(false) | Err(_) => {}
+                    Ok(false) => rounds.succeeded(),
                 }
                 rounds.set_interval((began.elapsed() / 50).clamp(CHECK_EVERY.0, CHECK_EVERY.1));
             }
@@ -183,7 +185,7 @@ impl Cluster {
         }
         self.mark_appliers();
         if was_new && !is_complete {
-            tracing::warn!(
+            tracing::info!(
                 peers = names,
                 "the new site is ready without having caught up with unreachable peers"
             );

@@ -8,6 +8,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::sink::PumpSettings;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_shipper::{RateLimit, Settings};
@@ -45,6 +46,8 @@ impl FlowControl {
             readable: peer.readable_keys(tree),
             rate: self.rate(id, peer.rate_limit.get()),
             canary: self.latency_probes.lock().get(tree.as_str()).copied(),
+            // `PeerOutages` warns once for all trees.
+            pump: PumpSettings { caller_warns: true, ..Settings::default().pump },
             ..Settings::default()
         }
     }

@@ -69,7 +69,7 @@ impl Links {
         self.end_shippers(id).await;
         let freed = self.release_all(id).await?;
         self.withdraw_seeds().await?;
-        tracing::warn!(peer = %id, bytes = freed,
+        tracing::info!(peer = %id, bytes = freed,
             "site sealed; no log is retained for it, and its writes are refused until it is resumed");
         Ok(freed)
     }

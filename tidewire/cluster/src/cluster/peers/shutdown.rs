@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tidewire_core::logging::RetryLog;
 use tidewire_shipper::ShipperState;
 
 use super::links::Links;
@@ -37,7 +38,7 @@ impl Links {
         }
         for enrolled in self.enrolled() {
             enrolled.applier.stop();
-            flush(&enrolled.tree.identity().tree, &enrolled.cursors).await;
+            flush(&enrolled.tree.identity().tree, &enrolled.cursors, &RetryLog::default()).await;
         }
     }
 }

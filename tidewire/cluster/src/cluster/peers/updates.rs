@@ -360,7 +360,7 @@ impl Links {
     pub(super) async fn let_in(&self, id: &ClusterId) -> Result<(), Error> {
         let Some(entry) = self.entry(id) else { return Ok(()) };
         let Some(peer) = entry.active() else {
-            tracing::warn!(peer = %id,
+            tracing::info!(peer = %id,
                 "the peer is sealed or its stored settings are invalid; nothing is replicated with it");
             return Ok(());
         };
@@ -406,7 +406,7 @@ impl Links {
             let from = tree.seed_wish().and_then(|wish| wish.from);
             if let Some(from) = from.filter(|from| !gives(from)) {
                 tree.withdraw_seed(&from).await?;
-                tracing::warn!(tree = %name, peer = %from, "no longer waiting for a snapshot from this peer");
+                tracing::info!(tree = %name, peer = %from, "no longer waiting for a snapshot from this peer");
             }
         }
         Ok(())

@@ -14,6 +14,7 @@ use tidewire_applier::LevellingRequest;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::latest::{Follower, Latest};
+use tidewire_core::logging::redacted;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep};
@@ -213,7 +214,7 @@ impl Cluster {
                 let problem = causes::STEP_FAILING
                     .problem(ProblemSubject::site(), &[("retirement", &"a retirement"), ("error", &error)]);
                 if !self.0.retirements.state.lock().health_problems.contains(&problem) {
-                    tracing::warn!(%error, "a step of a retirement failed; retrying");
+                    tracing::warn!(error = redacted(&error), "a step of a retirement failed; retrying");
                 }
                 problems.push(problem);
                 true
@@ -288,7 +289,7 @@ impl Cluster {
         for NoticeRecord { notice: Notice { site, by, number, heir, retires, .. }, .. } in &records {
             self.0.retirements.state.lock().positions.remove(site);
             if *retires {
-                tracing::warn!(%site, %by, %heir, number, "a site is retired; its links are refused from now on");
+                tracing::info!(%site, %by, %heir, number, "a site is retired; its links are refused from now on");
             } else {
                 tracing::info!(%site, %by, number, "a site is readmitted");
             }

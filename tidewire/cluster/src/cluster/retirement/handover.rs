@@ -3,6 +3,7 @@
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::logging::redacted;
 use tidewire_core::tree::Tree;
 
 use super::driver::Retirements;
@@ -153,7 +154,7 @@ impl Retirements {
         problems.retain(|(site, tree), _| site != lost || failures.iter().any(|(failed, _)| failed == tree));
         for (tree, error) in failures {
             if problems.insert((lost.clone(), tree.clone()), error.to_string()).is_none() {
-                tracing::warn!(%tree, %lost, %error, "cannot take over from a retired site; retrying");
+                tracing::warn!(%tree, %lost, error = redacted(&error), "cannot take over from a retired site; retrying");
             }
         }
     }

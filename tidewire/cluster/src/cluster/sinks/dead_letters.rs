@@ -61,7 +61,7 @@ impl Cluster {
             }
             LetterAction::Drop(dot) => {
                 self.drop_dead_letter(tree, name, find(&dot)?).await?;
-                tracing::warn!(
+                tracing::info!(
                     tree,
                     sink = name,
                     dot,

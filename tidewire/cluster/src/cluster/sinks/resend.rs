@@ -67,7 +67,7 @@ impl Cluster {
                 return Err(Error::new(ErrorKind::Conflict, said));
             };
             handle.skip(&refused).await?;
-            tracing::warn!(
+            tracing::info!(
                 tree,
                 sink = name,
                 dot,

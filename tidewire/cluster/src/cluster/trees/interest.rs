@@ -221,7 +221,10 @@ impl Cluster {
     pub(in crate::cluster) fn watch_pending_interest(&self, name: &TreeName) {
         let Some(settings) = self.0.pending_interests.settings(name) else { return };
         let Ok(wanted) = settings.interest() else { return };
-        tracing::warn!(tree = %name, %wanted, "the new interest waits until other sites have the keys that it removes");
+        tracing::info!(
+            tree = %name, %wanted,
+            "the new interest waits until other sites have the keys that it removes"
+        );
         let (inner, name) = (Arc::downgrade(&self.0), name.clone());
         let mut search = CopySearch::new(wanted, self.0.clock.last());
         let (first, longest) = CHECK_PAUSES;

@@ -215,7 +215,7 @@ impl Standby {
         }
         suspicion.note_attempt();
         let (sink, tree, owner) = (&owned.name, &owned.tree, &owner.site);
-        tracing::warn!(%sink, %tree, %owner, "the owner of the sink is silent; taking over");
+        tracing::info!(%sink, %tree, %owner, "the owner of the sink is silent; taking over");
         owned.become_owner().await.map(|_| OwnerWatch::OwnerChanged)
     }
 

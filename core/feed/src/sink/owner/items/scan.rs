@@ -129,7 +129,7 @@ impl<'t> ItemCheck<'t> {
         let (OwnedSink { name, tree, .. }, Some(gap)) = (self.owned, gap) else { return Ok(()) };
         if self.owned.state.lock().items.accepted.is_some_and(|accepted| seed <= accepted) {
             if !has_begun {
-                tracing::warn!(sink = %name, %tree, gap, "continuing as accepted; items may be missing");
+                tracing::info!(sink = %name, %tree, gap, "continuing as accepted; items may be missing");
             }
             return Ok(());
         }
