@@ -1,6 +1,7 @@
 //! [`Site`]: one simulated cluster that can be killed and started again.
 
 mod backups;
+mod declared_keys;
 pub(crate) mod mailboxes;
 pub(crate) mod unchecked_links;
 
@@ -14,11 +15,12 @@ use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
-use tidewire_core::meta::{FaultyMeta, MemMeta, MetaStore};
+use tidewire_core::meta::{FaultyMeta, MemMeta};
 use tidewire_core::random::Random;
 use tidewire_core::transport::{MemNetwork, Transport};
 use tidewire_core::wal::LogSource;
 
+use self::declared_keys::KeyCheck;
 use self::unchecked_links::UNCHECKED_SITE;
 use crate::arrivals::{Arrivals, CutTrees};
 use crate::clock::SimClock;
@@ -46,6 +48,7 @@ pub struct Site {
     pub faults: DiskFaults,
     disk: MemDisk,
     meta: MemMeta,
+    key_check: KeyCheck,
     /// The metadata store of the current run, if the site was asked for one with faults.
     faulty_meta: Option<FaultyMeta>,
     log_provider: Option<Arc<dyn LogSource>>,
@@ -79,6 +82,7 @@ impl Site {
             clock,
             disk: MemDisk::new(),
             meta: MemMeta::new(),
+            key_check: KeyCheck::default(),
             faulty_meta: None,
             log_provider: None,
             transport_wrapper: Box::new(|transport| transport),
@@ -215,7 +219,7 @@ impl Site {
     /// When it cannot open its files.
     pub async fn start(&mut self) -> Result<(), Error> {
         assert!(self.cluster.is_none(), "a site runs once");
-        let (arrivals, mut meta) = (Arrivals::default(), Arc::new(self.meta.clone()) as Arc<dyn MetaStore>);
+        let (arrivals, mut meta) = (Arrivals::default(), self.key_check.watch(self.meta.clone()));
         if let Some(faulty) = &mut self.faulty_meta {
             *faulty = FaultyMeta::new(meta);
             meta = Arc::new(faulty.clone());

@@ -21,7 +21,7 @@ use std::time::Duration;
 use bytes::{Buf as _, BufMut as _, Bytes};
 use parking_lot::Mutex;
 use tidewire_core::id::OriginTag;
-use tidewire_core::reports::ReportBoard;
+use tidewire_core::reports::{ReportBoard, attachments};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Change, LogView, TreeIdentity};
 use tokio::time::Instant;
@@ -35,9 +35,9 @@ const SAMPLE_BYTES: usize = 1 << 20;
 const KEY_OVERHEAD: usize = 96;
 
 /// The attachment of a site's report. `docs/internals/format.md` specifies the encoding.
-const ATTACHMENT: &str = "lineage";
+const ATTACHMENT: &str = attachments::LINEAGE.name;
 /// The sizes of one source's tables and keys in the attachment, which every report repeats.
-const REPORTED_TABLE_BYTES: usize = 32 << 10;
+const REPORTED_TABLE_BYTES: usize = attachments::LINEAGE.budget - REPORTED_KEY_BYTES;
 const REPORTED_KEY_BYTES: usize = 4 << 10;
 /// The shortest time between two updates of the attachment.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);

@@ -11,6 +11,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Latest;
 use tidewire_core::limits::Limits;
 use tidewire_core::record::Mutation;
+use tidewire_core::reports::attachments;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{SourceKeys, SourceWrite, Tree};
 
@@ -19,7 +20,7 @@ use crate::record::SiteRecord;
 
 /// The name of the attachment to a site's report. It has a line for each source, with fields separated by tabs: the
 /// name, and the epoch and site of the highest claim if there is one.
-const ATTACHMENT: &str = "sources";
+const ATTACHMENT: &str = attachments::SOURCES.name;
 
 /// Runs the sources of one tree. Create one for each tree. Clones refer to the same host.
 #[derive(Clone, Debug)]

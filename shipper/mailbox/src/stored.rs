@@ -1,24 +1,13 @@
-//! The keys of senders and receivers in the metadata store, and how a new series of messages is chosen.
+//! The state of senders and receivers in the metadata store, and how a new series of messages is chosen.
 
 use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::random::Random;
 
 use crate::receiver::StoredReceiver;
 use crate::sender::StoredSender;
-
-/// The keys of [`StoredSender`] and [`StoredReceiver`], after the prefix of the tree and the peer.
-pub(crate) const SENDER_KEY: &str = "sender";
-pub(crate) const RECEIVER_KEY: &str = "receiver";
-/// The key of the first series that the sender began after the current restore.
-pub(crate) const RESTORED_KEY: &str = "restored";
-
-/// Returns the prefix of all keys for one tree and peer.
-pub(crate) fn prefix(tree: &TreeName, peer: &ClusterId) -> String {
-    format!("mailbox/{tree}/{peer}/")
-}
 
 /// Reads a stored value. A missing or unreadable one counts as the default. That forgets kept bundles, forks and
 /// deleted trees, so a site first reports the [`damaged_keys`].
@@ -36,17 +25,14 @@ pub(crate) async fn load<M: Message + Default>(meta: &dyn MetaStore, key: &str) 
 /// Fails if the metadata store cannot be read.
 #[doc(hidden)]
 pub async fn damaged_keys(meta: &dyn MetaStore, tree: &TreeName) -> Result<Vec<String>, Error> {
-    let mut entries = meta.list(&format!("mailbox/{tree}/")).await?;
+    let mut entries = meta.list(&keys::MAILBOX_SENDER.of(tree)).await?;
     entries.retain(|(key, value)| is_damaged(key, value));
     Ok(entries.into_iter().map(|(key, _)| key).collect())
 }
 
 fn is_damaged(key: &str, value: &[u8]) -> bool {
-    match key.rsplit('/').next() {
-        Some(SENDER_KEY) => StoredSender::decode(value).is_err(),
-        Some(RECEIVER_KEY) => StoredReceiver::decode(value).is_err(),
-        _ => false,
-    }
+    (keys::MAILBOX_SENDER.contains(key) && StoredSender::decode(value).is_err())
+        || (keys::MAILBOX_RECEIVER.contains(key) && StoredReceiver::decode(value).is_err())
 }
 
 /// Returns a series above `last`.
@@ -66,16 +52,20 @@ pub(crate) fn next_series(last: u64, now_ms: u64, random: &Random) -> u64 {
 /// # Errors
 /// Fails if the metadata store cannot be read or written.
 pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&ClusterId>) -> Result<(), Error> {
-    let prefix = peer.map_or_else(|| format!("mailbox/{tree}/"), |peer| prefix(tree, peer));
+    let prefix = keys::MAILBOX_SENDER.of(tree) + &peer.map(|peer| format!("{peer}/")).unwrap_or_default();
     let mut changes = Vec::new();
     for (key, value) in meta.list(&prefix).await? {
         // A new tree of this name could not recognize the old messages, so it has to find and report the damage.
         if peer.is_none() && is_damaged(&key, &value) {
             continue;
         }
-        let remains = match key.rsplit('/').next().filter(|_| peer.is_none()) {
-            Some(SENDER_KEY) => StoredSender::decode(value).ok().map(|old| old.deleted().encode_to_vec()),
-            Some(RECEIVER_KEY) => StoredReceiver::decode(value).ok().map(|old| old.deleted().encode_to_vec()),
+        let remains = match peer {
+            None if keys::MAILBOX_SENDER.contains(&key) => {
+                StoredSender::decode(value).ok().map(|old| old.deleted().encode_to_vec())
+            }
+            None if keys::MAILBOX_RECEIVER.contains(&key) => {
+                StoredReceiver::decode(value).ok().map(|old| old.deleted().encode_to_vec())
+            }
             _ => None,
         };
         changes.push(match remains {
@@ -95,7 +85,7 @@ pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&Cluster
 /// Fails if the metadata store cannot be read.
 #[doc(hidden)]
 pub async fn was_used(meta: &dyn MetaStore) -> Result<bool, Error> {
-    Ok(!meta.list("mailbox/").await?.is_empty())
+    Ok(!meta.list(keys::MAILBOX_SENDER.prefix()).await?.is_empty())
 }
 
 /// Makes all senders wait for receipts that are newer than now. Call it at the first start after a restore from a backup,
@@ -105,9 +95,9 @@ pub async fn was_used(meta: &dyn MetaStore) -> Result<bool, Error> {
 /// Fails if the metadata store cannot be read or written.
 #[doc(hidden)]
 pub async fn begin_restore(meta: &dyn MetaStore) -> Result<(), Error> {
-    let keys = meta.list("mailbox/").await?.into_iter().map(|(key, _)| key);
+    let keys = meta.list(keys::MAILBOX_SENDER.prefix()).await?.into_iter().map(|(key, _)| key);
     let earlier: Vec<_> =
-        keys.filter(|key| key.rsplit('/').next() == Some(RESTORED_KEY)).map(MetaChange::delete).collect();
+        keys.filter(|key| keys::MAILBOX_RESTORED.contains(key)).map(MetaChange::delete).collect();
     if !earlier.is_empty() {
         meta.commit(earlier).await?;
     }
@@ -124,7 +114,7 @@ pub async fn dismiss_kept_bundles(
     tree: &TreeName,
     peer: &ClusterId,
 ) -> Result<(), Error> {
-    let key = format!("{}{RECEIVER_KEY}", prefix(tree, peer));
+    let key = keys::MAILBOX_RECEIVER.of_pair(tree, peer);
     let mut stored: StoredReceiver = load(meta, &key).await?;
     if stored.dismiss_kept_bundles() {
         meta.commit(vec![MetaChange::put(key, stored.encode_to_vec())]).await?;

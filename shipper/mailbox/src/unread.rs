@@ -3,6 +3,7 @@
 use tidewire_core::causal::Watermarks;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::meta::keys;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 
@@ -12,7 +13,7 @@ use crate::marks::{lacking, only};
 use crate::offload::offload;
 use crate::peer::MailboxPeer;
 use crate::receiver::StoredReceiver;
-use crate::stored::{self, RECEIVER_KEY};
+use crate::stored;
 
 /// The number of bundles of each tree that one search reads.
 const READS_PER_SEARCH: usize = 64;
@@ -89,7 +90,7 @@ impl UnreadMail {
         held: Option<&Watermarks>,
     ) -> Result<bool, Error> {
         let Some(inbox) = &peer.inbox else { return Ok(false) };
-        let key = format!("{}{RECEIVER_KEY}", stored::prefix(tree, &peer.peer));
+        let key = keys::MAILBOX_RECEIVER.of_pair(tree, &peer.peer);
         let settled = stored::load::<StoredReceiver>(peer.meta.as_ref(), &key).await?.last_settled();
         let start = self.resume_at.get(tree).copied().unwrap_or_default().max(settled.next());
         let (from, to, channel) = (peer.peer.clone(), me.clone(), Channel::bundles(tree));

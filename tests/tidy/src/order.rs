@@ -89,7 +89,6 @@ const CLUSTER: Building = Building {
     floors: &[
         "findings",
         "meta_store",
-        "start_markers",
         "reloaded",
         "owned_work",
         "log_maintenance",

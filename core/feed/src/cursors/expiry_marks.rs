@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::error::{Error, ErrorKind};
 use crate::id::TreeName;
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 
 /// The stored expiry marks of one tree's sinks, in milliseconds since 1970.
 ///
@@ -22,7 +22,7 @@ pub struct ExpiryMarks {
 
 impl ExpiryMarks {
     pub(super) async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<Self, Error> {
-        let (prefix, mut marks) = (format!("expiry/{tree}/"), BTreeMap::new());
+        let (prefix, mut marks) = (keys::EXPIRY.of(tree), BTreeMap::new());
         for (key, value) in meta.list(&prefix).await? {
             let mark = std::str::from_utf8(&value).ok().and_then(|text| text.parse().ok());
             let mark = mark.ok_or_else(|| {

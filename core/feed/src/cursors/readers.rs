@@ -18,7 +18,7 @@ use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{Incarnation, ReaderName, TreeName};
 use crate::limits::MAX_KEY_BYTES;
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::units::HumanDuration;
 
 /// The prefix of a reader's name among the consumers of a log.
@@ -155,7 +155,7 @@ impl Readers {
         tree: &TreeName,
         registry: Arc<Registry>,
     ) -> Result<Self, Error> {
-        let (prefix, mut known) = (format!("reader/{tree}/"), BTreeMap::new());
+        let (prefix, mut known) = (keys::READER.of(tree), BTreeMap::new());
         let cursors: BTreeMap<String, Option<Cursor>> = registry.stored().into_iter().collect();
         let mut lost = Vec::new();
         for (key, value) in meta.list(&prefix).await? {

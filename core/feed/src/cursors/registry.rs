@@ -16,7 +16,7 @@ use super::stored_sink::StoredSink;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{Incarnation, Lsn, SeedNumber, SinkName, TreeName};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 
 /// The prefix of a sink's name among the consumers of a log.
 pub const SINK: &str = "sink ";
@@ -114,7 +114,7 @@ impl Registry {
     /// # Errors
     /// Fails if the metadata store cannot be read or contains an invalid position. The log must not be trimmed then.
     pub async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<Self, Error> {
-        let (prefix, filled_prefix) = (format!("cursor/{tree}/"), format!("seeded/{tree}/"));
+        let (prefix, filled_prefix) = (keys::CURSOR.of(tree), keys::SEEDED.of(tree));
         let stored = read(meta.as_ref(), &prefix).await?;
         let mut consumers: BTreeMap<_, _> = stored
             .into_iter()
@@ -129,7 +129,7 @@ impl Registry {
                 position.filled = SeedNumber::new(number);
             }
         }
-        let sinks_prefix = format!("destination/{tree}/");
+        let sinks_prefix = keys::DESTINATION.of(tree);
         let sinks = Mutex::new(StoredSink::read(meta.as_ref(), &sinks_prefix).await?);
         let consumers = Mutex::new(consumers);
         let (reported, pass) = (Notify::new(), tokio::sync::Mutex::default());

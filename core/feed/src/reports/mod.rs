@@ -8,6 +8,8 @@
 //! Reports are kept only in memory. A site makes a new one when it has applied writes or an attachment has changed, but
 //! not when a heartbeat raises its frontier, so idle sites exchange none.
 
+#[doc(hidden)]
+pub mod attachments;
 mod board;
 mod narrowing;
 mod neighbors;

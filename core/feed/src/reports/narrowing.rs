@@ -2,8 +2,9 @@
 
 use super::report::SiteReport;
 use crate::record::Interest;
+use crate::reports::attachments;
 
-pub(super) const ATTACHMENT: &str = "interest";
+pub(super) const ATTACHMENT: &str = attachments::INTEREST.name;
 
 /// The attachment. It is absent while no site is narrowing its interest.
 #[derive(Clone, PartialEq, Eq, prost::Message)]

@@ -12,11 +12,12 @@ use bytes::Bytes;
 
 use super::report::SiteReport;
 use crate::id::{ClusterId, OriginTag};
+use crate::reports::attachments;
 use crate::small_map::SmallMap;
 
 /// The name of the attachment. Each neighbor takes its tag in little-endian order, and one byte that is 1 if it
 /// acknowledges.
-pub(super) const ATTACHMENT: &str = "neighbors";
+pub(super) const ATTACHMENT: &str = attachments::NEIGHBORS.name;
 /// The longest time for which a site holds back its own progress, in seconds.
 const MAX_DELAY_SECONDS: usize = 10;
 

@@ -11,7 +11,7 @@ use crate::dead_letters::LetterStore;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor};
 use crate::id::{Dot, Hlc, Incarnation, Lsn, OriginTag, SinkName, TreeName, Version};
-use crate::meta::MetaStore;
+use crate::meta::{MetaStore, keys};
 
 /// The dead letters of one sink. The sink skips these records when it reads the log.
 #[derive(Debug)]
@@ -34,7 +34,8 @@ impl DeadLetters {
         sink: &SinkName,
         most_bytes: u64,
     ) -> Result<Self, Error> {
-        let (store, all) = LetterStore::open(meta, format!("dead/{tree}/{sink}/"), most_bytes).await?;
+        let (store, all) =
+            LetterStore::open(meta, keys::SINK_DEAD_LETTER.of_pair(tree, sink), most_bytes).await?;
         let mut held = BTreeMap::new();
         for (name, value) in all {
             let at: Cursor = name.parse().map_err(|_| store.damaged(&name))?;

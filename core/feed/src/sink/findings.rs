@@ -24,7 +24,7 @@ use crate::contract::{ChangeView, ResolvedMark};
 use crate::error::Error;
 use crate::feed::{Batch, StateRow};
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName, Version};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 
 /// How long a late write is reported. Nothing in the site needs a repair, so the report ends by itself.
 const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
@@ -34,7 +34,7 @@ const UNREQUESTED_MARKS: &str = "unrequested_marks";
 /// Returns the metadata key of what a sink's marks have promised, which must be deleted when the sink is removed.
 #[doc(hidden)]
 pub fn stored_promise_key(tree: &TreeName, sink: &SinkName) -> String {
-    format!("sink-gaps/{tree}/{sink}/marks")
+    keys::SINK_MARKS.of_pair(tree, sink)
 }
 
 /// What the marks of a sink have promised so far, as of a position in this log.

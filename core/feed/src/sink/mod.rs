@@ -49,17 +49,13 @@ pub use owner::SinkSharing;
 #[doc(hidden)]
 pub use owner::corrections::DropListener;
 #[doc(hidden)]
-pub use owner::doubts::stored_doubts_key;
-#[doc(hidden)]
 pub use owner::failover::failover_refusal;
 #[doc(hidden)]
-pub use owner::failover::stoppage::{Stoppage, stored_stoppage_key};
+pub use owner::failover::stoppage::Stoppage;
 #[doc(hidden)]
 pub use owner::host::SinkHost;
 #[doc(hidden)]
 pub use owner::items::contract::{ScanBounds, SettledTree, StreamItems};
-#[doc(hidden)]
-pub use owner::owned_sink::{last_delivery_key, stored_owner_key};
 #[doc(hidden)]
 pub use owner::ownership::SinkReport;
 pub use owner::ownership::{OwnerRecord, OwnerStatus, Ownership, SinkOwner, SinkRole};
@@ -79,7 +75,7 @@ pub use retry_signal::RetrySignal;
 pub use runner::handle::SinkHandle;
 pub use runner::lease::{Lease, Leases, Others};
 #[doc(hidden)]
-pub use runner::restored_log::{restored_key, restored_sinks};
+pub use runner::restored_log::restored_sinks;
 pub use runner::status::{SinkState, SinkStatus};
 pub use runner::{SinkRunner, SinkSettings};
 pub use stateful::StatefulSink;

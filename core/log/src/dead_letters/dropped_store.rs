@@ -2,39 +2,37 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use bytes::Bytes;
 
 use super::dropped::DroppedWrites;
-use crate::error::{Error, ErrorKind};
-use crate::meta::{MetaChange, MetaStore};
+use crate::error::Error;
+use crate::meta::{Codec, MetaStore, StoredValue};
 
 /// The dropped writes of a tree, stored as one value.
 #[doc(hidden)]
-pub struct DroppedStore {
-    meta: Arc<dyn MetaStore>,
-    key: String,
-    held: Mutex<DroppedWrites>,
-    one: tokio::sync::Mutex<()>,
-}
+#[derive(Debug)]
+pub struct DroppedStore(StoredValue<DroppedWrites>);
 
-impl std::fmt::Debug for DroppedStore {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("DroppedStore").field("key", &self.key).finish_non_exhaustive()
+impl Codec for DroppedWrites {
+    fn encode(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        Self::decode(bytes)
     }
 }
 
 impl DroppedStore {
     pub(super) async fn open(meta: Arc<dyn MetaStore>, key: String) -> Result<Self, Error> {
-        let stored = meta.get(&key).await?.unwrap_or_default();
-        let damaged =
-            || Error::new(ErrorKind::Corrupt, format!("cannot decode the list of dropped writes {key}"));
-        let held = DroppedWrites::decode(&stored).ok_or_else(damaged)?;
-        Ok(Self { meta, key, held: Mutex::new(held), one: tokio::sync::Mutex::default() })
+        let list = StoredValue::default();
+        list.load(meta, key).await?;
+        Ok(Self(list))
     }
 
     /// Returns a copy of the current list.
     pub fn get(&self) -> DroppedWrites {
-        self.held.lock().clone()
+        self.0.get()
     }
 
     /// Applies `change` to the list and stores the result durably.
@@ -42,20 +40,10 @@ impl DroppedStore {
     /// # Errors
     /// Fails if the list cannot be stored. The list is then unchanged.
     pub async fn change(&self, change: impl FnOnce(&mut DroppedWrites)) -> Result<(), Error> {
-        let _one = self.one.lock().await;
-        let before = self.get();
-        let mut after = before.clone();
-        change(&mut after);
-        after.shrink();
-        if after == before {
-            return Ok(());
-        }
-        let stored = match after.encode() {
-            bytes if bytes.is_empty() => MetaChange::delete(self.key.clone()),
-            bytes => MetaChange::put(self.key.clone(), bytes),
-        };
-        self.meta.commit(vec![stored]).await?;
-        *self.held.lock() = after;
-        Ok(())
+        let updated = self.0.update(|list| {
+            change(list);
+            list.shrink();
+        });
+        updated.await.map(drop)
     }
 }

@@ -12,7 +12,7 @@ use super::parked::Parked;
 use super::store::LetterStore;
 use crate::error::Error;
 use crate::id::{Dot, Lsn, TreeName};
-use crate::meta::MetaStore;
+use crate::meta::{MetaStore, keys};
 
 /// The durable, size-limited set of records that a tree cannot apply. Callers must hold [`turn`](Self::turn) while they
 /// change it.
@@ -34,12 +34,12 @@ impl TreeLetters {
     /// # Errors
     /// Fails if the metadata store cannot be read, or if an entry cannot be decoded.
     pub async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName, most_bytes: u64) -> Result<Self, Error> {
-        let dropped = DroppedStore::open(meta.clone(), format!("dropped/{tree}")).await?;
-        let dropped_deletes = DroppedStore::open(meta.clone(), format!("dropped_deletes/{tree}")).await?;
-        let dropped_stale = DroppedStore::open(meta.clone(), format!("dropped_stale/{tree}")).await?;
-        let accepted_drops = DroppedStore::open(meta.clone(), format!("accepted_drops/{tree}")).await?;
+        let dropped = DroppedStore::open(meta.clone(), keys::DROPPED.of(tree)).await?;
+        let dropped_deletes = DroppedStore::open(meta.clone(), keys::DROPPED_DELETES.of(tree)).await?;
+        let dropped_stale = DroppedStore::open(meta.clone(), keys::DROPPED_STALE.of(tree)).await?;
+        let accepted_drops = DroppedStore::open(meta.clone(), keys::ACCEPTED_DROPS.of(tree)).await?;
         // A sink's name is never empty, so no sink uses this prefix.
-        let (store, all) = LetterStore::open(meta, format!("dead/{tree}//"), most_bytes).await?;
+        let (store, all) = LetterStore::open(meta, keys::TREE_DEAD_LETTER.of(tree), most_bytes).await?;
         let mut letters = BTreeMap::new();
         for (name, value) in all {
             let letter = Letter::decode(&value).ok_or_else(|| store.damaged(&name))?;

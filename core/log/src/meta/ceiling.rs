@@ -5,13 +5,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::contract::{MetaChange, MetaStore};
+use super::keys;
 use crate::clock::CeilingStore;
 use crate::error::{MetaError, MetaErrorKind};
 use crate::id::Hlc;
 
-const KEY: &str = "clock/ceiling";
-const IDLE: &str = "clock/idle";
-const ACCEPTED: &str = "clock/accepted";
+const KEY: &str = keys::CLOCK_CEILING.key();
+const IDLE: &str = keys::CLOCK_IDLE.key();
+const ACCEPTED: &str = keys::CLOCK_ACCEPTED.key();
 
 /// A [`CeilingStore`] backed by a metadata store.
 ///

@@ -13,10 +13,11 @@ use super::features::CONNECT_GRACE;
 use crate::contract::Feature;
 use crate::id::ClusterId;
 use crate::latest::{Follower, Latest};
+use crate::reports::attachments;
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 
-const ATTACHMENT: &str = "deadlines";
+const ATTACHMENT: &str = attachments::DEADLINES.name;
 /// The name under which a site is remembered across restarts if its last report stood in nobody's way.
 const REMEMBERED: &str = "deadlines-reported";
 

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use crate::contract::LogView;
 use crate::error::Error;
 use crate::id::{Hlc, Lsn, OriginTag, TreeTag};
-use crate::meta::MetaChange;
+use crate::meta::{MetaChange, keys};
 use crate::record::Interest;
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
@@ -17,7 +17,7 @@ type Needs = SmallMap<(OriginTag, TreeTag), Hlc>;
 
 /// Returns the metadata key under which a tree's lone parts are stored.
 pub fn lone_parts_key(tree: &str) -> String {
-    format!("lone_parts/{tree}")
+    keys::LONE_PARTS.of(tree)
 }
 
 /// The lone parts of an open tree.

@@ -19,13 +19,13 @@ use crate::causal::VersionVector;
 use crate::contract::SeedPartners;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, TreeTag};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::handle::Tree;
 use crate::tree::write::loss_notes::LossKind;
 
 /// Returns the metadata key under which a tree's partners are stored.
 pub fn partners_key(tree: &str) -> String {
-    format!("partners/{tree}")
+    keys::PARTNERS.of(tree)
 }
 
 /// The stored part of [`Partners`].

@@ -19,7 +19,7 @@ use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::record::Mutation;
 use crate::record::merged::{contributions, is_merged_key};
-use crate::reports::ReportBoard;
+use crate::reports::{ReportBoard, attachments};
 use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage, StreamItems};
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
@@ -28,7 +28,7 @@ use crate::tree::write::loss_notes::LossKind;
 
 /// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
 /// name, the owner, the site's own progress if it has any, whether the owner is paused or halted, and as of when.
-const ATTACHMENT: &str = "sinks";
+const ATTACHMENT: &str = attachments::SINKS.name;
 
 /// What this site reports about its sinks, and what the others do.
 #[derive(Default)]

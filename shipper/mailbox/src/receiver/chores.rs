@@ -6,7 +6,7 @@ use prost::Message;
 use tidewire_core::causal::{OriginMarks, Watermarks};
 use tidewire_core::error::Error;
 use tidewire_core::logging::{RetryLog, log_at, warn_if};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::transport::marks::{decode_watermarks, encode_vector, encode_watermarks};
 use tidewire_core::transport::wire;
 use tidewire_core::tree::TreeIdentity;
@@ -23,7 +23,7 @@ use crate::marks::diverged;
 use crate::pace::Pace;
 use crate::peer::{MailboxPeer, remove_selected_below};
 use crate::problem::{Problem, ProblemKind};
-use crate::stored::{self, RECEIVER_KEY};
+use crate::stored;
 
 /// How long a receipt waits after a change, so that it includes the frontier that follows.
 const GATHER: Duration = Duration::from_millis(50);
@@ -110,7 +110,7 @@ impl StoredReceiver {
     }
 
     fn key(peer: &MailboxPeer, me: &TreeIdentity) -> String {
-        format!("{}{RECEIVER_KEY}", stored::prefix(&me.tree, &peer.peer))
+        keys::MAILBOX_RECEIVER.of_pair(&me.tree, &peer.peer)
     }
 
     pub(super) async fn load(peer: &MailboxPeer, me: &TreeIdentity) -> Result<Self, Error> {

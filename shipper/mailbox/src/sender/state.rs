@@ -2,8 +2,8 @@
 
 use prost::Message;
 use tidewire_core::causal::Watermarks;
-use tidewire_core::id::{Lsn, OriginTag};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::id::{ClusterId, Lsn, OriginTag, TreeName};
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::{decode_watermarks, encode_watermarks};
 use tidewire_core::transport::wire;
@@ -14,10 +14,6 @@ use crate::format::{Receipt, StoredId};
 use crate::lineage::{Lineage, MAX_SERIES, MAX_SERIES_ENDS, add_deleted_log};
 use crate::mailbox::MessageId;
 use crate::marks::{joined, lacking, only};
-use crate::stored::SENDER_KEY;
-
-/// The prefix of the keys of the resend points.
-pub(super) const POINTS_PREFIX: &str = "resend/";
 
 /// The durable part of the state. It is stored before each bundle is written, so that no ID is used twice.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -147,10 +143,10 @@ impl SenderState {
     }
 
     /// Returns the changes that store this state.
-    pub(super) fn changes(&mut self, prefix: &str) -> Vec<MetaChange> {
+    pub(super) fn changes(&mut self, tree: &TreeName, peer: &ClusterId) -> Vec<MetaChange> {
         self.stored.sent = encode_watermarks(&self.sent);
-        let mut changes = self.history.changes(&format!("{prefix}{POINTS_PREFIX}"));
-        changes.push(MetaChange::put(format!("{prefix}{SENDER_KEY}"), self.stored.encode_to_vec()));
+        let mut changes = self.history.changes(&keys::MAILBOX_RESEND.of_pair(tree, peer));
+        changes.push(MetaChange::put(keys::MAILBOX_SENDER.of_pair(tree, peer), self.stored.encode_to_vec()));
         changes
     }
 

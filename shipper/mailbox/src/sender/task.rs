@@ -7,7 +7,7 @@ use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Lsn;
 use tidewire_core::logging::{RetryLog, log_at};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
 use tidewire_core::tasks::Tasks;
@@ -21,7 +21,7 @@ use super::draft::Draft;
 use super::history::ResendPoint;
 use super::receipts::ReceiptReader;
 use super::session::ShipperSession;
-use super::state::{POINTS_PREFIX, SenderState};
+use super::state::SenderState;
 use super::writing::Schedule;
 use super::{Outstanding, SharedSender};
 use crate::format::Envelope;
@@ -30,7 +30,7 @@ use crate::pace::Pace;
 use crate::peer::MailboxPeer;
 use crate::pipe::PipeEnd;
 use crate::problem::Problem;
-use crate::stored::{self, RESTORED_KEY, SENDER_KEY};
+use crate::stored;
 
 /// The first and the longest wait before a failed write is retried.
 pub(super) const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
@@ -220,11 +220,13 @@ impl SenderTask {
     }
 
     pub(super) async fn store(&mut self) -> Result<(), Error> {
-        let prefix = stored::prefix(&self.me.tree, &self.parts.peer.peer);
-        let mut changes = self.state.changes(&prefix);
+        let (tree, site) = (&self.me.tree, &self.parts.peer.peer);
+        let mut changes = self.state.changes(tree, site);
         if self.parts.log.is_catching_up() {
-            changes
-                .push(MetaChange::put(format!("{prefix}{RESTORED_KEY}"), self.first_series.encode_to_vec()));
+            changes.push(MetaChange::put(
+                keys::MAILBOX_RESTORED.of_pair(tree, site),
+                self.first_series.encode_to_vec(),
+            ));
         }
         self.parts.peer.meta.commit(changes).await?;
         self.state.history.mark_stored();
@@ -281,10 +283,11 @@ impl SenderTask {
 
 /// Returns the stored state, and the first series after the last restore or 0.
 async fn load_state(peer: &MailboxPeer, me: &TreeIdentity) -> Result<(SenderState, u64), Error> {
-    let prefix = stored::prefix(&me.tree, &peer.peer);
-    let state = stored::load(peer.meta.as_ref(), &format!("{prefix}{SENDER_KEY}")).await?;
-    let restored_series: u64 = stored::load(peer.meta.as_ref(), &format!("{prefix}{RESTORED_KEY}")).await?;
-    let points = peer.meta.list(&format!("{prefix}{POINTS_PREFIX}")).await?;
+    let (tree, site) = (&me.tree, &peer.peer);
+    let state = stored::load(peer.meta.as_ref(), &keys::MAILBOX_SENDER.of_pair(tree, site)).await?;
+    let restored_series: u64 =
+        stored::load(peer.meta.as_ref(), &keys::MAILBOX_RESTORED.of_pair(tree, site)).await?;
+    let points = peer.meta.list(&keys::MAILBOX_RESEND.of_pair(tree, site)).await?;
     let points = points.into_iter().filter_map(|(_, point)| ResendPoint::decode(point).ok());
     Ok((SenderState::new(state, points.collect(), me), restored_series))
 }

@@ -9,10 +9,9 @@ use parking_lot::Mutex;
 use tidewire_core::disk::{DirLock, Disk, OpenMode, read_whole, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_site::node::{NODE_LAYOUT, RevocableDisk};
 
-use super::start_markers::{CATCHING_UP, comparison_request_key};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The layout of a new directory, which every release can open.
@@ -22,7 +21,7 @@ pub(super) const VERSION_WITH_FEATURES: &str = "2";
 /// The file that marks a directory into which a backup has not been restored completely.
 pub(super) const RESTORING: &str = "RESTORING";
 /// The metadata key that exists from a start without metadata until an operator accepts that loss.
-const METADATA_LOST_KEY: &str = "cluster/metadata_lost";
+const METADATA_LOST_KEY: &str = keys::METADATA_LOST.key();
 
 /// An open data directory.
 pub(super) struct DataDirectory {
@@ -150,7 +149,7 @@ impl DataDirectory {
         meta: &Arc<dyn MetaStore>,
         id: &ClusterId,
     ) -> Result<(), Error> {
-        const KEY: &str = "cluster/id";
+        const KEY: &str = keys::SITE_ID.key();
         match meta.get(KEY).await? {
             Some(pinned) if pinned == id.as_str() => {
                 self.lacks_metadata = meta.get(METADATA_LOST_KEY).await?.is_some().into();
@@ -188,10 +187,12 @@ impl DataDirectory {
                  and added and sealed peers are reset");
         }
         let pin = MetaChange::put(KEY, Bytes::copy_from_slice(id.as_str().as_bytes()));
-        let state =
-            MetaChange::put(if trees.is_empty() { CATCHING_UP } else { METADATA_LOST_KEY }, Bytes::new());
+        let state = MetaChange::put(
+            if trees.is_empty() { keys::CATCHING_UP.key() } else { METADATA_LOST_KEY },
+            Bytes::new(),
+        );
         // The adopted trees lack the writes that were dead letters, and nothing else would reveal that.
-        let comparisons = trees.iter().map(|tree| MetaChange::put(comparison_request_key(tree), ""));
+        let comparisons = trees.iter().map(|tree| MetaChange::put(keys::COMPARISON_REQUEST.of(tree), ""));
         meta.commit([pin, state].into_iter().chain(comparisons).collect()).await?;
         self.mark(disk)
     }

@@ -8,7 +8,7 @@
 //!
 //! The modules are ordered, and each imports only from those before it:
 //!
-//! 1. The basics: `findings`, `meta_store`, `start_markers`, `reloaded`, `owned_work`, `log_maintenance`.
+//! 1. The basics: `findings`, `meta_store`, `reloaded`, `owned_work`, `log_maintenance`.
 //! 2. The process and its files: `directory`, `directory_watch`, `certificates`, `redis_port`, `shutdowns`.
 //! 3. Work inside trees: `consumers`, `sagas`, `cross_tree`, `log_ends`.
 //! 4. Replication and delivery: `peers`, `homes`, `trees`, `sinks`, `sources`.
@@ -41,7 +41,6 @@ pub(crate) mod shutdowns;
 mod sinks;
 pub(crate) mod site;
 mod sources;
-mod start_markers;
 mod stopping;
 pub(crate) mod trees;
 

@@ -6,18 +6,15 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::logging::{log_at, warn_if};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{Codec, StoredValue, keys};
 use tidewire_core::tree::Tree;
 
 use super::handle::Cluster;
 use crate::status::{AbandonedWork, Direction, ShutdownReport};
-
-/// The metadata key of [`StoredShutdowns`].
-pub(super) const SHUTDOWNS_KEY: &str = "shutdowns";
 
 /// What is stored about earlier shutdowns, as TOML.
 #[derive(Clone, Copy, Default, PartialEq, Deserialize, Serialize)]
@@ -26,6 +23,16 @@ struct StoredShutdowns {
     total: AbandonedWork,
     #[serde(skip_serializing_if = "Option::is_none")]
     last: Option<ShutdownReport>,
+}
+
+impl Codec for StoredShutdowns {
+    fn encode(&self) -> Bytes {
+        toml::to_string(self).unwrap_or_default().into()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        toml::from_str(std::str::from_utf8(bytes).ok()?).ok()
+    }
 }
 
 /// The requests and connections that a client port has cut at shutdown.
@@ -65,7 +72,7 @@ impl AbandonedClients {
 #[derive(Default)]
 pub(super) struct ShutdownHistory {
     pub(super) clients: AbandonedClients,
-    stored: Mutex<StoredShutdowns>,
+    stored: StoredValue<StoredShutdowns>,
     /// Whether this run's shutdown has been counted. A program may call `shutdown` more than once.
     is_counted: AtomicBool,
 }
@@ -98,11 +105,9 @@ impl Cluster {
 
     /// Loads the counts of earlier shutdowns into the status and the metrics.
     pub(super) async fn recall_shutdowns(&self) -> Result<(), Error> {
-        let value = self.0.meta.store().get(SHUTDOWNS_KEY).await?.unwrap_or_default();
-        // The counts are only informative, so unreadable ones start over at zero.
-        let stored: StoredShutdowns = toml::from_str(&String::from_utf8_lossy(&value)).unwrap_or_default();
-        *self.0.shutdowns.stored.lock() = stored;
-        self.add_to_counters(stored.total);
+        let stored = &self.0.shutdowns.stored;
+        stored.load(self.0.meta.store(), keys::SHUTDOWNS.key().to_owned()).await?;
+        self.add_to_counters(stored.get().total);
         Ok(())
     }
 
@@ -143,21 +148,11 @@ impl Cluster {
         let (before, stopped_ms) = (*history.stored.lock(), self.0.clock.wall_millis());
         let last =
             (abandoned != AbandonedWork::default()).then_some(ShutdownReport { stopped_ms, abandoned });
-        let after = StoredShutdowns { total: before.total.plus(abandoned), last };
-        *history.stored.lock() = after;
-        if after != before
-            && let Err(error) = self.store_shutdowns(&after).await
-        {
+        *history.stored.lock() = StoredShutdowns { total: before.total.plus(abandoned), last };
+        let stored = tokio::time::timeout(self.0.limits.commit_deadline(), history.stored.flush(Vec::new()));
+        let timed_out = |_| Err(Error::new(ErrorKind::Unavailable, "the metadata store does not respond"));
+        if let Err(error) = stored.await.unwrap_or_else(timed_out) {
             tracing::warn!(%error, "cannot store what the shutdown abandoned; the next start will not show it");
         }
-    }
-
-    async fn store_shutdowns(&self, shutdowns: &StoredShutdowns) -> Result<(), Error> {
-        let text = toml::to_string(shutdowns)
-            .map_err(|error| Error::new(ErrorKind::Invalid, "cannot encode the counts").with_source(error))?;
-        let (meta, changes) = (self.0.meta.store(), vec![MetaChange::put(SHUTDOWNS_KEY, text)]);
-        let stored = tokio::time::timeout(self.0.limits.commit_deadline(), meta.commit(changes)).await;
-        Ok(stored
-            .map_err(|_| Error::new(ErrorKind::Unavailable, "the metadata store does not respond"))??)
     }
 }

@@ -13,13 +13,14 @@ use bytes::Bytes;
 use tokio::time::sleep;
 
 use super::doubts::Doubt;
-use super::owned_sink::{OwnedSink, stored_owner_key};
+use super::owned_sink::OwnedSink;
 use super::tenure::SinkTenure;
 use crate::contract::MergedChange;
 use crate::contract::stream_keys::is_stream_key;
 use crate::dead_letters::{DroppedWrites, Letter};
 use crate::error::Error;
 use crate::feed::KeyRange;
+use crate::meta::keys;
 use crate::record::merged::HiddenKey;
 use crate::record::{Kind, RecordView};
 use crate::sink::pump::requests::Asked;
@@ -148,7 +149,9 @@ impl OwnedSink {
     /// has stored its state, because a [`DropListener`] has heard of every drop since then.
     pub(super) async fn note_earlier_drops(&self) -> Result<(), Error> {
         let dropped = self.host.lacking_writes();
-        if dropped.is_empty() || self.meta.get(&stored_owner_key(&self.tree, &self.name)).await?.is_some() {
+        if dropped.is_empty()
+            || self.meta.get(&keys::SINK_OWNER.of_pair(&self.tree, &self.name)).await?.is_some()
+        {
             return Ok(());
         }
         self.note_drops(&dropped).await

@@ -4,20 +4,14 @@
 //! A doubt belongs to one series of the sink's progress. `sinks reset` and `sinks accept` start a new series on the owner,
 //! which therefore ends the doubt on every site.
 
-use super::owned_sink::{OwnedSink, stored_owner_key};
+use super::owned_sink::OwnedSink;
 use super::ownership::SinkRole;
 use crate::error::Error;
 use crate::id::{ClusterId, SinkName, TreeName};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 
 /// Stands for the series of an owner that this site has not heard from yet.
 const UNKNOWN_SERIES: u64 = u64::MAX;
-
-/// Returns the metadata key of a sink's doubts. Older versions would refuse another line in the stored owner.
-#[doc(hidden)]
-pub fn stored_doubts_key(tree: &TreeName, sink: &SinkName) -> String {
-    format!("{}/doubts", stored_owner_key(tree, sink))
-}
 
 /// Why a destination may differ from the tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,7 +69,7 @@ pub(super) struct Doubts(Vec<(u64, Doubt)>);
 impl Doubts {
     /// Loads the stored doubts. A line that this version does not understand is a doubt too.
     pub(super) async fn load(meta: &dyn MetaStore, tree: &TreeName, sink: &SinkName) -> Result<Self, Error> {
-        let stored = meta.get(&stored_doubts_key(tree, sink)).await?.unwrap_or_default();
+        let stored = meta.get(&keys::SINK_DOUBTS.of_pair(tree, sink)).await?.unwrap_or_default();
         Ok(Self::decode(&String::from_utf8_lossy(&stored)))
     }
 
@@ -161,7 +155,7 @@ impl OwnedSink {
     /// The caller must hold `saved`.
     async fn store_doubts(&self, doubts: Doubts) -> Result<(), Error> {
         if *self.doubts.lock() != doubts {
-            let key = stored_doubts_key(&self.tree, &self.name);
+            let key = keys::SINK_DOUBTS.of_pair(&self.tree, &self.name);
             let change = if doubts.0.is_empty() {
                 MetaChange::delete(key)
             } else {

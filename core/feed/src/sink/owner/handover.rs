@@ -14,14 +14,14 @@ use crate::cursors::consumer_of;
 use crate::error::Error;
 use crate::id::{ClusterId, SinkName};
 use crate::limits::MAX_ATTACHMENT_BYTES;
-use crate::reports::ReportBoard;
+use crate::reports::{ReportBoard, attachments};
 use crate::sink::findings::{Findings, stored_promise_key};
 use crate::sink::notes::Shared;
 
 /// The attachment with a line for each sink that shares its state.
-const ATTACHMENT: &str = "sink_states";
+const ATTACHMENT: &str = attachments::SINK_STATES.name;
 /// The room for the states of all sinks of a tree. They must not crowd out the other attachments.
-const MAX_SHARED_BYTES: usize = MAX_ATTACHMENT_BYTES / 4;
+const MAX_SHARED_BYTES: usize = attachments::SINK_STATES.budget;
 /// Takes the place of a state that does not fit.
 const TOO_LARGE: &str = "!";
 /// The note with the epoch and the time of a takeover. Only sites with an interest need it, because they lack the owner key.

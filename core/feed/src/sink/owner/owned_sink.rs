@@ -19,7 +19,7 @@ use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, SeedNumber, SinkInstance, SinkName, TreeName};
 use crate::latest::Latest;
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::pump::PumpLog;
 use crate::sink::runner::SinkRunner;
@@ -28,18 +28,6 @@ use crate::sink::runner::SinkRunner;
 pub(super) const REPORT_PAUSE: Duration = Duration::from_millis(100);
 /// How long a write of the owner key may take, and the pause before it is tried again.
 const KEY_PATIENCE: Duration = Duration::from_secs(5);
-
-/// Returns the metadata key of a sink's owner, which must be deleted when the sink is removed.
-#[doc(hidden)]
-pub fn stored_owner_key(tree: &TreeName, sink: &SinkName) -> String {
-    format!("owner/{tree}/{sink}")
-}
-
-/// Returns the metadata key of the time at which this site last delivered, which must be deleted too.
-#[doc(hidden)]
-pub fn last_delivery_key(tree: &TreeName, sink: &SinkName) -> String {
-    format!("sink-gaps/{tree}/{sink}/delivered")
-}
 
 /// A sink that has an owner, on one site.
 pub(crate) struct OwnedSink {
@@ -79,7 +67,7 @@ impl OwnedSink {
         configured: ClusterId,
         host: Arc<dyn SinkHost>,
     ) -> Result<Self, Error> {
-        let (meta, key) = (runner.leases.meta(), stored_owner_key(&runner.tree, &runner.name));
+        let (meta, key) = (runner.leases.meta(), keys::SINK_OWNER.of_pair(&runner.tree, &runner.name));
         let state = match meta.get(&key).await? {
             Some(bytes) => StoredOwner::decode(&bytes).ok_or_else(|| {
                 Error::new(
@@ -90,8 +78,10 @@ impl OwnedSink {
             None => StoredOwner::default(),
         };
         let may_be_overtaken = state.active.is_some();
-        let delivered =
-            meta.get(&last_delivery_key(&runner.tree, &runner.name)).await?.filter(|_| may_be_overtaken);
+        let delivered = meta
+            .get(&keys::SINK_DELIVERED.of_pair(&runner.tree, &runner.name))
+            .await?
+            .filter(|_| may_be_overtaken);
         let delivered_ms = delivered.and_then(|text| std::str::from_utf8(&text).ok()?.parse().ok());
         let doubts = Doubts::load(meta.as_ref(), &runner.tree, &runner.name).await?;
         let stoppages = Stoppages::load(meta.as_ref(), &runner.tree, &runner.name).await?;
@@ -309,7 +299,7 @@ impl OwnedSink {
     }
 
     fn put(&self, text: &str) -> MetaChange {
-        MetaChange::put(stored_owner_key(&self.tree, &self.name), text.to_owned())
+        MetaChange::put(keys::SINK_OWNER.of_pair(&self.tree, &self.name), text.to_owned())
     }
 
     /// Stores the state if it has changed.
@@ -318,7 +308,8 @@ impl OwnedSink {
         let text = self.state.lock().encode();
         if saved.as_ref() != Some(&text) {
             *saved = None;
-            let (key, delivered_ms) = (last_delivery_key(&self.tree, &self.name), *self.delivered_ms.lock());
+            let (key, delivered_ms) =
+                (keys::SINK_DELIVERED.of_pair(&self.tree, &self.name), *self.delivered_ms.lock());
             let mut changes = vec![self.put(&text)];
             changes.extend(delivered_ms.map(|time| MetaChange::put(key, time.to_string())));
             self.meta.commit(changes).await?;

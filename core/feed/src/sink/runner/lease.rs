@@ -14,10 +14,10 @@ use super::restored_log::RestoredLog;
 use crate::error::{MetaError, MetaErrorKind};
 use crate::id::{BootId, Epoch, SinkName, TreeName};
 use crate::limits::Limits;
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 
 /// The next epoch, shared by all leases of a store.
-const NEXT_EPOCH: &str = "lease-epoch";
+const NEXT_EPOCH: &str = keys::LEASE_EPOCH.key();
 
 /// Whether another process that holds a lease can still be alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl Leases {
     /// # Errors
     /// Fails if the metadata store fails.
     pub async fn acquire(&self, tree: &TreeName, sink: &SinkName) -> Result<Lease, MetaError> {
-        let (key, beat_key) = (format!("lease/{tree}/{sink}"), format!("beat/{tree}/{sink}"));
+        let (key, beat_key) = (keys::LEASE.of_pair(tree, sink), keys::LEASE_BEAT.of_pair(tree, sink));
         let mut seen: Option<(Option<Bytes>, Option<Bytes>, Instant)> = None;
         loop {
             let (held, beat) = (self.meta.get(&key).await?, self.meta.get(&beat_key).await?);

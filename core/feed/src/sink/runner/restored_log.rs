@@ -12,7 +12,7 @@ use crate::contract::RestoredTree;
 use crate::cursors::SINK;
 use crate::error::{MetaError, MetaErrorKind};
 use crate::id::{Lsn, SinkName, TreeName};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 
 /// A marker that is stored for a sink from a restore until its next run.
 pub(crate) struct RestoredLog {
@@ -20,10 +20,6 @@ pub(crate) struct RestoredLog {
     key: String,
     /// The position after the last record that was restored.
     pub(crate) end: Lsn,
-}
-
-fn key_of(tree: &TreeName, sink: &str) -> String {
-    format!("restored/{tree}/{sink}")
 }
 
 fn decode(key: &str, value: &[u8]) -> Result<u64, MetaError> {
@@ -38,7 +34,7 @@ impl RestoredLog {
         tree: &TreeName,
         sink: &SinkName,
     ) -> Result<Option<Self>, MetaError> {
-        let key = key_of(tree, sink.as_str());
+        let key = keys::SINK_RESTORED.of_pair(tree, sink.as_str());
         let Some(value) = meta.get(&key).await? else { return Ok(None) };
         let end = Lsn::new(decode(&key, &value)?);
         Ok(Some(Self { meta: meta.clone(), key, end }))
@@ -66,8 +62,9 @@ pub fn restored_sinks(
     let number = |key: &str| known.get(key).map(|value| decode(key, value)).transpose();
     let (before, now) = restored.seeds;
     let mut changes = Vec::new();
-    for sink in known.keys().filter_map(|key| key.strip_prefix(&format!("cursor/{tree}/{SINK}"))) {
-        let (ended, filled) = (key_of(tree, sink), format!("seeded/{tree}/{SINK}{sink}"));
+    for sink in known.keys().filter_map(|key| key.strip_prefix(&keys::CURSOR.of_pair(tree, SINK))) {
+        let (ended, filled) =
+            (keys::SINK_RESTORED.of_pair(tree, sink), keys::SEEDED.of_pair(tree, SINK) + sink);
         // It may not have run since an earlier restore either.
         let end = number(&ended)?.map_or(restored.end.get(), |earlier| earlier.min(restored.end.get()));
         changes.push(MetaChange::put(ended, end.to_string()));
@@ -76,10 +73,4 @@ pub fn restored_sinks(
         }
     }
     Ok(changes)
-}
-
-/// Returns the metadata key of a sink's restore marker, which must be deleted when the sink is removed.
-#[doc(hidden)]
-pub fn restored_key(tree: &TreeName, sink: &SinkName) -> String {
-    key_of(tree, sink.as_str())
 }

@@ -9,7 +9,7 @@ use tidewire_core::clock::CeilingStore;
 use tidewire_core::disk::OpenMode;
 use tidewire_core::error::Error;
 use tidewire_core::id::Hlc;
-use tidewire_core::meta::{MetaChange, StoredCeiling};
+use tidewire_core::meta::{MetaChange, StoredCeiling, keys};
 
 use super::{MetaOpener, find_exported, still_running};
 use crate::checkpoint::{META, disk_error, forget_stored};
@@ -108,7 +108,7 @@ async fn write_directory(
     let metadata = checkpoint.replay(&dir, claim.journals()).await?;
     let summary = config.tasks.blocking(move || sync_all(&dir)).await??;
 
-    let has_features = metadata.keys().any(|key| key.starts_with("features/"));
+    let has_features = metadata.keys().any(|key| keys::FEATURES.contains(key));
     let layout = if has_features { "2" } else { "1" }.to_owned();
     let meta = open_meta(directory.root())?;
     let mut changes: Vec<_> =

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tidewire_core::clock::CeilingStore;
 use tidewire_core::cross_tree::redo_intents;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::meta::StoredCeiling;
+use tidewire_core::meta::{StoredCeiling, keys};
 
 use super::{CLOCK_KEYS, MetaOpener, list_objects};
 use crate::checkpoint::{
@@ -133,12 +133,12 @@ fn already_exists(place: &Place, found: &Descriptor) -> Error {
 
 fn check_metadata(config: &NodeConfig, metadata: &Metadata) -> Result<(), Error> {
     let cluster = &config.cluster;
-    let reason = match metadata.get("cluster/id") {
+    let reason = match metadata.get(keys::SITE_ID.key()) {
         Some(found) if found != cluster.as_str() => format!(
             "belongs to site {}, but the configuration says {cluster}; correct cluster.id",
             String::from_utf8_lossy(found)
         ),
-        Some(_) => match metadata.keys().find_map(|key| key.strip_prefix("log/")) {
+        Some(_) => match metadata.keys().find_map(|key| key.strip_prefix(keys::LOG_PROVIDER.prefix())) {
             Some(tree) => format!(
                 "has the tree {tree}, whose log is kept by a custom provider; move the data with `tidewire dump` and \
                  `tidewire load`"

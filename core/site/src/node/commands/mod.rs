@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
-use tidewire_core::meta::MetaStore;
+use tidewire_core::meta::{MetaStore, keys};
 
 pub use self::exporting::export;
 pub use self::initializing::{init, prepare};
@@ -30,7 +30,7 @@ use crate::store::NamedStore;
 pub type MetaOpener<'a> = &'a (dyn Fn(&Path) -> Result<Arc<dyn MetaStore>, Error> + Send + Sync);
 
 /// The metadata keys of the clock. In a store, the descriptor holds their values.
-const CLOCK_KEYS: [&str; 3] = ["clock/ceiling", "clock/idle", "clock/accepted"];
+const CLOCK_KEYS: [&str; 3] = [keys::CLOCK_CEILING.key(), keys::CLOCK_IDLE.key(), keys::CLOCK_ACCEPTED.key()];
 
 /// Reads a cluster's descriptor, following moves. The clusters of a site move separately, so one that is not in the
 /// main store is looked for in the others.

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::sink::restored_sinks;
 use tidewire_core::tree::{discard_snapshots_past, settle_restored};
 use tidewire_core::wal::TreeFile;
@@ -18,9 +18,6 @@ use crate::journaled::{CutFile, LocalDir, Metadata, list_files};
 use crate::node::config::NodeConfig;
 use crate::node::directory::remove_file;
 use crate::node::view::TransferSummary;
-
-/// The metadata key that keeps a restored site from accepting writes until it has caught up with its peers.
-const RESTORED: &str = "restored";
 
 /// The data from which a site is created again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,9 +127,9 @@ pub(super) fn settle(
         }
     }
     if alone {
-        metadata.remove(RESTORED);
+        metadata.remove(keys::RESTORED.key());
     } else {
-        metadata.insert(RESTORED.to_owned(), "1".into());
+        metadata.insert(keys::RESTORED.key().to_owned(), "1".into());
     }
     let mut files = list_files(dir)?;
     files.push(metadata_file(metadata));

@@ -1,12 +1,12 @@
 //! Decides which sites evict, and whether a source or a sink on any site forbids it.
 
 use crate::id::ClusterId;
-use crate::reports::SiteReport;
+use crate::reports::{SiteReport, attachments};
 use crate::small_map::SmallMap;
 use crate::tree::{Tree, TreeHome};
 
 /// The name of the attachment to a site's report.
-pub(super) const ATTACHMENT: &str = "eviction";
+pub(super) const ATTACHMENT: &str = attachments::EVICTION.name;
 
 /// The settings of one site that concern eviction.
 #[doc(hidden)]
@@ -31,8 +31,8 @@ impl EvictionTerms {
         // Release 0.3 reports only its sources, and its sinks that have an owner.
         let lists = |name: &str| report.attachments.get(name).is_some_and(|list| !list.is_empty());
         report.attachment(ATTACHMENT).unwrap_or_else(|| Self {
-            has_source: lists("sources"),
-            has_sink: lists("sinks"),
+            has_source: lists(attachments::SOURCES.name),
+            has_sink: lists(attachments::SINKS.name),
             ..Self::default()
         })
     }

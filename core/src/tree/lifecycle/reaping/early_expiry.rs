@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, MutexGuard};
 use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::{Hlc, Version};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::Tree;
 use crate::tree::store::FreedValues;
 use crate::tree::write::loss_notes::LossKind;
@@ -94,7 +94,7 @@ impl EarlyExpiry {
 impl Tree {
     /// Reads the stored window, and stores later ones in `meta`.
     pub(in crate::tree) async fn load_early_expiry(&self, meta: Arc<dyn MetaStore>) -> Result<(), Error> {
-        let (early, key) = (&self.0.reaper.early, format!("freed/{}", self.0.identity.tree));
+        let (early, key) = (&self.0.reaper.early, keys::FREED.of(&self.0.identity.tree));
         let widest = ExtensionWindow { after: Hlc::ZERO, until_ms: self.0.clock.wall_millis() };
         let window = meta.get(&key).await?.map(|bytes| ExtensionWindow::decode(&bytes).unwrap_or(widest));
         let mut search = early.search.lock().await;

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::{Hlc, OriginTag};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::Tree;
 use crate::tree::write::loss_notes::LossKind;
 
@@ -43,7 +43,7 @@ fn decode(bytes: &[u8]) -> Option<(Hlc, VersionVector)> {
 
 impl Tree {
     fn skipped_deletes_key(&self) -> String {
-        format!("skipped_deletes/{}", self.0.identity.tree)
+        keys::SKIPPED_DELETES.of(&self.0.identity.tree)
     }
 
     /// Resumes a stored watch, and stores later ones in `meta`.

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use super::early_expiry::DeletionWatch;
 use crate::error::Error;
 use crate::logging::redacted;
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::handle::Tree;
 use crate::tree::streams::expiring::start_upkeep;
 use crate::tree::streams::{Append, Appended, StreamEpoch, read, write};
@@ -184,7 +184,7 @@ pub(in crate::tree::streams) fn start_storing_visits(tree: &Tree) {
 impl MissedVisits {
     /// Reads the stored visits, and stores later ones in `meta`. The tree's notes of losses must be loaded first.
     pub(in crate::tree) async fn load(&self, meta: Arc<dyn MetaStore>, tree: &Tree) -> Result<(), Error> {
-        let key = format!("missed_visits/{}", tree.identity().tree);
+        let key = keys::MISSED_VISITS.of(&tree.identity().tree);
         let found = meta.get(&key).await?;
         let (_, key) = self.place.get_or_init(|| (meta, key));
         let Some(bytes) = found else { return Ok(()) };

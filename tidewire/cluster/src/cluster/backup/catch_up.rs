@@ -15,7 +15,7 @@ use tidewire_core::cursors::Consumer;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::logging::log_at;
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
@@ -23,7 +23,6 @@ use tokio::time::Instant;
 
 use super::old_seals::{OldSeals, UncheckedSeals};
 use super::seed_retries::SeedRetries;
-use super::{RESTORE_END, RESTORED};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::status::causes::site as causes;
@@ -32,7 +31,7 @@ use crate::status::{HealthProblem, ProblemSubject};
 /// The trees that were seeded, with the time at which their peers were contacted again.
 type SeededTrees = SmallMap<TreeName, Option<Instant>>;
 
-/// The value of [`RESTORED`] once the site has started. Every restore writes another value.
+/// The value of [`keys::RESTORED`] once the site has started. Every restore writes another value.
 const STARTED: &str = "started";
 /// How long a reachable peer may take to respond.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -49,7 +48,7 @@ pub(in crate::cluster) struct RestoreState {
     /// The sites that an operator has sealed since the start.
     confirmed_seals: Mutex<BTreeSet<ClusterId>>,
     unchecked_seals: UncheckedSeals,
-    /// The value of [`RESTORE_END`], or zero if the site was never restored.
+    /// The value of [`keys::RESTORE_END`], or zero if the site was never restored.
     end: Mutex<Hlc>,
 }
 
@@ -105,16 +104,16 @@ impl Cluster {
     pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
         self.unchecked_seals().load(self).await?;
         let meta = self.0.meta.store();
-        if let Some(stored) = meta.get(RESTORE_END).await? {
+        if let Some(stored) = meta.get(keys::RESTORE_END.key()).await? {
             match <[u8; 8]>::try_from(&stored[..]) {
                 Ok(bytes) => *self.0.restored.end.lock() = Hlc::new(u64::from_le_bytes(bytes)),
                 Err(_) => self.record_restore_end().await?,
             }
         }
-        let Some(mark) = meta.get(RESTORED).await? else { return Ok(()) };
+        let Some(mark) = meta.get(keys::RESTORED.key()).await? else { return Ok(()) };
         if mark != STARTED {
             tidewire_mailbox::begin_restore(meta.as_ref()).await?;
-            meta.commit(vec![MetaChange::put(RESTORED, STARTED)]).await?;
+            meta.commit(vec![MetaChange::put(keys::RESTORED.key(), STARTED)]).await?;
         }
         *self.0.restored.reason.lock() = Some("contacting its peers".to_owned());
         Ok(())
@@ -123,7 +122,7 @@ impl Cluster {
     /// Stores that the restore ends now. Streams then continue in new epochs, also after a restart.
     async fn record_restore_end(&self) -> Result<(), Error> {
         let end = self.0.clock.last();
-        let change = MetaChange::put(RESTORE_END, end.get().to_le_bytes().to_vec());
+        let change = MetaChange::put(keys::RESTORE_END.key(), end.get().to_le_bytes().to_vec());
         self.0.meta.store().commit(vec![change]).await?;
         *self.0.restored.end.lock() = end;
         Ok(())
@@ -207,7 +206,7 @@ impl Cluster {
     /// Stores that the site has caught up, unless a tree is damaged. That tree catches up at the start after its repair.
     pub(in crate::cluster) async fn clear_restore_mark(&self) -> Result<(), Error> {
         if self.0.damaged_trees().is_empty() {
-            self.0.meta.store().commit(vec![MetaChange::delete(RESTORED)]).await?;
+            self.0.meta.store().commit(vec![MetaChange::delete(keys::RESTORED.key())]).await?;
         }
         Ok(())
     }

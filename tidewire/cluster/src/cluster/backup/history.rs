@@ -5,18 +5,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::Error;
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 
 use super::failures::BackupFailures;
 use crate::cluster::handle::Cluster;
 use crate::status::{BackupStatus, HealthProblem};
-
-/// The metadata key of the time at which the last complete backup began.
-const LAST_BACKUP: &str = "backup/last";
-/// The metadata key of the [`BackupFailures`], while there are any.
-pub(super) const FAILING_KEY: &str = "backup/failing";
-/// The metadata key of the time from which the age counts if attempts have failed before any backup was complete.
-const AWAITED_SINCE: &str = "backup/awaited";
 
 #[derive(Default)]
 pub(super) struct BackupHistory {
@@ -38,9 +31,9 @@ impl BackupOutcomes {
         let decimal = |time: Option<u64>| time.map(|ms| Bytes::from(ms.to_string()));
         let failures = Some(Bytes::from(self.failures.encode_to_vec())).filter(|bytes| !bytes.is_empty());
         [
-            (LAST_BACKUP, decimal(self.last_ms)),
-            (AWAITED_SINCE, decimal(self.awaited_since_ms)),
-            (FAILING_KEY, failures),
+            (keys::LAST_BACKUP.key(), decimal(self.last_ms)),
+            (keys::BACKUP_AWAITED.key(), decimal(self.awaited_since_ms)),
+            (keys::BACKUP_FAILING.key(), failures),
         ]
         .map(|(key, value)| {
             value.map_or_else(|| MetaChange::delete(key), |value| MetaChange::put(key, value))
@@ -55,10 +48,10 @@ impl Cluster {
         let meta = self.0.meta.store();
         let time = |text: Bytes| std::str::from_utf8(&text).ok()?.parse::<u64>().ok();
         let outcomes = BackupOutcomes {
-            last_ms: meta.get(LAST_BACKUP).await?.and_then(time),
-            awaited_since_ms: meta.get(AWAITED_SINCE).await?.and_then(time),
+            last_ms: meta.get(keys::LAST_BACKUP.key()).await?.and_then(time),
+            awaited_since_ms: meta.get(keys::BACKUP_AWAITED.key()).await?.and_then(time),
             failures: meta
-                .get(FAILING_KEY)
+                .get(keys::BACKUP_FAILING.key())
                 .await?
                 .as_deref()
                 .map(BackupFailures::from_stored)

@@ -50,9 +50,3 @@ pub use {
     directory_backup::DirectoryBackup, list::BackupList, reader::check, restore::restore,
     storage::BackupSource, store_backup::StoreBackup,
 };
-
-/// The key in the metadata of a cluster that was restored and has not caught up yet.
-pub(super) const RESTORED: &str = "restored";
-/// The key of the clock's reading when the last restore ended. It is empty until the first start after a restore that
-/// does not wait for peers.
-const RESTORE_END: &str = "restore_end";

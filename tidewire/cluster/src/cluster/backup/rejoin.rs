@@ -13,14 +13,13 @@ use tidewire_applier::parse_known_incarnation;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
 use tidewire_core::logging::{RetryLog, log_at};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::random::Random;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
 
-use super::RESTORED;
 use crate::cluster::handle::Cluster;
 use crate::cluster::trees::registry::{StoredTree, store};
 use crate::config::{Peer, TreeConfig};
@@ -82,7 +81,7 @@ impl Cluster {
             tracing::info!("no tree needs to rejoin");
             return Ok(());
         }
-        self.0.meta.store().commit(vec![MetaChange::put(RESTORED, "1")]).await?;
+        self.0.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), "1")]).await?;
         self.look_if_restored().await?;
         for (settings, incarnation) in lost {
             self.clear_closed_tree(settings).await?;

@@ -9,7 +9,7 @@ use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::disk::{Disk, OpenMode, RealDisk};
 use tidewire_core::error::{Error, StorageError, StorageErrorKind};
 use tidewire_core::id::{Lsn, SeedNumber, TreeName};
-use tidewire_core::meta::{MetaChange, MetaStore, RedbMeta};
+use tidewire_core::meta::{MetaChange, MetaStore, RedbMeta, keys};
 use tidewire_core::sink::restored_sinks;
 use tidewire_core::tree::{RestoredTree, settle_restored};
 use tidewire_core::wal::file::LogFiles;
@@ -18,7 +18,6 @@ use super::list::BackupList;
 use super::reader::{read_file, read_meta, unless_replaced};
 use super::storage::BackupSource;
 use super::target::{RestoreTarget, unwritable};
-use super::{RESTORE_END, RESTORED};
 
 /// Creates a data directory from a backup. No node starts on the directory until it is complete.
 ///
@@ -100,7 +99,11 @@ async fn restore_meta(
     for (tree, restored) in trees {
         changes.extend(restored_sinks(&entries, tree, restored)?);
     }
-    changes.push(if alone { MetaChange::put(RESTORE_END, "") } else { MetaChange::put(RESTORED, "1") });
+    changes.push(if alone {
+        MetaChange::put(keys::RESTORE_END.key(), "")
+    } else {
+        MetaChange::put(keys::RESTORED.key(), "1")
+    });
     let meta = RedbMeta::open(path)?;
     meta.commit(changes).await?;
     Ok(meta.close().await?)

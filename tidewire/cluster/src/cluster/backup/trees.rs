@@ -11,13 +11,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
-use tidewire_core::tree::{Tree, ValueFileCheck, partners_key};
+use tidewire_core::meta::keys;
+use tidewire_core::tree::{Tree, ValueFileCheck};
 use tidewire_core::wal::file::CopiedFile;
 use tokio::sync::OwnedMutexGuard;
 
 use super::writer::BackupWriter;
 use crate::cluster::handle::Cluster;
-use crate::cluster::trees::registry::note_key;
 
 /// How often a backup tries to capture the trees together. An attempt fails if the set of those trees changes during it.
 const ATTEMPTS: usize = 20;
@@ -113,7 +113,7 @@ impl Cluster {
     async fn partner_records(&self, trees: &[Tree]) -> Result<Vec<Option<Bytes>>, Error> {
         let (meta, mut records) = (self.0.meta.store(), Vec::new());
         for tree in trees {
-            records.push(meta.get(&partners_key(tree.identity().tree.as_str())).await?);
+            records.push(meta.get(&keys::PARTNERS.of(tree.identity().tree.as_str())).await?);
         }
         Ok(records)
     }
@@ -136,7 +136,7 @@ impl Cluster {
         records: &mut TreeRecords,
     ) -> Result<(), Error> {
         let (tree, name) = (&captured.tree, &captured.tree.identity().tree);
-        let key = note_key(name.as_str());
+        let key = keys::TREE.of(name);
         remove_files(writing, name);
         records.remove(&key);
         let record = self.0.meta.store().get(&key).await?;
@@ -149,7 +149,8 @@ impl Cluster {
             return self.skip_unless_served(tree, error);
         }
         records.extend(record.map(|record| (key, record)));
-        records.extend(captured.partners.clone().map(|partners| (partners_key(name.as_str()), partners)));
+        records
+            .extend(captured.partners.clone().map(|partners| (keys::PARTNERS.of(name.as_str()), partners)));
         Ok(())
     }
 
@@ -188,11 +189,6 @@ impl Cluster {
         let found = self.find_tree(name).filter(|_| self.0.links.consumers_of(name).is_some());
         is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
     }
-}
-
-/// Returns whether a metadata entry is one of those that [`Cluster::copy_trees`] returns.
-pub(super) fn is_tree_record(key: &str) -> bool {
-    key.starts_with(&note_key("")) || key.starts_with(&partners_key(""))
 }
 
 /// Takes the files of a tree off the backup's list. They are deleted when the backup ends.

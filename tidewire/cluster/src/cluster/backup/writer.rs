@@ -10,6 +10,7 @@ use serde_json::Value;
 use tidewire_core::disk::read_whole;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
+use tidewire_core::meta::{BackupRule, keys};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::ValueFileCheck;
 use tidewire_core::wal::file::{CopiedFile, ReadBuffers};
@@ -22,21 +23,14 @@ use super::list::{BackupFile, BackupList};
 use super::ownership::check_owner;
 use super::reader::{check_file, unless_replaced};
 use super::storage::{BackupDestination, Piece, pieces};
-use super::trees::is_tree_record;
-use super::{DirectoryBackup, RESTORED, StoreBackup};
+use super::{DirectoryBackup, StoreBackup};
 use crate::admin::AdminRequest;
 use crate::admin::maintenance::{BackupProgress, WriteBackup};
 use crate::cluster::directory::VERSION_WITH_FEATURES;
 use crate::cluster::handle::Cluster;
-use crate::cluster::log_ends::LOG_END_PREFIX;
-use crate::cluster::shutdowns::SHUTDOWNS_KEY;
-use crate::cluster::trees::log_providers::is_provider_record;
 
 /// How long a call waits for the result. The backup continues, and the next call waits for the same one.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
-/// The metadata prefixes that hold positions. They are read before the log, so that none is past its end. All other
-/// metadata is read afterwards.
-const POSITIONS: [&str; 5] = ["cursor/", "seeded/", "destination/", "expiry/", "reader/"];
 
 impl Cluster {
     /// Creates a backup called `name` under `backup.dir` or in `backup.store`. It contains every write that was
@@ -109,7 +103,7 @@ impl Cluster {
         mut destination: Box<dyn BackupDestination>,
     ) -> Result<BackupProgress, Error> {
         let (path, began) = (destination.location(), Instant::now());
-        if self.0.meta.store().get(RESTORED).await?.is_some() {
+        if self.0.meta.store().get(keys::RESTORED.key()).await?.is_some() {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
@@ -162,20 +156,13 @@ impl Cluster {
     }
 
     async fn copy_all(&self, writing: &mut BackupWriter) -> Result<(), Error> {
-        let is_position = |key: &str| POSITIONS.iter().any(|prefix| key.starts_with(prefix));
         let meta = self.0.meta.store();
         let mut entries = meta.list("").await?;
-        entries.retain(|(key, _)| is_position(key));
+        entries.retain(|(key, _)| BackupRule::of(key) == BackupRule::BeforeLog);
         // Use each tree's records from the time of its copy, so that the backup never names a tree without its files.
         entries.extend(self.copy_trees(writing).await?);
         let later = meta.list("").await?.into_iter();
-        // A restored site must not claim the logs that a provider stores for the original, or count its shutdowns.
-        let later = later.filter(|(key, _)| !is_provider_record(key) && key != SHUTDOWNS_KEY);
-        // The logs have grown since they were copied.
-        let later = later.filter(|(key, _)| !key.starts_with(LOG_END_PREFIX));
-        // If this backup is ever restored, it has succeeded.
-        let later = later.filter(|(key, _)| key != super::history::FAILING_KEY);
-        entries.extend(later.filter(|(key, _)| !is_position(key) && !is_tree_record(key)));
+        entries.extend(later.filter(|(key, _)| BackupRule::of(key) == BackupRule::AfterLog));
         entries.extend(self.descriptor_entries());
         writing.write("META", encode_meta(&entries).into()).await?;
         writing.write("VERSION", self.restored_version()?.into()).await

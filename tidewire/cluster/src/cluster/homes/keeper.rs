@@ -11,12 +11,11 @@ use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::logging::{RetryLog, log_at};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::{Tree, TreeHome};
 use tokio::time::{Instant, timeout};
 
 use super::messages::{ATTACHMENT, HomeBulletin, HomeRecord, HomeRivalry, HomeTerm, SiteTime, StoredHome};
-use super::registry::home_key;
 use super::survey::HomeSurvey;
 use super::wait::{HomeWait, OtherSite};
 use crate::cluster::handle::Cluster;
@@ -124,7 +123,7 @@ impl HomeKeeper {
     /// Stores and enforces a change. The caller must hold the turn.
     pub(super) async fn save(&self, cluster: &Cluster, stored: StoredHome) -> Result<(), Error> {
         let tree = &self.tree.identity().tree;
-        let change = MetaChange::put(home_key(tree.as_str()), stored.encode_to_vec());
+        let change = MetaChange::put(keys::HOME.of(tree), stored.encode_to_vec());
         cluster.0.meta.store().commit(vec![change]).await?;
         let mut state = self.state.lock();
         if let Some(record) = stored.record.as_ref().filter(|_| stored.record != state.stored.record) {

@@ -2,10 +2,10 @@
 
 use prost::Message;
 use tidewire_core::id::{ClusterId, Hlc};
-use tidewire_core::reports::SiteReport;
+use tidewire_core::reports::{SiteReport, attachments};
 
 /// The name under which a [`HomeBulletin`] is attached to a report.
-pub(super) const ATTACHMENT: &str = "home";
+pub(super) const ATTACHMENT: &str = attachments::HOME.name;
 /// The number of predecessors that a record names.
 const MAX_ANCESTORS: usize = 32;
 

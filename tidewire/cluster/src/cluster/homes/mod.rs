@@ -24,5 +24,5 @@ mod survey;
 mod wait;
 
 pub(super) use consumer_homes::ConsumerHomes;
-pub(super) use registry::{TreeHomes, home_key};
+pub(super) use registry::TreeHomes;
 pub(super) use stream_homes::StreamHomes;

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::Latest;
+use tidewire_core::meta::keys;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, TreeHome};
 use tokio::time::sleep;
@@ -19,11 +20,6 @@ use crate::cluster::handle::Cluster;
 const ROUND_PAUSE: Duration = Duration::from_millis(50);
 /// The longest time between two rounds of a tree that has a home. Other trees use no timer.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Returns the metadata key of a tree's [`StoredHome`].
-pub(in crate::cluster) fn home_key(tree: &str) -> String {
-    format!("home/{tree}")
-}
 
 /// The homes of a site's trees.
 pub(in crate::cluster) struct TreeHomes {
@@ -50,7 +46,7 @@ impl TreeHomes {
     /// Reads the home of a tree that is being opened. Must run before any caller can write to the tree.
     pub(in crate::cluster) async fn load(&self, cluster: &Cluster, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.to_string();
-        let bytes = cluster.0.meta.store().get(&home_key(&name)).await?.unwrap_or_default();
+        let bytes = cluster.0.meta.store().get(&keys::HOME.of(&name)).await?.unwrap_or_default();
         let stored = StoredHome::decode(&bytes[..]).ok();
         let Some(stored) = stored.filter(|stored| stored.record.as_ref().is_none_or(HomeRecord::is_valid))
         else {

@@ -15,7 +15,7 @@ use tidewire_applier::{Applier, RefusalCause};
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::logging::log_at;
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
@@ -23,7 +23,6 @@ use tokio::time::Instant;
 
 use super::links::Links;
 use crate::cluster::handle::Cluster;
-use crate::cluster::start_markers::CATCHING_UP;
 use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, causes};
 
 /// How long an unreachable peer keeps the site unready.
@@ -67,7 +66,7 @@ struct IncomingTree {
 impl Cluster {
     /// Reads the marker. Must run after the trees are enrolled and before any peer is admitted.
     pub(in crate::cluster) async fn recall_first_catch_up(&self) -> Result<(), Error> {
-        let Some(marker) = self.0.meta.store().get(CATCHING_UP).await? else { return Ok(()) };
+        let Some(marker) = self.0.meta.store().get(keys::CATCHING_UP.key()).await? else { return Ok(()) };
         let names = String::from_utf8_lossy(&marker);
         let given_up = names.split_whitespace().filter_map(|name| ClusterId::new(name).ok()).collect();
         *self.0.first_catch_up.0.lock() = Some(CatchUpState { given_up, timers: SmallMap::new() });
@@ -174,9 +173,9 @@ impl Cluster {
         }
         let names = given_up.iter().map(ClusterId::as_str).collect::<Vec<_>>().join(" ");
         let change = if is_complete {
-            MetaChange::delete(CATCHING_UP)
+            MetaChange::delete(keys::CATCHING_UP.key())
         } else {
-            MetaChange::put(CATCHING_UP, names.clone().into_bytes())
+            MetaChange::put(keys::CATCHING_UP.key(), names.clone().into_bytes())
         };
         self.0.meta.store().commit(vec![change]).await?;
         {

@@ -26,4 +26,5 @@ mod settings;
 mod shutdown;
 pub(super) mod site_links;
 pub(super) mod transports;
+mod tree_links;
 mod updates;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
@@ -27,8 +27,6 @@ use crate::config::Peer;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
-/// The prefix of the stored refusals, which the name of the tree follows.
-const KEY_PREFIX: &str = "refused/";
 /// How often the links are checked while a log is refused. Otherwise, a refusal itself causes the next check.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
@@ -140,9 +138,12 @@ impl RefusedLog {
 impl Links {
     /// Loads the stored refusals. Must run before any tree opens, because a tree may write on its own.
     pub(in crate::cluster) async fn recall_refused_logs(&self) -> Result<(), Error> {
-        let stored = self.meta.list(KEY_PREFIX).await?;
+        let stored = self.meta.list(keys::REFUSED_LOG.prefix()).await?;
         let decoded = stored.iter().filter_map(|(key, value)| {
-            Some((TreeName::new(key.strip_prefix(KEY_PREFIX)?).ok()?, RefusedLog::decode(value)?))
+            Some((
+                TreeName::new(key.strip_prefix(keys::REFUSED_LOG.prefix())?).ok()?,
+                RefusedLog::decode(value)?,
+            ))
         });
         *self.refused_logs.0.lock() = decoded.collect();
         Ok(())
@@ -150,7 +151,7 @@ impl Links {
 
     /// Returns the key of a tree's stored refusal, if that cannot be decoded.
     pub(in crate::cluster) async fn damaged_refusal(&self, tree: &TreeName) -> Result<Option<String>, Error> {
-        let key = format!("{KEY_PREFIX}{tree}");
+        let key = keys::REFUSED_LOG.of(tree);
         let stored = self.meta.get(&key).await?;
         Ok(stored.is_some_and(|bytes| RefusedLog::decode(&bytes).is_none()).then_some(key))
     }
@@ -297,7 +298,7 @@ impl Cluster {
             if now == before {
                 continue;
             }
-            let key = format!("{KEY_PREFIX}{name}");
+            let key = keys::REFUSED_LOG.of(name);
             if let Some(now) = now {
                 tracing::warn!(problem = %now.problem(tree), "a peer refuses the log of a tree");
                 unstored.insert(name.clone(), MetaChange::put(key, now.encode()));

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Members;
 
@@ -65,10 +65,10 @@ impl PeerRegistry {
     /// When the metadata cannot be read.
     pub(in crate::cluster) async fn read(meta: &dyn MetaStore) -> Result<Self, Error> {
         let mut roll = SmallMap::new();
-        for (key, value) in meta.list(PREFIX).await? {
+        for (key, value) in meta.list(keys::PEER.prefix()).await? {
             let read =
                 std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<StoredPeer>(text).ok());
-            let Ok(id) = ClusterId::new(&key[PREFIX.len()..]) else {
+            let Ok(id) = ClusterId::new(&key[keys::PEER.prefix().len()..]) else {
                 tracing::error!(key, "the metadata has a peer whose name is not valid; it is ignored");
                 continue;
             };
@@ -207,8 +207,6 @@ impl PeerRegistry {
     }
 }
 
-const PREFIX: &str = "peer/";
-
 /// Stores the facts about a site durably.
 ///
 /// # Errors
@@ -218,7 +216,7 @@ pub(in crate::cluster) async fn store(
     id: &ClusterId,
     note: &StoredPeer,
 ) -> Result<(), Error> {
-    let key = format!("{PREFIX}{id}");
+    let key = keys::PEER.of(id);
     let change = if *note == StoredPeer::default() {
         MetaChange::delete(key)
     } else {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::reports::{PeerRole, ReportPolicy};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
@@ -88,7 +88,7 @@ pub(super) fn policy(registry: &PeerRegistry, tree: &TreeName, complete: bool) -
 }
 
 fn prefix(tree: &Tree) -> String {
-    format!("site/{}/", tree.identity().tree)
+    keys::REPORTING_SITE.of(&tree.identity().tree)
 }
 
 /// Counts the sites that the tree learned in earlier runs, and returns their names. Also recalls what its peers support.

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use tidewire_core::id::{ClusterId, Version};
-use tidewire_core::reports::{Neighbors, Presence, SiteReport};
+use tidewire_core::reports::{Neighbors, Presence, SiteReport, attachments};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{LinkReport, LinkReports};
 use tidewire_core::tree::Tree;
@@ -17,10 +17,10 @@ use crate::status::{Direction, PeerState, PeerStatus, SiteLink};
 use crate::trace::{SiteTrace, SiteTraceState};
 
 /// The name of the attachment.
-const ATTACHMENT: &str = "links";
-/// The maximum number of links in one report, and the maximum length of a reason in bytes. They leave most of a
-/// report's space to other attachments.
-const MAX_LINKS: usize = 128;
+const ATTACHMENT: &str = attachments::LINKS.name;
+/// The maximum number of links in one report, and the maximum length of a reason in bytes. The other fields of a
+/// link take about 128 bytes.
+const MAX_LINKS: usize = attachments::LINKS.budget / (MAX_REASON_BYTES + 128);
 const MAX_REASON_BYTES: usize = 400;
 
 const WORKING: &str = "working";

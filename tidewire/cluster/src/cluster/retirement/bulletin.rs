@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire_core::id::{ClusterId, Hlc};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::reports::attachments;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 
@@ -11,7 +12,7 @@ use super::notice::Notice;
 use crate::retirement::RetirementStage;
 
 /// The name under which a bulletin is attached to a report.
-pub(super) const ATTACHMENT: &str = "retire";
+pub(super) const ATTACHMENT: &str = attachments::RETIRE.name;
 /// The longest description of a failed handover that a bulletin carries.
 const MAX_PROBLEM_CHARS: usize = 400;
 /// Added to the name of a lost site in the extra standing that carries [`Standing::needed_up_to`]. Older releases ignore

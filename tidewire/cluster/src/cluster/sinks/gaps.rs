@@ -14,8 +14,8 @@ use parking_lot::Mutex;
 use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
-use tidewire_core::meta::MetaChange;
-use tidewire_core::sink::{Findings, Sink, last_delivery_key, stored_promise_key};
+use tidewire_core::meta::{MetaChange, keys};
+use tidewire_core::sink::{Findings, Sink};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
 
@@ -32,17 +32,17 @@ const APPEND_ONLY: [&str; 2] = ["jsonl", "http"];
 
 /// Returns the metadata key of the prefixes for which a destination is complete. It is absent for all keys.
 fn prefixes_key((tree, sink): &SinkKey) -> String {
-    format!("sink-gaps/{tree}/{sink}/prefixes")
+    keys::SINK_PREFIXES.of_pair(tree, sink)
 }
 
 /// Returns the metadata key that marks a destination that may have missed deletes.
 fn deletes_key((tree, sink): &SinkKey) -> String {
-    format!("sink-gaps/{tree}/{sink}/deletes")
+    keys::SINK_MISSED_DELETES.of_pair(tree, sink)
 }
 
 /// Returns the metadata key that has the start of a key whose row is shared by two values.
 fn shared_row_key((tree, sink): &SinkKey) -> String {
-    format!("sink-gaps/{tree}/{sink}/shared")
+    keys::SINK_SHARED_ROW.of_pair(tree, sink)
 }
 
 fn store_prefixes(place: &SinkKey, prefixes: &[String]) -> MetaChange {
@@ -92,8 +92,8 @@ impl SinkGaps {
         self.known.lock().append_only.insert(place.clone(), is_append_only);
     }
 
-    /// Forgets a removed sink, and returns the changes that remove its metadata.
-    pub(super) fn forget(&self, place: &SinkKey) -> [MetaChange; 5] {
+    /// Forgets a removed sink.
+    pub(super) fn forget(&self, place: &SinkKey) {
         self.unsaved_findings.lock().remove(place);
         let mut gaps = self.known.lock();
         gaps.lacking_keys.remove(place);
@@ -103,10 +103,6 @@ impl SinkGaps {
         gaps.positions.remove(place);
         gaps.shared_rows.remove(place);
         gaps.append_only.remove(place);
-        let delivery_key = last_delivery_key(&place.0, &place.1);
-        let promise_key = stored_promise_key(&place.0, &place.1);
-        [prefixes_key(place), deletes_key(place), shared_row_key(place), promise_key, delivery_key]
-            .map(MetaChange::delete)
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkName};
+use tidewire_core::reports::attachments;
 use tidewire_core::sink::{Findings, OwnerStatus, SinkRole};
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
@@ -13,7 +14,7 @@ use super::Sinks;
 use crate::cluster::peers::links::Links;
 
 /// The attachment to a site's report. Each line has the name of a sink that the site owns, a tab and its closed times.
-const ATTACHMENT: &str = "marks";
+const ATTACHMENT: &str = attachments::MARKS.name;
 /// The longest time between two reports about an idle tree.
 const LONGEST_PAUSE: Duration = Duration::from_hours(1);
 

@@ -24,13 +24,12 @@ use tidewire_core::cursors::{Registry, SINK, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, SinkName, TreeName};
 use tidewire_core::limits::{Limits, MemoryBound};
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{KeyFamily, MetaChange, MetaStore, keys};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::sink::{
     DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
-    SinkSettings, SinkSharing, SinkState, failover_refusal, restored_key, stored_doubts_key,
-    stored_owner_key, stored_stoppage_key,
+    SinkSettings, SinkSharing, SinkState, failover_refusal,
 };
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
@@ -285,17 +284,10 @@ impl Sinks {
         }
         takeover::withdraw(tree, name, handle.as_ref()).await;
         let freed = release(tree, cursors, &consumer).await?;
-        DeadLetters::open(self.meta.clone(), &place.0, name, 0).await?.clear().await?;
-        let rest = [
-            paused_key(&place),
-            restored_key(&place.0, name),
-            stored_owner_key(&place.0, name),
-            stored_doubts_key(&place.0, name),
-            stored_stoppage_key(&place.0, name),
-        ];
+        let rest = KeyFamily::removals(self.meta.as_ref(), &place.0, Some(name)).await?;
         let _no_findings = self.gaps.storing_findings.lock().await;
-        let rest = rest.map(MetaChange::delete).into_iter().chain(self.gaps.forget(&place));
-        self.meta.commit(rest.collect()).await?;
+        self.gaps.forget(&place);
+        self.meta.commit(rest).await?;
         self.running.lock().remove(&place);
         self.runs_while_idle.lock().remove(&place);
         if let Some(handle) = handle {
@@ -484,5 +476,5 @@ impl Sinks {
 }
 
 fn paused_key((tree, sink): &SinkKey) -> String {
-    format!("paused/{tree}/{sink}")
+    keys::SINK_PAUSED.of_pair(tree, sink)
 }

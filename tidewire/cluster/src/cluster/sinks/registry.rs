@@ -7,17 +7,15 @@
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{SinkName, TreeName};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 
 use crate::cluster::handle::Cluster;
 use crate::cluster::reloaded::Reloaded;
 use crate::config::{ClusterConfig, SinkConfig};
 
-const PREFIX: &str = "sink/";
-
 /// Returns the metadata key of a sink that was added at run time.
 pub(super) fn kept_key(tree: &str, name: &str) -> String {
-    format!("{PREFIX}{tree}/{name}")
+    keys::SINK_SETTINGS.of_pair(tree, name)
 }
 
 impl Cluster {
@@ -59,7 +57,7 @@ impl Cluster {
 
     /// Returns the settings of the listed and the kept sinks.
     pub(in crate::cluster) async fn running_sink_configs(&self) -> Result<Vec<SinkConfig>, Error> {
-        let kept = self.0.meta.store().list(PREFIX).await?;
+        let kept = self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await?;
         // A listed sink stays in the running configuration after `sinks remove`.
         let mut sinks = self.0.config().sinks.clone();
         let running = self.0.sinks.status();
@@ -86,8 +84,8 @@ impl Cluster {
 
     /// Starts the stored sinks. One that cannot start still holds the log, but does not affect the others.
     pub(super) async fn recall_sinks(&self) -> Result<(), Error> {
-        for (key, value) in self.0.meta.store().list(PREFIX).await? {
-            let (place, sink) = (&key[PREFIX.len()..], stored(&value));
+        for (key, value) in self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await? {
+            let (place, sink) = (&key[keys::SINK_SETTINGS.prefix().len()..], stored(&value));
             let started = match &sink {
                 Some(sink) => self.start_kept(sink).await,
                 None => Err(Error::new(ErrorKind::Corrupt, "its settings cannot be read")),

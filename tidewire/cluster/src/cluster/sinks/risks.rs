@@ -3,6 +3,7 @@
 
 use tidewire_core::error::Error;
 use tidewire_core::id::SinkName;
+use tidewire_core::reports::attachments;
 use tidewire_core::sink::{Findings, OwnerStatus};
 use tidewire_core::tree::Tree;
 
@@ -10,7 +11,7 @@ use super::Sinks;
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
 
 /// The attachment with a line for each sink that has had a risk. Standbys send it too, because one may be a former owner.
-const ATTACHMENT: &str = "risks";
+const ATTACHMENT: &str = attachments::RISKS.name;
 
 /// Adopts the risks that the sink's other sites report, and returns the line for this site's report.
 pub(super) fn exchange_risks(

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tidewire_core::clock::HybridClock;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::{Follower, Latest};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::opaque::Opaque;
 use tidewire_core::tree::Feature;
 use tidewire_site::node::Ownership;
@@ -21,8 +21,6 @@ use super::jobs::StoreJobs;
 use super::node::SiteNode;
 use crate::cluster::handle::{Cluster, Inner};
 
-/// The metadata key of the checksum of the shared settings that an operator last confirmed.
-const CONFIRMED_SETTINGS: &str = "site/settings";
 /// How long a handover waits for lost objects to be replaced. The cluster keeps serving meanwhile.
 const LAST_REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time between two checks of whether the descriptor names a new tree.
@@ -96,7 +94,7 @@ impl Tenure {
     pub(super) async fn begin(node: SiteNode, ownership: Ownership, settings: u64) -> Result<Self, Error> {
         // The checksum is kept in the metadata, because the one in the descriptor changes with every takeover. Two nodes
         // with the same outdated file would confirm each other.
-        let confirmed = ownership.meta().get(CONFIRMED_SETTINGS).await?;
+        let confirmed = ownership.meta().get(keys::CONFIRMED_SETTINGS.key()).await?;
         let differs = confirmed.as_ref().is_some_and(|stored| *stored != format!("{settings:016x}"));
         let lifecycle = Arc::new(Lifecycle {
             handover: Latest::new(None),
@@ -142,7 +140,7 @@ impl Tenure {
     }
 
     pub(super) async fn confirm_settings(&self, checksum: u64) -> Result<(), Error> {
-        let change = MetaChange::put(CONFIRMED_SETTINGS, format!("{checksum:016x}"));
+        let change = MetaChange::put(keys::CONFIRMED_SETTINGS.key(), format!("{checksum:016x}"));
         self.ownership.meta().commit(vec![change]).await?;
         self.settings_unconfirmed.store(false, Ordering::SeqCst);
         self.postponed.lock().clear();
@@ -317,6 +315,9 @@ impl Cluster {
         let Some(tenure) = &self.0.tenure else { return Vec::new() };
         let descriptor = tenure.ownership.owner().descriptor();
         let entry = |key: &str, hlc: u64| (key.to_owned(), hlc.to_le_bytes().to_vec().into());
-        vec![entry("clock/ceiling", descriptor.ceiling), entry("clock/accepted", descriptor.accepted)]
+        vec![
+            entry(keys::CLOCK_CEILING.key(), descriptor.ceiling),
+            entry(keys::CLOCK_ACCEPTED.key(), descriptor.accepted),
+        ]
     }
 }

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::Limits;
+use tidewire_core::meta::keys;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_source::{SourceHandle, SourceHost, SourceState, SourceTable};
@@ -89,7 +90,7 @@ impl Sources {
 }
 
 fn paused_key((tree, name): &SourceKey) -> String {
-    format!("source-paused/{tree}/{name}")
+    keys::SOURCE_PAUSED.of_pair(tree, name)
 }
 
 fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, now_ms: u64) -> SourceStatus {

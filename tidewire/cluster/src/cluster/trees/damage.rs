@@ -12,9 +12,9 @@ use std::path::Path;
 use tidewire_core::disk::{Disk, OpenMode};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
+use tidewire_core::meta::keys;
 use tidewire_core::tree::TreeFeature;
 
-use super::features::features_key;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::status::causes::trees as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject, TreeSource};
@@ -51,7 +51,7 @@ impl Cluster {
         if !self.shows_damage(tree, &cause).await? {
             return Err(cause);
         }
-        let features = self.0.meta.store().get(&features_key(tree.as_str())).await?.unwrap_or_default();
+        let features = self.0.meta.store().get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
         if String::from_utf8_lossy(&features)
             .split_whitespace()
             .any(|name| name == TreeFeature::CrossTree.name())

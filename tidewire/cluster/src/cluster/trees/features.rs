@@ -6,14 +6,10 @@ use std::sync::Arc;
 use futures::FutureExt;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeTag;
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::{Feature, LogView, Tree};
 
 use crate::cluster::handle::{Cluster, Inner};
-
-pub(super) fn features_key(tree: &str) -> String {
-    format!("features/{tree}")
-}
 
 fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     let parse = |name: &str| {
@@ -52,7 +48,7 @@ impl Cluster {
     /// Tells a newly opened tree which features it has, how to store them, and how to name the site's other trees.
     pub(in crate::cluster) async fn load_features(&self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.as_str();
-        let (meta, key) = (self.0.meta.store(), features_key(name));
+        let (meta, key) = (self.0.meta.store(), keys::FEATURES.of(name));
         let stored = parse_features(name, &meta.get(&key).await?.unwrap_or_default())?;
         let (layout, disk, tasks) =
             (self.0.directory.layout.clone(), self.0.disk.clone(), self.0.tasks.clone());

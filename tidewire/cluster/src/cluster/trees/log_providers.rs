@@ -11,15 +11,13 @@ use parking_lot::Mutex;
 use tidewire_core::disk::write_atomically;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::wal::LogSource;
 use tidewire_core::wal::file::FileSource;
 
 use crate::cluster::handle::Inner;
 use crate::config::{LogSettings, TreeConfig};
-
-const PREFIX: &str = "log/";
 
 /// The file in a tree's directory that names its log provider, unless the log is stored in files.
 pub const PROVIDER_FILE: &str = "LOG_PROVIDER";
@@ -34,9 +32,10 @@ pub(in crate::cluster) struct LogProviders {
 
 impl LogProviders {
     pub(in crate::cluster) async fn open(meta: Arc<dyn MetaStore>) -> Result<Self, Error> {
-        let stored = meta.list(PREFIX).await?.into_iter();
-        let pinned = stored
-            .map(|(key, name)| (key[PREFIX.len()..].to_owned(), String::from_utf8_lossy(&name).into_owned()));
+        let stored = meta.list(keys::LOG_PROVIDER.prefix()).await?.into_iter();
+        let pinned = stored.map(|(key, name)| {
+            (key[keys::LOG_PROVIDER.prefix().len()..].to_owned(), String::from_utf8_lossy(&name).into_owned())
+        });
         Ok(Self { started: Mutex::default(), pinned: Mutex::new(pinned.collect()) })
     }
 
@@ -132,7 +131,10 @@ impl Inner {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         if pinned.is_none() {
-            self.meta.store().commit(vec![MetaChange::put(key(tree.as_str()), name.clone())]).await?;
+            self.meta
+                .store()
+                .commit(vec![MetaChange::put(keys::LOG_PROVIDER.of(&tree), name.clone())])
+                .await?;
             self.logs.pinned.lock().insert(tree.to_string(), name);
         }
         Ok(source)
@@ -180,20 +182,10 @@ impl Inner {
             return Err(Error::new(ErrorKind::Unavailable, message));
         };
         source.remove(&TreeName::new(tree)?).await?;
-        self.meta.store().commit(vec![MetaChange::delete(key(tree))]).await?;
+        self.meta.store().commit(vec![MetaChange::delete(keys::LOG_PROVIDER.of(tree))]).await?;
         self.logs.pinned.lock().remove(tree);
         Ok(())
     }
-}
-
-/// Returns whether a metadata entry names the provider of a tree.
-#[cfg(feature = "server")]
-pub(in crate::cluster) fn is_provider_record(key: &str) -> bool {
-    key.starts_with(PREFIX)
-}
-
-fn key(tree: &str) -> String {
-    format!("{PREFIX}{tree}")
 }
 
 fn file_error(action: &str, tree: &str, error: std::io::Error) -> Error {

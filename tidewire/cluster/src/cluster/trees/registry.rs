@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::LogBounds;
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{SnapshotTriggers, Tree};
 
@@ -22,7 +22,6 @@ use crate::config::TreeConfig;
 use crate::status::causes::trees as causes;
 use crate::status::{HealthProblem, ProblemSubject, TreeSource};
 
-const PREFIX: &str = "tree/";
 /// The record of a remembered tree. As TOML it is empty, so older releases ignore it.
 const REMEMBERED: &str = "\n";
 
@@ -68,11 +67,6 @@ impl TreeRegistry {
     }
 }
 
-/// Returns the metadata key of a tree.
-pub(in crate::cluster) fn note_key(tree: &str) -> String {
-    format!("{PREFIX}{tree}")
-}
-
 /// Stores the facts about a tree durably.
 ///
 /// # Errors
@@ -87,12 +81,12 @@ pub(in crate::cluster) async fn store(
 
 fn change_to(tree: &str, note: &StoredTree) -> Result<MetaChange, Error> {
     if *note == StoredTree::default() {
-        return Ok(MetaChange::delete(note_key(tree)));
+        return Ok(MetaChange::delete(keys::TREE.of(tree)));
     }
     let text = toml::to_string(note).map_err(|error| {
         Error::new(ErrorKind::Invalid, format!("cannot store the settings of tree {tree}")).with_source(error)
     })?;
-    Ok(MetaChange::put(note_key(tree), text.into_bytes()))
+    Ok(MetaChange::put(keys::TREE.of(tree), text.into_bytes()))
 }
 
 fn decode(note: &[u8]) -> Option<StoredTree> {
@@ -101,14 +95,15 @@ fn decode(note: &[u8]) -> Option<StoredTree> {
 
 /// Returns the change that ends the deletion of a tree.
 pub(super) async fn end_of_deletion(meta: &dyn MetaStore, tree: &str) -> Result<MetaChange, Error> {
-    let note = meta.get(&note_key(tree)).await?.and_then(|note| decode(&note)).filter(|note| note.deleting);
+    let note =
+        meta.get(&keys::TREE.of(tree)).await?.and_then(|note| decode(&note)).filter(|note| note.deleting);
     change_to(tree, &StoredTree { deleting: false, kept: note.and_then(|note| note.kept) })
 }
 
 impl Cluster {
     /// Removes the remains of a deleted tree with this name, so that a new tree does not inherit them.
     pub(in crate::cluster) async fn finish_removal(&self, name: &str) -> Result<(), Error> {
-        let Some(note) = self.0.meta.store().get(&note_key(name)).await? else { return Ok(()) };
+        let Some(note) = self.0.meta.store().get(&keys::TREE.of(name)).await? else { return Ok(()) };
         if decode(&note).is_some_and(|note| note.deleting) {
             self.remove_remains(name).await?;
         }
@@ -117,7 +112,7 @@ impl Cluster {
 
     /// Makes later starts open a tree, unless it has settings.
     pub(super) async fn remember_tree(&self, name: &str) -> Result<(), Error> {
-        let (meta, key) = (self.0.meta.store(), note_key(name));
+        let (meta, key) = (self.0.meta.store(), keys::TREE.of(name));
         if self.0.config().trees.iter().all(|tree| tree.name != name) && meta.get(&key).await?.is_none() {
             meta.commit(vec![MetaChange::put(key, REMEMBERED)]).await?;
             self.0.tree_roll.lock().remembered.insert(name.to_owned());
@@ -128,8 +123,8 @@ impl Cluster {
     /// Completes interrupted deletions, and adds the trees created at run time to the configuration.
     pub(in crate::cluster) async fn recall_trees(&self) -> Result<(), Error> {
         let listed = self.0.config();
-        for (key, value) in self.0.meta.store().list(PREFIX).await? {
-            let name = &key[PREFIX.len()..];
+        for (key, value) in self.0.meta.store().list(keys::TREE.prefix()).await? {
+            let name = &key[keys::TREE.prefix().len()..];
             match decode(&value) {
                 None => {
                     self.0.tree_roll.lock().unreadable.insert(name.to_owned());
@@ -272,7 +267,7 @@ mod tests {
         cluster.shutdown().await.expect("a clean stop");
         drop(cluster);
 
-        meta.commit(vec![MetaChange::delete(note_key("t"))])
+        meta.commit(vec![MetaChange::delete(keys::TREE.of("t"))])
             .await
             .expect("the next start leaves the tree closed");
         let cluster = open().await.expect("opens");

@@ -10,17 +10,12 @@ use tidewire_core::disk::remove_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{Claim, Retention};
 use tidewire_core::id::TreeName;
-use tidewire_core::meta::MetaChange;
-use tidewire_core::random::Random;
-use tidewire_core::tree::{LogView, Tree, lone_parts_key, partners_key};
+use tidewire_core::meta::{KeyFamily, keys};
+use tidewire_core::tree::{LogView, Tree};
 
-use super::features::features_key;
-use super::registry::{StoredTree, end_of_deletion, note_key, store};
+use super::registry::{StoredTree, end_of_deletion, store};
 use crate::cluster::handle::Cluster;
-use crate::cluster::homes::home_key;
-use crate::cluster::peers::links::{Links, PEER};
-use crate::cluster::start_markers::comparison_request_key;
-use crate::config::TreeConfig;
+use crate::cluster::peers::links::PEER;
 use crate::status::TreeSource;
 
 impl Cluster {
@@ -130,7 +125,7 @@ impl Cluster {
     }
 
     async fn is_half_deleted(&self, tree: &str) -> Result<bool, Error> {
-        Ok(self.0.meta.store().get(&note_key(tree)).await?.is_some())
+        Ok(self.0.meta.store().get(&keys::TREE.of(tree)).await?.is_some())
     }
 
     /// Stops everything that uses an open tree. Returns the size of its log in bytes.
@@ -173,47 +168,11 @@ impl Cluster {
         let (meta, tree) = (self.0.meta.store(), TreeName::new(name)?);
         self.0.coordinator.remove_set_aside(&tree).await?;
         tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
-        // Leases stay: their numbers are never given out again.
-        let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), lone_parts_key(name)];
-        let mut gone = Vec::from(keys.map(MetaChange::delete));
-        gone.extend(
-            [
-                "dropped_deletes",
-                "dropped_stale",
-                "accepted_drops",
-                "freed",
-                "losses",
-                "accepted_losses",
-                "missed_visits",
-                "recovered",
-                "skipped_deletes",
-            ]
-            .map(|list| MetaChange::delete(format!("{list}/{name}"))),
-        );
-        gone.push(end_of_deletion(meta.as_ref(), name).await?);
-        gone.push(MetaChange::delete(comparison_request_key(name)));
-        gone.push(MetaChange::delete(home_key(name)));
-        gone.push(MetaChange::delete(self.0.log_ends.forget(&tree).await));
+        self.0.log_ends.forget(&tree).await;
         self.forget_pending_interest(&tree);
-        for room in [
-            "cursor",
-            "seeded",
-            "destination",
-            "expiry",
-            "restored",
-            "dead",
-            "paused",
-            "owner",
-            "reader",
-            "rolled-back",
-            "sink",
-            "sink-gaps",
-            "site",
-            "source-paused",
-        ] {
-            let stored = meta.list(&format!("{room}/{name}/")).await?;
-            gone.extend(stored.into_iter().map(|(key, _)| MetaChange::delete(key)));
-        }
+        // Leases stay: their numbers are never given out again.
+        let mut gone = KeyFamily::removals(meta.as_ref(), &tree, None).await?;
+        gone.push(end_of_deletion(meta.as_ref(), name).await?);
         Ok(meta.commit(gone).await?)
     }
 
@@ -242,48 +201,5 @@ impl Cluster {
         needs.sort();
         needs.dedup();
         Ok(needs)
-    }
-}
-
-impl Links {
-    /// Ends all links of a tree, both ways.
-    async fn close_tree(&self, tree: &TreeName) {
-        let _one = self.changing.lock().await;
-        self.end_shippers_of(tree).await;
-        if let Some(server) = self.server() {
-            server.close_tree(tree);
-        }
-        let enrolled = self.state.lock().trees.remove(tree);
-        if let Some(enrolled) = enrolled {
-            enrolled.applier.stop();
-        }
-    }
-
-    /// Stops every shipper of a tree and forgets it.
-    pub(super) async fn end_shippers_of(&self, tree: &TreeName) {
-        let ended: Vec<_> = {
-            let state = self.state.lock();
-            let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
-            of_tree.map(|((peer, _), shipper)| (peer.clone(), shipper.clone())).collect()
-        };
-        futures::future::join_all(ended.iter().map(|(_, shipper)| shipper.stop())).await;
-        self.state.lock().shippers.retain(|(_, name), _| name != tree);
-        self.mailboxes.end_links(|_, name| name == tree).await;
-        for (peer, _) in ended {
-            self.shipper_metrics.forget(tree, &peer);
-        }
-    }
-
-    /// Restarts a tree's shippers with its new latency probe interval.
-    pub(in crate::cluster) async fn probe(
-        &self,
-        settings: &TreeConfig,
-        random: &Random,
-    ) -> Result<(), Error> {
-        let name = TreeName::new(&settings.name)?;
-        let _one = self.changing.lock().await;
-        self.flows.know(settings);
-        self.end_shippers_of(&name).await;
-        self.start_missing(random).await
     }
 }

@@ -4,15 +4,9 @@ use std::fmt;
 
 use crate::error::Error;
 use crate::id::{Hlc, SinkName, TreeName};
-use crate::meta::{MetaChange, MetaStore};
-use crate::sink::owner::owned_sink::{OwnedSink, stored_owner_key};
+use crate::meta::{MetaChange, MetaStore, keys};
+use crate::sink::owner::owned_sink::OwnedSink;
 use crate::sink::owner::ownership::{SinkOwner, parse_owner};
-
-/// Returns the metadata key of the stoppage that a sink's owner reported last.
-#[doc(hidden)]
-pub fn stored_stoppage_key(tree: &TreeName, sink: &SinkName) -> String {
-    format!("{}/stopped", stored_owner_key(tree, sink))
-}
 
 /// Why an owner does not deliver until an operator acts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +53,7 @@ pub(crate) struct Stoppages {
 
 impl Stoppages {
     pub(crate) async fn load(meta: &dyn MetaStore, tree: &TreeName, sink: &SinkName) -> Result<Self, Error> {
-        let stored = meta.get(&stored_stoppage_key(tree, sink)).await?.unwrap_or_default();
+        let stored = meta.get(&keys::SINK_STOPPAGE.of_pair(tree, sink)).await?.unwrap_or_default();
         let parse = |text: &str| {
             let mut words = text.split(' ');
             let owner = parse_owner(&mut words)?;
@@ -133,7 +127,9 @@ impl OwnedSink {
         }
         let word = state.stoppage.map(|stoppage| format!(" {stoppage}")).unwrap_or_default();
         let text = format!("{} {} {}{word}", state.owner.epoch, state.owner.site, state.as_of.get());
-        self.meta.commit(vec![MetaChange::put(stored_stoppage_key(&self.tree, &self.name), text)]).await?;
+        self.meta
+            .commit(vec![MetaChange::put(keys::SINK_STOPPAGE.of_pair(&self.tree, &self.name), text)])
+            .await?;
         self.stoppages.lock().stored = Some(state);
         Ok(())
     }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use crate::dead_letters::DroppedWrites;
 use crate::error::Error;
 use crate::id::{SeedNumber, TreeName};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::write::loss_notes::LossNotes;
 
 /// The rows of all seeds, and the tree's seed number before the last one that had any.
@@ -16,7 +16,7 @@ use crate::tree::write::loss_notes::LossNotes;
 pub(in crate::tree) struct RecoveredRows(Mutex<(SeedNumber, DroppedWrites)>);
 
 fn key_of(tree: &TreeName) -> String {
-    format!("recovered/{tree}")
+    keys::RECOVERED.of(tree)
 }
 
 impl RecoveredRows {

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
+use tidewire_core::reports::attachments;
 use tidewire_core::tree::Tree;
 
 use crate::cluster::peers::links::Links;
 
 /// The name of the attachment. It holds the longest `expect_every` of the site, in milliseconds.
-const ATTACHMENT: &str = "expect_every";
+const ATTACHMENT: &str = attachments::EXPECT_EVERY.name;
 
 impl Links {
     /// Returns the longest `expect_every` of the peers that exchange a tree with this site and can answer.

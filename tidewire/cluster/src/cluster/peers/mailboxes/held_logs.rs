@@ -4,14 +4,12 @@
 use std::time::Duration;
 
 use tidewire_core::error::Error;
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, UnstableWrites};
 
 use crate::cluster::peers::links::Links;
 
-/// The prefix of the metadata keys.
-const PREFIX: &str = "held_log/";
 /// Shorter waits are not stored, so that ordinary lag causes no writes.
 const STORED_AFTER_MS: u64 = 20_000;
 
@@ -44,7 +42,7 @@ pub(super) struct HeldLogs {
 }
 
 fn key_of(tree: &Tree, writes: &UnstableWrites) -> String {
-    format!("{PREFIX}{}/{}", tree.identity().tree, writes.origin)
+    keys::HELD_LOG.of_pair(&tree.identity().tree, &writes.origin)
 }
 
 impl Links {
@@ -65,7 +63,7 @@ impl Links {
         let (earlier, stored) = if let Some(stored) = known.stored {
             (known.current, stored)
         } else {
-            let entries = self.meta.list(PREFIX).await?.into_iter();
+            let entries = self.meta.list(keys::HELD_LOG.prefix()).await?.into_iter();
             let stored: SmallMap<String, Wait> =
                 entries.filter_map(|(key, value)| Some((key, Wait::decode(&value)?))).collect();
             (stored.clone(), stored)

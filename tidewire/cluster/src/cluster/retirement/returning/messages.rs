@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tidewire_core::reports::SiteReport;
+use tidewire_core::reports::{SiteReport, attachments};
 
 /// The name under which a request is attached to a report.
-pub(in crate::cluster::retirement) const REQUEST_ATTACHMENT: &str = "return";
+pub(in crate::cluster::retirement) const REQUEST_ATTACHMENT: &str = attachments::RETURN.name;
 /// The name under which a site's answers are attached to a report.
-pub(super) const ANSWERS_ATTACHMENT: &str = "returned";
+pub(super) const ANSWERS_ATTACHMENT: &str = attachments::RETURNED.name;
 /// The most lines of one kind in an answer, and the most characters of each, which keep it within the limits of a report.
 const MAX_LINES: usize = 20;
 const MAX_LINE_CHARS: usize = 600;

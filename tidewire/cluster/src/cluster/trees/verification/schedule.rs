@@ -10,14 +10,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::metrics::{Labels, Metrics};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::start_markers::{REQUEST_PREFIX, comparison_request_key};
 use crate::status::causes::links as causes;
 use crate::status::{ComparisonStatus, Facts, HealthProblem, ProblemSubject};
 
@@ -177,7 +176,7 @@ impl Cluster {
             return Ok(());
         }
         let _one = self.0.comparisons.storing.lock().await;
-        let requests = names.iter().map(|name| MetaChange::put(comparison_request_key(name), ""));
+        let requests = names.iter().map(|name| MetaChange::put(keys::COMPARISON_REQUEST.of(name), ""));
         self.0.meta.store().commit(requests.collect()).await?;
         // An earlier result says nothing about this event.
         for (_, schedule) in
@@ -192,8 +191,8 @@ impl Cluster {
 
     /// Reads the requests that earlier runs have stored.
     async fn recall_requests(&self) -> Result<(), Error> {
-        let requests = self.0.meta.store().list(REQUEST_PREFIX).await?;
-        let names = requests.iter().map(|(key, _)| key[REQUEST_PREFIX.len()..].to_owned());
+        let requests = self.0.meta.store().list(keys::COMPARISON_REQUEST.prefix()).await?;
+        let names = requests.iter().map(|(key, _)| key[keys::COMPARISON_REQUEST.prefix().len()..].to_owned());
         self.0.comparisons.requested.lock().extend(names);
         Ok(())
     }
@@ -214,7 +213,7 @@ impl Cluster {
                 .0
                 .meta
                 .store()
-                .commit(vec![MetaChange::delete(comparison_request_key(&name))])
+                .commit(vec![MetaChange::delete(keys::COMPARISON_REQUEST.of(&name))])
                 .await
                 .is_ok()
             {
