@@ -216,7 +216,7 @@ impl Shipper {
         let (me, peer, from) = (log.identity(), self.peer().clone(), route.from);
         let session = welcomed.session;
         tracing::info!(tree = %me.tree, %peer, %session, lsn = %from.lsn, origins = route.carried.len(), "shipping");
-        self.metrics.left_out.set(i64::try_from(route.reasons.len()).unwrap_or(i64::MAX));
+        self.metrics.left_out.set(route.reasons.len());
         self.conflicts.lock().clone_from(&route.conflicts);
         (self.config.hold)(from);
         self.config.news.tell();

@@ -269,8 +269,8 @@ impl StatusBoard {
 
     /// How the link flows: whether the peer asks for a pause, and the limit that pages wait for.
     pub(crate) fn flows(&self, paused: bool, limited: Option<String>) {
-        self.metrics.paused.set(i64::from(paused));
-        self.metrics.limited.set(i64::from(limited.is_some()));
+        self.metrics.paused.set(paused);
+        self.metrics.limited.set(limited.is_some());
         self.now.lock().limited = limited;
     }
 
@@ -400,10 +400,9 @@ impl StatusBoard {
 
     /// Sets the gauges of the lag.
     pub(crate) fn show_lag(&self, lag: Lag) {
-        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        self.metrics.lag_entries.set(gauge(lag.entries));
-        self.metrics.lag_bytes.set(gauge(lag.bytes));
-        self.metrics.lag_seconds.set(gauge(lag.seconds));
+        self.metrics.lag_entries.set(lag.entries);
+        self.metrics.lag_bytes.set(lag.bytes);
+        self.metrics.lag_seconds.set(lag.seconds);
     }
 
     /// Counts the records of origins that a relay has learned of since its last session. The next session offers them.

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use tidewire_core::metrics::series::Gauge;
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
 
@@ -57,6 +58,7 @@ pub(crate) struct Shared {
     pub(crate) identity: TreeIdentity,
     pub(crate) settings: Settings,
     pub(crate) metrics: ApplierMetrics,
+    pub(crate) own_frontier: Gauge,
     pub(crate) origins: Mutex<SmallMap<OriginTag, (ClusterId, OriginMetrics)>>,
     pub(crate) budget: Budget,
     pub(crate) inbox: mpsc::Sender<Message>,
@@ -250,7 +252,7 @@ impl Applier {
     pub(crate) fn show_staged_seed(&self) {
         let interrupted = || self.target().partial_seed().map(|seed| seed.point.bytes);
         let bytes = self.seed().map(|(_, bytes)| bytes).or_else(interrupted);
-        self.families().show_staged(&self.identity().tree, bytes.unwrap_or(0));
+        self.families().tree(&self.identity().tree).staged_bytes.set(bytes.unwrap_or(0));
     }
 
     /// Sets the seed progress that the status reports.

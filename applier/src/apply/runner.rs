@@ -28,7 +28,7 @@ use crate::apply::dead_lettering::{park_and_take_over, take_late, tell_given_up,
 use crate::apply::exclusive_task::ExclusiveTask;
 use crate::apply::in_flight::InFlight;
 use crate::observe::latency_probes::LatencyProbes;
-use crate::observe::metrics::{applied, took};
+use crate::observe::metrics::{applied, show_origins, took};
 use crate::observe::view::{Input, View};
 use crate::partners::holder::PartHolder;
 use crate::protocol::pause::Stall;
@@ -420,7 +420,8 @@ impl Runner {
         let mut waiting = self.gate.waiting(&frontier);
         waiting.extend(self.parts.iter().flat_map(|parts| parts.waiting(&self.gate, &frontier)));
         let Shared { identity, origins, .. } = &*self.shared;
-        self.shared.metrics.show(identity, &origins.lock(), &waiting, &progress.frontier);
+        show_origins(&origins.lock(), &waiting, &progress.frontier);
+        self.shared.own_frontier.set(progress.frontier.get(identity.origin()).millis());
         let applier = Applier(self.shared.clone());
         if !waiting.is_empty() {
             applier.gaps().note_waiting(self.gate.first_waiting());

@@ -69,13 +69,14 @@ impl Applier {
         let identity = target.identity();
         let (inbox, messages) = mpsc::channel(INBOX);
         let view = View { progress: target.progress(), ..View::default() };
-        metrics.show_seeds(&identity.tree);
+        let own_frontier = metrics.tree(&identity.tree).frontier.with(identity.cluster.as_str());
         let shared = Shared {
             target,
             budget: Budget::new(settings.buffer_bytes, settings.max_page_bytes as u64),
             gaps: Mutex::new(Gaps::new(settings.relay_after, &view.progress.watermarks)),
             settings,
             metrics: metrics.clone(),
+            own_frontier,
             origins: Mutex::default(),
             inbox,
             view: Latest::new(Arc::new(view)),

@@ -212,7 +212,7 @@ impl Slot {
         if refusal.kind == RefusalKind::Paused {
             return;
         }
-        self.metrics.refuse();
+        self.metrics.refused.inc();
         let mut state = self.state.lock();
         if refusal.kind == RefusalKind::OwnOrigin {
             let shut = state.wire.trip(Instant::now());

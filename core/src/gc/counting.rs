@@ -9,20 +9,20 @@ const REASONS: [&str; 5] = ["none", "snapshot", "age", "dead_letters", "consumer
 
 /// Initializes every series to zero. Otherwise a rate would miss the first increment of a series.
 pub(super) fn show_zeros(tree: &Tree) {
-    let (metrics, name) = (tree.gc_metrics(), &tree.identity().tree);
-    OUTCOMES.iter().for_each(|outcome| drop(metrics.passes(name, outcome)));
-    REASONS.iter().for_each(|reason| drop(metrics.stops(name, reason)));
+    let metrics = tree.gc_metrics();
+    OUTCOMES.iter().for_each(|outcome| drop(metrics.passes.with(outcome)));
+    REASONS.iter().for_each(|reason| drop(metrics.stops.with(reason)));
 }
 
 /// Counts one pass. `report` is `None` if the pass failed.
 pub(super) fn count_pass(tree: &Tree, report: Option<&GcReport>) {
-    let (metrics, name) = (tree.gc_metrics(), &tree.identity().tree);
+    let metrics = tree.gc_metrics();
     let ([trimmed, unchanged, failed], [none, snapshot, age, dead_letters, consumer]) = (OUTCOMES, REASONS);
     let Some(report) = report else {
-        metrics.passes(name, failed).inc();
+        metrics.passes.with(failed).inc();
         return;
     };
-    metrics.passes(name, if report.trimmed_records > 0 { trimmed } else { unchanged }).inc();
+    metrics.passes.with(if report.trimmed_records > 0 { trimmed } else { unchanged }).inc();
     let reason = match report.holder {
         Holder::Nobody => none,
         Holder::Checkpoint => snapshot,
@@ -30,5 +30,5 @@ pub(super) fn count_pass(tree: &Tree, report: Option<&GcReport>) {
         Holder::DeadLetters => dead_letters,
         Holder::Consumer(_) => consumer,
     };
-    metrics.stops(name, reason).inc();
+    metrics.stops.with(reason).inc();
 }

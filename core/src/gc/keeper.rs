@@ -56,7 +56,7 @@ impl Keeper {
                 self.run_at(pace).await;
                 continue;
             }
-            self.tree.gc_metrics().show_interval(&self.tree.identity().tree, Duration::ZERO);
+            self.tree.gc_metrics().interval.set(Some(0));
             tokio::select! {
                 biased;
                 () = bounds.changed() => {}
@@ -81,7 +81,7 @@ impl Keeper {
         let mut excesses = self.pressure.excesses();
         let (retries, alarms) = (RetryLog::default(), RetryLog::default());
         loop {
-            self.tree.gc_metrics().show_interval(&self.tree.identity().tree, wait);
+            self.tree.gc_metrics().interval.set(Some(wait.as_secs()));
             // A snapshot frees segments, so it cuts short the long interval of an idle log.
             let freed = join(snapshots.changed(), sleep(floor));
             // So does a peer that waits for memory, which only a pass can provide.

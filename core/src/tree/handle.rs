@@ -10,6 +10,7 @@ use super::commit::state_applier::StateApplier;
 use super::consumers::Consumers;
 use super::lifecycle::closing::CloseState;
 use super::lifecycle::eviction::Evictor;
+use super::lifecycle::gc_metrics::GcMetrics;
 use super::lifecycle::reaping::Reaper;
 use super::merged::MergeContext;
 use super::metrics::TreeGauges;
@@ -77,6 +78,7 @@ pub(super) struct TreeInner {
     /// Whether keys outside the interest are being removed.
     pub(super) dropping: AtomicBool,
     pub(super) gauges: TreeGauges,
+    pub(super) gc_metrics: GcMetrics,
     pub(super) limits: Limits,
     pub(super) clock: Arc<HybridClock>,
     pub(super) writer: Writer,
@@ -197,8 +199,8 @@ impl Tree {
     /// Returns the size of the tree, and updates the gauges that report it.
     pub fn size(&self) -> TreeSize {
         let log = self.0.storage.bounds();
-        self.0.gauges.retained.set(i64::try_from(log.retained_bytes).unwrap_or(i64::MAX));
-        self.0.gauges.physical.set(i64::try_from(log.physical_bytes).unwrap_or(i64::MAX));
+        self.0.gauges.retained.set(log.retained_bytes);
+        self.0.gauges.physical.set(log.physical_bytes);
         let now = self.0.clock.shown_millis();
         let state = self.0.applied.read();
         let graves = state.graves(now);

@@ -1,40 +1,69 @@
 //! Generates the tables of metrics in the manual from their declarations.
 //!
-//! No single process has every metric, so this reads the source. A declaration is a name followed by its help text. A
-//! comment above it gives the type, the labels and any further notes, such as `// Gauge by tree, peer. It is 0 if ...`.
-//! A marker above each table lists the prefixes of its metrics.
+//! No single process has every metric, so this reads the `metrics!` declarations in the source. A marker above each table
+//! lists the prefixes of its metrics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const PAGE: &str = "docs/reference/monitoring.md";
 const MARKER: &str = "<!-- Generated from the metrics that start with: ";
-const NAME_START: &str = "\"tidewire_";
+/// The methods that register a metric without a declaration.
+const UNDECLARED: [&str; 3] = [".counters(", ".gauges(", ".seconds("];
 
-/// Returns the string literal at the start of `code`, without its line continuations.
-fn literal(code: &str) -> Option<String> {
-    let text = code.trim_start().strip_prefix('"')?.split('"').next()?;
-    Some(text.split("\\\n").map(str::trim_start).collect())
+/// One field of a `metrics!` declaration.
+struct DeclaredMetric<'a> {
+    /// The name without `tidewire_`.
+    name: &'a str,
+    kind: &'a str,
+    labels: Vec<&'a str>,
+    doc: String,
 }
 
-/// Returns the help text after a name, or that of the variable `help` before it.
-fn help_text(before: &str, after: &str) -> Option<String> {
-    let argument = after.strip_prefix(',')?.trim_start();
-    literal(if argument.starts_with("help") { before.rsplit_once("let help =")?.1 } else { argument })
+impl DeclaredMetric<'_> {
+    /// Returns what all declarations of one metric must agree on: the type, the help text and the number of labels.
+    fn family(&self) -> (&str, &str, usize) {
+        (self.kind, self.doc.split(". ").next().unwrap_or_default(), self.labels.len())
+    }
 }
 
-/// Returns the table row of a metric, if the code since the previous name has its comment.
-fn row(name: &str, help: Option<&str>, code_before: &str) -> Option<String> {
-    let starts = ["// Counter", "// Gauge", "// Histogram"]
-        .map(|kind| [" by ", "."].map(|next| code_before.rfind(&format!("{kind}{next}"))));
-    let comment = &code_before[starts.into_iter().flatten().max()??..];
-    let comment =
-        comment.lines().map_while(|line| line.trim().strip_prefix("// ")).collect::<Vec<_>>().join(" ");
-    let (head, notes) = comment.split_once('.')?;
-    let (kind, labels) = head.split_once(" by ").unwrap_or((head, ""));
-    let words = help.map(|help| format!("{help}.")).into_iter().chain(notes.split_whitespace().map(linked));
-    let (suffix, description) =
-        (if kind == "Counter" { "_total" } else { "" }, words.collect::<Vec<_>>().join(" "));
-    Some(format!("| `tidewire_{name}{suffix}` | {} | {labels} | {description} |\n", kind.to_lowercase()))
+/// Reads the body of one `metrics!` declaration.
+fn fields(body: &str) -> Result<Vec<DeclaredMetric<'_>>, String> {
+    let (mut fields, mut shared, mut doc) = (Vec::new(), Vec::new(), String::new());
+    for line in body.lines().map(str::trim).filter(|line| !matches!(*line, "" | "}")) {
+        if let Some(text) = line.strip_prefix("///") {
+            doc.extend([text.trim(), " "]);
+        } else if let Some((_, labels)) = line.split_once(" by [") {
+            shared = labels.trim_end_matches("] {").split_terminator(", ").collect();
+            doc.clear();
+        } else {
+            let words: Vec<&str> = line.split([' ', ',', '"']).filter(|word| !word.is_empty()).collect();
+            let name = words.get(3).and_then(|name| name.strip_prefix("tidewire_"));
+            fields.push(DeclaredMetric {
+                name: name.ok_or(format!("`{line}` needs a name that starts with tidewire_"))?,
+                kind: words[1].trim_start_matches("Optional"),
+                labels: shared.iter().chain(words.get(5)).copied().collect(),
+                doc: std::mem::take(&mut doc),
+            });
+        }
+    }
+    Ok(fields)
+}
+
+/// Returns the table row of a metric. If components share it, the longest comment describes it.
+fn row(declarations: &[DeclaredMetric<'_>]) -> Result<String, String> {
+    let longest = declarations.iter().max_by_key(|metric| metric.doc.len()).expect("a declaration");
+    let DeclaredMetric { name, kind, labels, doc } = longest;
+    if declarations.iter().any(|metric| metric.family() != longest.family()) {
+        return Err(format!("the declarations of tidewire_{name} differ in their type, help text or labels"));
+    }
+    let alternatives = |position: usize| {
+        let names: BTreeSet<&str> = declarations.iter().map(|metric| metric.labels[position]).collect();
+        Vec::from_iter(names).join(" or ")
+    };
+    let labels = Vec::from_iter((0..labels.len()).map(alternatives)).join(", ");
+    let description = Vec::from_iter(doc.split_whitespace().map(linked)).join(" ");
+    let suffix = if *kind == "Counter" { "_total" } else { "" };
+    Ok(format!("| `tidewire_{name}{suffix}` | {} | {labels} | {description} |\n", kind.to_lowercase()))
 }
 
 /// Turns a word into a link if it is a path in the manual.
@@ -45,24 +74,23 @@ fn linked(word: &str) -> String {
     format!("[{title}](../{target}){}", &rest[target.len()..])
 }
 
-/// Returns the row of each declared metric by its name, or `None` for one that lacks its comment.
-fn declarations(files: &[(String, String)]) -> BTreeMap<&str, Option<String>> {
-    let mut rows = BTreeMap::<&str, Option<String>>::new();
+/// Returns the declarations of each metric by its name.
+fn declarations(files: &[(String, String)]) -> Result<BTreeMap<&str, Vec<DeclaredMetric<'_>>>, String> {
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
     let is_shipped = |path: &str| path.ends_with(".rs") && path.contains("/src/") && !path.contains("tests");
-    for (_, text) in files.iter().filter(|(path, _)| is_shipped(path)) {
-        let (text, mut previous) = (text.split("\nmod tests {").next().unwrap_or(text), 0);
-        for (at, _) in text.match_indices(NAME_START) {
-            let Some((name, after)) = text[at + NAME_START.len()..].split_once('"') else { continue };
-            let help = help_text(&text[..at], after).filter(|help| help.contains(' '));
-            let found = row(name, help.as_deref(), &text[std::mem::replace(&mut previous, at)..at]);
-            let is_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-            if is_name && (found.is_some() || help.is_some()) {
-                let entry = rows.entry(name).or_default();
-                *entry = entry.take().or(found);
+    for (path, text) in files.iter().filter(|(path, _)| is_shipped(path)) {
+        let text = text.split("\nmod tests {").next().unwrap_or(text);
+        let mut calls = UNDECLARED.iter().flat_map(|method| text.split(method).skip(1));
+        if calls.any(|arguments| arguments.trim_start().starts_with("\"tidewire_")) {
+            return Err(format!("{path} must declare its metrics with `metrics!`"));
+        }
+        for rest in text.split("metrics! {\n").skip(1).filter(|rest| rest.starts_with(' ')) {
+            for metric in fields(rest.split("\n}").next().unwrap_or(rest))? {
+                by_name.entry(metric.name).or_default().push(metric);
             }
         }
     }
-    rows
+    Ok(by_name)
 }
 
 fn prefixes(line: &str) -> impl Iterator<Item = &str> {
@@ -73,8 +101,8 @@ fn prefixes(line: &str) -> impl Iterator<Item = &str> {
 fn regenerated(page: &str, files: &[(String, String)]) -> Result<String, String> {
     let mut by_prefix: BTreeMap<&str, String> =
         page.lines().flat_map(prefixes).map(|prefix| (prefix, String::new())).collect();
-    for (name, row) in declarations(files) {
-        let row = row.ok_or(format!("tidewire_{name} needs a comment such as `// Gauge by tree.`"))?;
+    for (name, declared) in declarations(files)? {
+        let row = row(&declared)?;
         let longest = by_prefix.iter_mut().rfind(|(prefix, _)| name.starts_with(**prefix));
         *longest.ok_or(format!("add {name} to the marker of a table in {PAGE}"))?.1 += &row;
     }
@@ -106,14 +134,17 @@ fn the_reference_is_current() {
 fn a_table_has_exactly_the_declared_metrics() {
     let page = format!("{MARKER}a -->\n| removed |\n\nText\n");
     let generate = |code: &str| regenerated(&page, &[("core/src/x.rs".to_owned(), code.to_owned())]);
-    let table = generate("// Counter by tree. See\n// docs/x.md#y-z.\n(\"tidewire_a\", \"Some help\")")
-        .expect("a table");
-    assert!(
-        table.ends_with(
-            "-|\n| `tidewire_a_total` | counter | tree | Some help. See [y z](../x.md#y-z). |\n\nText\n"
-        ),
-        "{table}"
-    );
-    assert!(generate("(\"tidewire_a\", \"No comment\")").is_err());
-    assert!(generate("// Gauge.\n(\"tidewire_b\", \"No table\")").is_err());
+    let declared = |label: &str, doc: &str, name: &str| {
+        format!(
+            "metrics! {{\n /// S.\n struct S by [tree] {{\n /// {doc}\n x: Counter = \"{name}\" by {label},\n }}\n}}\n"
+        )
+    };
+    let first = declared("sink", "Some help. See\n /// docs/x.md#y-z.", "tidewire_a");
+    let table = generate(&(declared("peer", "Some help.", "tidewire_a") + &first)).expect("a table");
+    let row = "| `tidewire_a_total` | counter | tree, peer or sink | Some help. See [y z](../x.md#y-z). |";
+    assert!(table.ends_with(&format!("-|\n{row}\n\nText\n")), "{table}");
+    assert!(generate(&(declared("peer", "Other help.", "tidewire_a") + &first)).is_err());
+    assert!(generate("metrics.gauges(\"tidewire_a\", \"No declaration\")").is_err());
+    assert!(generate(&declared("peer", "No table.", "tidewire_b")).is_err());
+    assert!(generate(&declared("peer", "No prefix.", "a")).is_err());
 }

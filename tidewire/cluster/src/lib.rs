@@ -30,6 +30,7 @@ pub mod internal;
 pub mod local;
 #[doc(hidden)]
 pub mod memory;
+mod metrics;
 pub mod plugin;
 #[doc(hidden)]
 pub mod record_text;

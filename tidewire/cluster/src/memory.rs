@@ -5,6 +5,7 @@ use std::path::Path;
 use tidewire_core::limits::MemoryBound;
 use tidewire_core::metrics::Metrics;
 
+use crate::metrics::MemorySeries;
 use crate::status::MemoryStatus;
 
 /// Returns 90% of the memory available to this process, from its control group or the machine, or `None` if neither is
@@ -89,30 +90,19 @@ fn field(list: &str, name: &str) -> Option<u64> {
     value.trim().strip_suffix("kB")?.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
-/// The name and description of the gauges for the usage and for the limit.
-const GAUGES: [(&str, &str); 2] = [
-    // Gauge.
-    ("tidewire_memory_bytes", "Memory used by the process"),
-    // Gauge. This is `limits.max_memory_bytes`. Such writes fail with 503.
-    ("tidewire_memory_limit_bytes", "Memory use at which writes of values are refused"),
-];
-
 /// Brings the gauges of the memory up to date.
 pub(crate) fn show(bound: &MemoryBound, metrics: &Metrics) {
     if bound.most() == 0 {
         return;
     }
-    for ((name, help), value) in GAUGES.into_iter().zip([bound.look(), bound.most()]) {
-        let gauge = metrics.gauges(name, help).get_or_create(&Vec::new()).clone();
-        gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
-    }
+    let series = MemorySeries::new(metrics, []);
+    series.used.set(bound.look());
+    series.limit.set(bound.most());
 }
 
 /// Removes the gauges, which would otherwise keep their last values after the limit has been turned off.
 pub(crate) fn hide(metrics: &Metrics) {
-    for (name, help) in GAUGES {
-        metrics.gauges(name, help).clear();
-    }
+    MemorySeries::GROUP.remove(metrics, []);
 }
 
 /// Returns the process's anonymous resident memory, which excludes file pages that the kernel can reclaim.

@@ -1,10 +1,28 @@
 //! The counters of the Redis port. The gauge of open connections is set by the cluster, which also shows it in the
 //! status.
 
-use prometheus_client::metrics::counter::Counter;
 use tidewire_core::metrics::Metrics;
+use tidewire_core::metrics::series::Counter;
 
 use super::commands::{self, Command};
+
+tidewire_core::metrics! {
+    /// The series of one command with one outcome.
+    struct CommandSeries by [command, outcome] {
+        /// Redis commands that were answered. The outcome is `ok` or `error`. All unknown and unsupported commands
+        /// count as `unknown`.
+        answered: Counter = "tidewire_redis_commands",
+    }
+
+    /// The series of the whole port.
+    struct PortSeries by [] {
+        /// Redis clients turned away at the client limit. The limit is 10,000 clients, or a quarter of the open file
+        /// limit if that is lower.
+        rejected_connections: Counter = "tidewire_redis_rejected_connections",
+        /// Redis subscribers disconnected for reading too slowly. See docs/data/redis.md#pubsub.
+        dropped_subscribers: Counter = "tidewire_redis_dropped_subscribers",
+    }
+}
 
 /// The counters, looked up once.
 pub(crate) struct RedisMetrics {
@@ -16,26 +34,13 @@ pub(crate) struct RedisMetrics {
 
 impl RedisMetrics {
     pub(crate) fn new(metrics: &Metrics) -> Self {
-        // Counter by command, outcome. The outcome is `ok` or `error`. All unknown and unsupported commands count as
-        // `unknown`.
-        let family = metrics.counters("tidewire_redis_commands", "Redis commands that were answered");
         let mut counters = Vec::new();
         for name in std::iter::once("unknown").chain(commands::all().iter().map(|command| command.name)) {
             for outcome in ["ok", "error"] {
-                let labels = vec![("command", name.to_owned()), ("outcome", outcome.to_owned())];
-                counters.push(family.get_or_create(&labels).clone());
+                counters.push(CommandSeries::new(metrics, [name, outcome]).answered);
             }
         }
-        // Counter. The limit is 10,000 clients, or a quarter of the open file limit if that is lower.
-        let rejected = metrics
-            .counters("tidewire_redis_rejected_connections", "Redis clients turned away at the client limit");
-        let rejected_connections = rejected.get_or_create(&Vec::new()).clone();
-        // Counter. See docs/data/redis.md#pubsub.
-        let dropped = metrics.counters(
-            "tidewire_redis_dropped_subscribers",
-            "Redis subscribers disconnected for reading too slowly",
-        );
-        let dropped_subscribers = dropped.get_or_create(&Vec::new()).clone();
+        let PortSeries { rejected_connections, dropped_subscribers } = PortSeries::new(metrics, []);
         Self { commands: counters, rejected_connections, dropped_subscribers }
     }
 

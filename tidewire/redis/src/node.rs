@@ -11,7 +11,6 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use prometheus_client::metrics::gauge::Gauge;
 use tidewire_cluster::forwarding::{NodeStream, OwnerWait, RedisListener, RemoteOwner, Routes};
 use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
 use tidewire_cluster::frontend::connection_budget::ConnectionSlot;
@@ -20,6 +19,7 @@ use tidewire_cluster::frontend::listener::ClientListener;
 use tidewire_cluster::frontend::site::Site;
 use tidewire_core::error::Error;
 use tidewire_core::metrics::Metrics;
+use tidewire_core::metrics::series::Gauge;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::wal::EventLoop;
 use tokio::io::{AsyncWriteExt, copy_bidirectional};
@@ -60,6 +60,15 @@ pub struct NodeRedisPort {
     stop: CancellationToken,
 }
 
+tidewire_core::metrics! {
+    /// The series of a node's port.
+    struct NodeSeries by [] {
+        /// Open Redis connections that this node passes on to the owner. Only with `[site]`. See
+        /// docs/data/redis.md#several-nodes.
+        forwarded: Gauge = "tidewire_redis_forwarded_connections",
+    }
+}
+
 impl NodeRedisPort {
     /// Binds the configured address, and serves clients until `tasks` is stopped.
     ///
@@ -75,12 +84,7 @@ impl NodeRedisPort {
     ) -> BoxFuture<'a, Result<Arc<Self>, Error>> {
         Box::pin(async move {
             let (socket, connections) = bind_port(&mut config).await?;
-            let help = "Open Redis connections that this node passes on to the owner";
-            // Gauge. Only with `[site]`. See docs/data/redis.md#several-nodes.
-            let forwarded = metrics
-                .gauges("tidewire_redis_forwarded_connections", help)
-                .get_or_create(&Vec::new())
-                .clone();
+            let NodeSeries { forwarded } = NodeSeries::new(metrics, []);
             let (event_loop, stop) = (RedisServer::event_loop()?, tasks.stop_token());
             let listener = ClientListener::new(PROTOCOL, socket, connections, Drain::new(stop.clone()));
             let port = Arc::new(Self {

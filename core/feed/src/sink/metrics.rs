@@ -1,91 +1,69 @@
 //! [`SinkMetrics`]: the metrics that all sinks of a site share.
 
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
-
 use super::backlog::Backlog;
 use super::owner::SinkSharing;
 use super::owner::ownership::SinkRole;
 use crate::id::{SinkName, TreeName};
-use crate::metrics::{Labels, Metrics};
+use crate::metrics::Metrics;
+
+crate::metrics! {
+    /// The handles of a [`SinkSeries`].
+    pub(super) struct SeriesHandles by [tree, sink] {
+        /// Log records that a sink has delivered durably or skipped as conflict losers, each counted once. Those
+        /// outside its `key_prefixes` or `streams` do not count.
+        delivered: Counter = "tidewire_sink_delivered_records",
+        /// Records that a peer has not acknowledged yet.
+        lag_entries: Gauge = "tidewire_lag_entries",
+        /// Bytes of log that a peer has not acknowledged yet.
+        lag_bytes: Gauge = "tidewire_lag_bytes",
+        /// Age of the oldest record that a peer has not acknowledged yet.
+        lag_seconds: Gauge = "tidewire_lag_seconds",
+        /// Records that can never be applied, parked as dead letters.
+        dead_letters: Gauge = "tidewire_dead_letters",
+        /// 1 if this site delivers the sink, and 0 on a standby. See docs/connect/sink-owners.md.
+        owner: Gauge = "tidewire_sink_owner",
+        /// Sites that can take over a sink.
+        standbys: Gauge = "tidewire_sink_standbys",
+        /// Time that a sink has waited for other sites. It is the time without progress while the sink waits for
+        /// `min_replicas`, a standby for its owner, or a takeover for writes or the destination.
+        waiting_seconds: Gauge = "tidewire_sink_waiting_seconds",
+    }
+}
 
 /// The metric families for sinks. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct SinkMetrics {
-    delivered: Family<Labels, Counter>,
-    gauges: [Family<Labels, Gauge>; 7],
-}
+pub struct SinkMetrics(Metrics);
 
 /// The series of one sink.
 #[derive(Clone, Debug)]
 pub struct SinkSeries {
-    families: SinkMetrics,
-    labels: Labels,
-    pub(super) delivered: Counter,
-    lag_entries: Gauge,
-    lag_bytes: Gauge,
-    lag_seconds: Gauge,
-    dead_letters: Gauge,
-    owner: Gauge,
-    standbys: Gauge,
-    waiting_seconds: Gauge,
+    metrics: Metrics,
+    tree: TreeName,
+    sink: SinkName,
+    pub(super) handles: SeriesHandles,
 }
 
 impl SinkMetrics {
-    /// Registers the metric families, or reuses them if they are already registered.
+    /// Reports to `metrics`.
     pub fn new(metrics: &Metrics) -> Self {
-        Self {
-            // Counter by tree, sink. Those outside its `key_prefixes` or `streams` do not count.
-            delivered: metrics.counters(
-                "tidewire_sink_delivered_records",
-               "Log records that a sink has delivered durably or skipped as conflict losers, each counted once",
-            ),
-            gauges: [
-                metrics.gauges("tidewire_lag_entries", "Local records that a peer has not acknowledged yet"),
-                metrics.gauges("tidewire_lag_bytes", "Bytes of log that a peer has not acknowledged yet"),
-                metrics.gauges("tidewire_lag_seconds", "Age of the oldest record that a peer has not acknowledged yet"),
-                metrics.gauges("tidewire_dead_letters", "Records that a destination refuses, parked as dead letters"),
-                // Gauge by tree, sink. See docs/connect/sink-owners.md.
-                metrics.gauges("tidewire_sink_owner", "1 if this site delivers the sink, and 0 on a standby"),
-                // Gauge by tree, sink.
-                metrics.gauges("tidewire_sink_standbys", "Sites that can take over a sink"),
-                // Gauge by tree, sink. It is the time without progress while the sink waits for `min_replicas`, a
-                // standby for its owner, or a takeover for writes or the destination.
-                metrics.gauges("tidewire_sink_waiting_seconds", "Time that a sink has waited for other sites"),
-            ],
-        }
+        Self(metrics.clone())
     }
 
     /// The series of a sink, at zero if they are new.
     #[doc(hidden)]
     pub fn sink(&self, tree: &TreeName, sink: &SinkName) -> SinkSeries {
-        let labels: Labels = vec![("tree", tree.to_string()), ("sink", sink.to_string())];
-        let [lag_entries, lag_bytes, lag_seconds, dead_letters, owner, standbys, waiting_seconds] =
-            self.gauges.each_ref().map(|family| family.get_or_create(&labels).clone());
-        SinkSeries {
-            delivered: self.delivered.get_or_create(&labels).clone(),
-            families: self.clone(),
-            labels,
-            lag_entries,
-            lag_bytes,
-            lag_seconds,
-            dead_letters,
-            owner,
-            standbys,
-            waiting_seconds,
-        }
+        let handles = SeriesHandles::new(&self.0, [tree.as_str(), sink.as_str()]);
+        SinkSeries { metrics: self.0.clone(), tree: tree.clone(), sink: sink.clone(), handles }
     }
 }
 
 impl SinkSeries {
     /// Updates the gauges.
     pub fn show(&self, backlog: Backlog, lag_seconds: f64, dead_letters: u64) {
-        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        self.lag_entries.set(gauge(backlog.entries));
-        self.lag_bytes.set(gauge(backlog.bytes));
-        self.lag_seconds.set(lag_seconds as i64);
-        self.dead_letters.set(gauge(dead_letters));
+        self.handles.lag_entries.set(backlog.entries);
+        self.handles.lag_bytes.set(backlog.bytes);
+        self.handles.lag_seconds.set(lag_seconds as i64);
+        self.handles.dead_letters.set(dead_letters);
     }
 
     /// Updates the gauges that concern other sites.
@@ -95,16 +73,13 @@ impl SinkSeries {
         let standbys = status.as_ref().map_or(0, |status| status.standbys.len());
         let for_copies = sharing.gate.as_ref().and_then(|gate| gate.waited());
         let waited = status.and_then(|status| status.waiting).map(|(_, waited)| waited).or(for_copies);
-        self.owner.set(i64::from(!is_standby));
-        self.standbys.set(i64::try_from(standbys).unwrap_or(i64::MAX));
-        self.waiting_seconds.set(i64::try_from(waited.unwrap_or_default().as_secs()).unwrap_or(i64::MAX));
+        self.handles.owner.set(!is_standby);
+        self.handles.standbys.set(standbys);
+        self.handles.waiting_seconds.set(waited.unwrap_or_default().as_secs());
     }
 
     /// Unregisters the series of a removed sink.
     pub fn remove(&self) {
-        self.families.delivered.remove(&self.labels);
-        for family in &self.families.gauges {
-            family.remove(&self.labels);
-        }
+        SeriesHandles::GROUP.remove(&self.metrics, [self.tree.as_str(), self.sink.as_str()]);
     }
 }

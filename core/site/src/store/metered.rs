@@ -4,38 +4,40 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::histogram::Histogram;
-use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::metrics::Metrics;
+use tidewire_core::metrics::series::{Counter, Histogram};
 use tokio::time::Instant;
 
 use super::contract::{Latency, NamedStore, Store, Swapped, Tag};
 use super::error::StoreError;
 use super::request::RequestKind;
 
-/// The metric families of all stores. Create it once for each registry.
-#[derive(Clone, Debug)]
-pub struct StoreMetrics {
-    requests: Family<Labels, Counter>,
-    failures: Family<Labels, Counter>,
-    bytes: Family<Labels, Counter>,
-    seconds: Family<Labels, Histogram, fn() -> Histogram>,
+tidewire_core::metrics! {
+    /// The series of one kind of request to a store.
+    struct RequestSeries by [store, kind] {
+        /// Requests sent to a store. Cloud providers charge for each of them.
+        requests: Counter = "tidewire_store_requests",
+        /// Requests to a store that failed. A missing object or a refused swap is not a failure.
+        failures: Counter = "tidewire_store_failures",
+        /// Duration of a request to a store. This includes requests that failed or were abandoned.
+        seconds: Histogram = "tidewire_store_request_seconds",
+    }
+
+    /// The traffic of a store in one direction.
+    struct TrafficSeries by [store, direction] {
+        /// Bytes written to or read from a store. The direction is `written` or `read`.
+        bytes: Counter = "tidewire_store_bytes",
+    }
 }
 
+/// The metric families of all stores.
+#[derive(Clone, Debug)]
+pub struct StoreMetrics(Metrics);
+
 impl StoreMetrics {
-    /// Registers the families.
+    /// Reports to `metrics`.
     pub fn new(metrics: &Metrics) -> Self {
-        Self {
-            // Counter by store, kind. Cloud providers charge for each of them.
-            requests: metrics.counters("tidewire_store_requests", "Requests sent to a store"),
-            // Counter by store, kind. A missing object or a refused swap is not a failure.
-            failures: metrics.counters("tidewire_store_failures", "Requests to a store that failed"),
-            // Counter by store, direction. The direction is `written` or `read`.
-            bytes: metrics.counters("tidewire_store_bytes", "Bytes written to or read from a store"),
-            // Histogram by store, kind. This includes requests that failed or were abandoned.
-            seconds: metrics.seconds("tidewire_store_request_seconds", "Duration of a request to a store"),
-        }
+        Self(metrics.clone())
     }
 
     /// Returns the same store, with its requests recorded under its name.
@@ -45,24 +47,11 @@ impl StoreMetrics {
     }
 
     fn meter(&self, inner: Arc<dyn Store>, name: &str) -> MeteredStore {
-        let labels = |label, value: &str| vec![("store", name.to_owned()), (label, value.to_owned())];
-        let series = RequestKind::ALL.map(|kind| {
-            let labels = labels("kind", kind.as_str());
-            let requests = self.requests.get_or_create(&labels).clone();
-            let failures = self.failures.get_or_create(&labels).clone();
-            let seconds = self.seconds.get_or_create(&labels).clone();
-            RequestSeries { requests, failures, seconds }
-        });
-        let [written, read] = ["written", "read"]
-            .map(|direction| self.bytes.get_or_create(&labels("direction", direction)).clone());
+        let series = RequestKind::ALL.map(|kind| RequestSeries::new(&self.0, [name, kind.as_str()]));
+        let [written, read] =
+            ["written", "read"].map(|direction| TrafficSeries::new(&self.0, [name, direction]).bytes);
         MeteredStore { inner, series, written, read }
     }
-}
-
-struct RequestSeries {
-    requests: Counter,
-    failures: Counter,
-    seconds: Histogram,
 }
 
 /// Records the duration when it is dropped, so that a request whose caller gave up still shows as slow.

@@ -6,12 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::histogram::Histogram;
 use tokio::time::Instant;
 
 use crate::clock::HybridClock;
 use crate::id::{Incarnation, Lsn, OriginTag, TreeName, Version};
+use crate::metrics::series::{Counter, Histogram};
 use crate::record::Group;
 use crate::record::merged::visible_key;
 use crate::tree::commit::rival_writes::find_rival_writes;

@@ -1,114 +1,33 @@
-//! [`ConsumerMetrics`]: the metrics of consumers, labelled by tree and never by consumer name.
-
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
+//! [`ConsumerGauges`]: the metrics of consumers, labelled by tree and never by consumer name.
 
 use super::handle::Consumer;
 use super::pending::{Found, Next};
 use super::records::ConsumerRecord;
-use crate::id::TreeName;
-use crate::metrics::{Labels, Metrics};
 
-/// The metric families that all trees of a site share.
-#[derive(Clone, Debug)]
-pub(in crate::tree) struct ConsumerMetrics {
-    acknowledged: Family<Labels, Counter>,
-    failed: Family<Labels, Counter>,
-    takeovers: Family<Labels, Counter>,
-    pending: Family<Labels, Gauge>,
-    lag: Family<Labels, Gauge>,
-    paused: Family<Labels, Gauge>,
-    without_worker: Family<Labels, Gauge>,
-    stuck: Family<Labels, Gauge>,
-    webhook_requests: Family<Labels, Counter>,
-    webhook_failures: Family<Labels, Counter>,
-}
-
-/// The consumer metrics of one tree.
-#[derive(Debug)]
-pub(super) struct ConsumerGauges {
-    /// Acknowledged items.
-    pub(super) acknowledged: Counter,
-    /// Attempts that failed.
-    pub(super) failed: Counter,
-    /// Leases that were taken over from a worker that disappeared.
-    pub(super) takeovers: Counter,
-    pub(super) pending: Gauge,
-    pub(super) lag: Gauge,
-    pub(super) paused: Gauge,
-    pub(super) without_worker: Gauge,
-    stuck: Gauge,
-    pub(super) webhook_requests: Counter,
-    pub(super) webhook_failures: Counter,
-}
-
-impl ConsumerMetrics {
-    pub(in crate::tree) fn new(metrics: &Metrics) -> Self {
-        Self {
-            // Counter by tree.
-            acknowledged: metrics
-                .counters("tidewire_consumer_acked_items", "Items acknowledged by consumers"),
-            // Counter by tree.
-            failed: metrics.counters("tidewire_consumer_failed_items", "Failed attempts to process an item"),
-            // Counter by tree.
-            takeovers: metrics.counters(
-                "tidewire_consumer_takeovers",
-                "Consumer leases taken over from a worker that disappeared",
-            ),
-            // Gauge by tree.
-            pending: metrics.gauges(
-                "tidewire_consumer_pending_streams",
-                "Streams with unprocessed items, counted once per consumer",
-            ),
-            // Gauge by tree.
-            lag: metrics.gauges(
-                "tidewire_consumer_lag_seconds",
-                "Age of the next item of the consumer that is furthest behind",
-            ),
-            // Gauge by tree.
-            paused: metrics
-                .gauges("tidewire_consumer_paused", "Consumers paused until an operator intervenes"),
-            // Gauge by tree. The status lists these consumers in each tree's `consumers_without_worker`. See
-            // docs/data/consumers.md#items-without-a-worker.
-            without_worker: metrics.gauges(
-                "tidewire_consumer_items_without_worker",
-                "Pending items of consumers that have no worker",
-            ),
-            // Gauge by tree.
-            stuck: metrics.gauges(
-                "tidewire_consumer_stuck_streams",
-                "Streams in which a consumer that retries forever has lost its position or failed five times",
-            ),
-            // Counter by tree.
-            webhook_requests: metrics
-                .counters("tidewire_webhook_requests", "Requests sent for webhook subscriptions"),
-            // Counter by tree.
-            webhook_failures: metrics.counters(
-                "tidewire_webhook_failures",
-                "Webhook wakes that failed, were not allowed, or whose lease expired",
-            ),
-        }
-    }
-
-    pub(in crate::tree) fn gauges(&self) -> [&Family<Labels, Gauge>; 5] {
-        [&self.pending, &self.lag, &self.paused, &self.without_worker, &self.stuck]
-    }
-
-    pub(super) fn of(&self, tree: &TreeName) -> ConsumerGauges {
-        let labels = vec![("tree", tree.to_string())];
-        ConsumerGauges {
-            acknowledged: self.acknowledged.get_or_create(&labels).clone(),
-            failed: self.failed.get_or_create(&labels).clone(),
-            takeovers: self.takeovers.get_or_create(&labels).clone(),
-            pending: self.pending.get_or_create(&labels).clone(),
-            lag: self.lag.get_or_create(&labels).clone(),
-            paused: self.paused.get_or_create(&labels).clone(),
-            without_worker: self.without_worker.get_or_create(&labels).clone(),
-            stuck: self.stuck.get_or_create(&labels).clone(),
-            webhook_requests: self.webhook_requests.get_or_create(&labels).clone(),
-            webhook_failures: self.webhook_failures.get_or_create(&labels).clone(),
-        }
+crate::metrics! {
+    /// The consumer metrics of one tree.
+    pub(in crate::tree) struct ConsumerGauges by [tree] {
+        /// Items acknowledged by consumers.
+        acknowledged: Counter = "tidewire_consumer_acked_items",
+        /// Failed attempts to process an item.
+        failed: Counter = "tidewire_consumer_failed_items",
+        /// Consumer leases taken over from a worker that disappeared.
+        takeovers: Counter = "tidewire_consumer_takeovers",
+        /// Streams with unprocessed items, counted once per consumer.
+        pending: Gauge = "tidewire_consumer_pending_streams",
+        /// Age of the next item of the consumer that is furthest behind.
+        lag: Gauge = "tidewire_consumer_lag_seconds",
+        /// Consumers paused until an operator intervenes.
+        paused: Gauge = "tidewire_consumer_paused",
+        /// Pending items of consumers that have no worker. The status lists these consumers in each tree's
+        /// `consumers_without_worker`. See docs/data/consumers.md#items-without-a-worker.
+        without_worker: Gauge = "tidewire_consumer_items_without_worker",
+        /// Streams in which a consumer that retries forever has lost its position or failed five times.
+        stuck: Gauge = "tidewire_consumer_stuck_streams",
+        /// Requests sent for webhook subscriptions.
+        webhook_requests: Counter = "tidewire_webhook_requests",
+        /// Webhook wakes that failed, were not allowed, or whose lease expired.
+        webhook_failures: Counter = "tidewire_webhook_failures",
     }
 }
 
@@ -128,10 +47,10 @@ impl ConsumerGauges {
             }
         }
         self.pending.set(pending);
-        self.stuck.set(i64::try_from(stuck).unwrap_or(i64::MAX));
+        self.stuck.set(stuck);
         self.lag.set(lag);
         self.paused.set(paused);
-        self.without_worker.set(i64::try_from(without_worker).unwrap_or(i64::MAX));
+        self.without_worker.set(without_worker);
     }
 }
 

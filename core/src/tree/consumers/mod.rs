@@ -52,7 +52,7 @@ pub use handler::Handling;
 pub use handler::ItemHandler;
 pub(super) use homes::find_rival_progress;
 pub(super) use keys::describe_consumer_key;
-pub(super) use metrics::ConsumerMetrics;
+pub(super) use metrics::ConsumerGauges;
 pub use operators::SkippedItem;
 pub(super) use registry::Consumers;
 pub use retries::StuckStream;

@@ -12,12 +12,12 @@ use super::catalog::{ActiveConsumers, SourceIndex, StoredSources};
 use super::handle::ConsumerOptions;
 use super::handler::RunningHandlers;
 use super::keys::{self, Part};
-use super::metrics::{ConsumerGauges, ConsumerMetrics};
+use super::metrics::ConsumerGauges;
 use super::records::Placement;
 use super::sharing::StreamLease;
 use super::stalls::{ForwardingFailures, WorkerActivity};
 use super::webhooks::{WebhookService, WebhookTask};
-use crate::id::{SeedNumber, TreeName};
+use crate::id::SeedNumber;
 use crate::latest::Latest;
 use crate::logging::RetryLog;
 use crate::record::{Group, Kind};
@@ -176,9 +176,9 @@ pub(in crate::tree) struct Consumers {
 }
 
 impl Consumers {
-    pub(in crate::tree) fn new(metrics: &ConsumerMetrics, tree: &TreeName) -> Self {
+    pub(in crate::tree) fn new(gauges: ConsumerGauges) -> Self {
         Self {
-            gauges: metrics.of(tree),
+            gauges,
             by_name: Mutex::default(),
             existing: Mutex::default(),
             sources: Mutex::default(),

@@ -10,6 +10,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::closing::CloseState;
 use super::eviction::Evictor;
+use super::gc_metrics::GcMetrics;
 use super::reaping::Reaper;
 use super::recovery::{RecoveredTree, TreeRecovery};
 use crate::clock::HybridClock;
@@ -24,7 +25,7 @@ use crate::random::Random;
 use crate::record::{Interest, MergeMode};
 use crate::tasks::Tasks;
 use crate::tree::commit::state_applier::StateApplier;
-use crate::tree::consumers::{self, Consumers};
+use crate::tree::consumers::{self, ConsumerGauges, Consumers};
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
@@ -36,7 +37,8 @@ use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::replication::verify::Comparisons;
 use crate::tree::snapshot::keep_snapshots;
-use crate::tree::streams::{self, Streams};
+use crate::tree::store::Graves;
+use crate::tree::streams::{self, StreamGauges, Streams};
 use crate::tree::values::{ValueMover, ValueUpkeep};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
@@ -164,8 +166,13 @@ impl TreeConfig {
         }
     }
 
-    fn merge_context(&self, incarnation: Incarnation, seeds: &SeedBook) -> Arc<MergeContext> {
-        let (identity, reads) = (self.identity(incarnation), self.tree_metrics.blocking_reads_of(&self.name));
+    fn merge_context(
+        &self,
+        incarnation: Incarnation,
+        seeds: &SeedBook,
+        gauges: &TreeGauges,
+    ) -> Arc<MergeContext> {
+        let (identity, reads) = (self.identity(incarnation), gauges.blocking_reads.clone());
         Arc::new(MergeContext::new(identity, &self.limits, seeds.status.clone(), self.clock.last(), reads))
     }
 
@@ -239,22 +246,24 @@ impl Tree {
     }
 
     fn assemble(config: TreeConfig, recovered: RecoveredTree) -> Self {
-        let stream_gauges = config.tree_metrics.streams.of(&config.name, recovered.state.stream_bytes());
+        let (metrics, labels) = (&config.tree_metrics.registry, [config.name.as_str()]);
+        let (gauges, gc_metrics) = (TreeGauges::new(metrics, labels), GcMetrics::new(metrics, labels));
+        let stream_gauges = StreamGauges::of(metrics, &config.name, recovered.state.stream_bytes());
         let rules = config.limits.stream_rules.clone();
         let streams = Arc::new(Streams::new(config.cluster.tag(), config.clock.last(), rules, stream_gauges));
         let (storage, snapshots, mirror) = (recovered.storage, recovered.snapshots, recovered.mirror);
         let (incarnation, own) = (recovered.identity.incarnation, config.cluster.tag());
         let known = Arc::new(KnownOrigins::new(recovered.identity));
-        let (labels, unheld) = (vec![("tree", config.name.to_string())], recovered.state.unheld());
+        let unheld = recovered.state.unheld();
         let log = Log::new(storage.clone(), config.limits.recent_bytes());
         let applied = Arc::new(AppliedState::new(recovered.state, recovered.start.lsn, log));
-        let consumers = Arc::new(Consumers::new(&config.tree_metrics.consumers, &config.name));
-        let merging = config.merge_context(incarnation, &recovered.seeds);
+        let consumers = Arc::new(Consumers::new(ConsumerGauges::new(metrics, labels)));
+        let merging = config.merge_context(incarnation, &recovered.seeds, &gauges);
         let applier = Arc::new(StateApplier {
             merging: merging.clone(),
             overlay: Mutex::default(),
-            mixed_types: config.tree_metrics.mixed_types.get_or_create(&labels).clone(),
-            observer_time: config.tree_metrics.observer_time.get_or_create(&labels).clone(),
+            mixed_types: gauges.mixed_types.clone(),
+            observer_time: gauges.observer_time.clone(),
             streams: streams.clone(),
             consumers: consumers.clone(),
             tree: config.name.clone(),
@@ -263,13 +272,14 @@ impl Tree {
             storage: storage.clone(),
             known: known.clone(),
             own: (own, incarnation),
-            conflicts: config.tree_metrics.conflicts.get_or_create(&labels).clone(),
-            passed_over: config.tree_metrics.passed_over.get_or_create(&labels).clone(),
+            conflicts: gauges.conflicts.clone(),
+            passed_over: gauges.passed_over.clone(),
             losses: LossNotes::default(),
             forgotten: AtomicU64::new(0),
         });
         let writer = Writer::new(config.writer(applier.clone()), recovered.start);
-        let gauges = TreeGauges::new(&config.tree_metrics, &config.name);
+        // This creates the series of each kind.
+        gauges.reaped(Graves::default());
         applier.passed_over.inc_by(unheld.records);
         gauges.dropped.inc_by(unheld.keys);
         Self(opaque::share(TreeInner {
@@ -279,6 +289,7 @@ impl Tree {
             interest: RwLock::new(config.interest),
             dropping: AtomicBool::new(false),
             gauges,
+            gc_metrics,
             limits: config.limits,
             clock: config.clock,
             writer,

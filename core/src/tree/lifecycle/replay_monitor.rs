@@ -2,14 +2,29 @@
 
 use std::time::Duration;
 
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::id::{Lsn, TreeName};
-use crate::metrics::{Labels, Metrics};
+use crate::metrics::Metrics;
 use crate::tree::snapshot::PROGRESS_EVERY;
+
+crate::metrics! {
+    /// The series of one replay.
+    struct ReplaySeries by [tree] {
+        /// 1 while a tree loads its snapshot and replays its log. The replay metrics are served during startup, and
+        /// keep their last values afterwards. See docs/operate/recovery.md#a-long-replay.
+        running: Gauge = "tidewire_replay_running",
+        /// Records replayed to open a tree.
+        records: Gauge = "tidewire_replay_records",
+        /// Bytes of the log replayed to open a tree.
+        bytes: Gauge = "tidewire_replay_bytes",
+        /// Estimated bytes of the log to replay in total, or 0 if unknown.
+        expected_bytes: Gauge = "tidewire_replay_expected_bytes",
+        /// Records that were not replayed because an earlier start had saved its progress.
+        resumed_records: Gauge = "tidewire_replay_resumed_records",
+    }
+}
 
 /// A handle for watching and interrupting the replays of a site, which can be used before the site has opened. Cheap to
 /// clone.
@@ -17,11 +32,6 @@ use crate::tree::snapshot::PROGRESS_EVERY;
 pub struct ReplayMonitor {
     metrics: Metrics,
     interrupt: CancellationToken,
-    running: Family<Labels, Gauge>,
-    records: Family<Labels, Gauge>,
-    bytes: Family<Labels, Gauge>,
-    expected_bytes: Family<Labels, Gauge>,
-    resumed_records: Family<Labels, Gauge>,
 }
 
 impl Default for ReplayMonitor {
@@ -35,28 +45,7 @@ impl ReplayMonitor {
     /// Creates a monitor whose metrics are registered in `metrics`.
     #[doc(hidden)]
     pub fn new(metrics: &Metrics) -> Self {
-        Self {
-            metrics: metrics.clone(),
-            interrupt: CancellationToken::new(),
-            // Gauge by tree. The replay metrics are served during startup, and keep their last values afterwards. See
-            // docs/operate/recovery.md#a-long-replay.
-            running: metrics
-                .gauges("tidewire_replay_running", "1 while a tree loads its snapshot and replays its log"),
-            // Gauge by tree.
-            records: metrics.gauges("tidewire_replay_records", "Records replayed to open a tree"),
-            // Gauge by tree.
-            bytes: metrics.gauges("tidewire_replay_bytes", "Bytes of the log replayed to open a tree"),
-            // Gauge by tree.
-            expected_bytes: metrics.gauges(
-                "tidewire_replay_expected_bytes",
-                "Estimated bytes of the log to replay in total, or 0 if unknown",
-            ),
-            // Gauge by tree.
-            resumed_records: metrics.gauges(
-                "tidewire_replay_resumed_records",
-                "Records that were not replayed because an earlier start had saved its progress",
-            ),
-        }
+        Self { metrics: metrics.clone(), interrupt: CancellationToken::new() }
     }
 
     /// Returns the registry with the `tidewire_replay_*` metrics.
@@ -77,49 +66,25 @@ impl ReplayMonitor {
         &self.interrupt
     }
 
-    fn families(&self) -> [&Family<Labels, Gauge>; 5] {
-        [&self.running, &self.records, &self.bytes, &self.expected_bytes, &self.resumed_records]
-    }
-
     /// Resets the gauges of a tree, and shows it as replaying until the result is dropped.
     pub(super) fn begin(&self, tree: &TreeName) -> ReplayProgress {
-        let labels = vec![("tree", tree.to_string())];
-        let [running, records, bytes, expected_bytes, resumed_records] = self.families().map(|family| {
-            let gauge = family.get_or_create(&labels).clone();
-            gauge.set(0);
-            gauge
-        });
-        running.set(1);
-        let (tree, now) = (tree.clone(), Instant::now());
-        ReplayProgress {
-            tree,
-            running,
-            records,
-            bytes,
-            expected_bytes,
-            resumed_records,
-            began: now,
-            logged: now,
-        }
+        self.forget(tree.as_str());
+        let (series, now) = (ReplaySeries::new(&self.metrics, [tree.as_str()]), Instant::now());
+        series.running.set(1);
+        ReplayProgress { tree: tree.clone(), series, began: now, logged: now }
     }
 
     /// Removes the gauges of a deleted tree.
     #[doc(hidden)]
     pub fn forget(&self, tree: &str) {
-        for family in self.families() {
-            family.remove(&vec![("tree", tree.to_owned())]);
-        }
+        ReplaySeries::GROUP.remove(&self.metrics, [tree]);
     }
 }
 
 /// Reports the progress of one replay in metrics and log lines.
 pub(super) struct ReplayProgress {
     tree: TreeName,
-    running: Gauge,
-    records: Gauge,
-    bytes: Gauge,
-    expected_bytes: Gauge,
-    resumed_records: Gauge,
+    series: ReplaySeries,
     began: Instant,
     logged: Instant,
 }
@@ -131,32 +96,33 @@ fn gauge_value(value: u64) -> i64 {
 impl ReplayProgress {
     /// Records that the snapshot is loaded. Returns how long that took.
     pub(super) fn start_log(&mut self, resumed_records: u64, expected_bytes: Option<u64>) -> Duration {
-        self.resumed_records.set(gauge_value(resumed_records));
-        self.expected_bytes.set(gauge_value(expected_bytes.unwrap_or(0)));
+        self.series.resumed_records.set(resumed_records);
+        self.series.expected_bytes.set(expected_bytes.unwrap_or(0));
         std::mem::replace(&mut self.began, Instant::now()).elapsed()
     }
 
     /// Adds applied records, which end at the position `at`.
     pub(super) fn advance(&mut self, records: u64, bytes: u64, at: Lsn) {
-        self.records.inc_by(gauge_value(records));
-        self.bytes.inc_by(gauge_value(bytes));
-        let (bytes, mut expected) = (self.bytes.get(), self.expected_bytes.get());
+        self.series.records.inc_by(gauge_value(records));
+        self.series.bytes.inc_by(gauge_value(bytes));
+        let (bytes, mut expected) = (self.series.bytes.get(), self.series.expected_bytes.get());
         if (1..bytes).contains(&expected) {
             expected = bytes;
-            self.expected_bytes.set(expected);
+            self.series.expected_bytes.set(expected);
         }
         if self.logged.elapsed() >= PROGRESS_EVERY {
             self.logged = Instant::now();
             let percent = bytes.saturating_mul(100).checked_div(expected);
-            let records = self.records.get();
+            let records = self.series.records.get();
             tracing::info!(tree = %self.tree, %at, records, bytes, percent, "replaying a log");
         }
     }
 
     /// Replaces the estimate with the real size.
     pub(super) fn complete(&self) {
-        let (records, bytes, took) = (self.records.get(), self.bytes.get(), self.began.elapsed());
-        self.expected_bytes.set(bytes);
+        let (records, bytes, took) =
+            (self.series.records.get(), self.series.bytes.get(), self.began.elapsed());
+        self.series.expected_bytes.set(bytes);
         if took >= PROGRESS_EVERY {
             tracing::info!(tree = %self.tree, records, bytes, ?took, "log replayed");
         }
@@ -165,6 +131,6 @@ impl ReplayProgress {
 
 impl Drop for ReplayProgress {
     fn drop(&mut self) {
-        self.running.set(0);
+        self.series.running.set(0);
     }
 }

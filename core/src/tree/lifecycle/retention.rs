@@ -13,7 +13,7 @@ use crate::wal::Bounds;
 impl Tree {
     /// Returns the metrics of garbage collection passes.
     pub(crate) fn gc_metrics(&self) -> &GcMetrics {
-        &self.0.gauges.gc
+        &self.0.gc_metrics
     }
 
     /// Returns the bounds that the log would have after being trimmed at `before`.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use parking_lot::Mutex;
-use prometheus_client::metrics::counter::Counter;
 
 use super::home_gate::HomeGate;
 use super::instance_floors::InstanceFloors;
@@ -13,6 +12,7 @@ use super::seed_status::SeedStatus;
 use crate::contract::TreeIdentity;
 use crate::id::{Hlc, OriginTag};
 use crate::limits::{Limits, MemoryBound};
+use crate::metrics::series::Counter;
 use crate::tree::store::LossWatch;
 
 /// The parts of a tree that its transactions need in addition to the state.

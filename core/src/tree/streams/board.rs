@@ -274,7 +274,7 @@ impl Streams {
 
     /// Records the total size of all streams.
     pub(in crate::tree) fn set_bytes(&self, bytes: u64) {
-        self.gauges.bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
+        self.gauges.bytes.set(bytes);
     }
 
     /// Counts the items that this site appended in a group, and wakes the users of the streams that the group changed.

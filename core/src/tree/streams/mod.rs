@@ -61,7 +61,7 @@ pub use handle::{Stream, StreamInfo, StreamOptions};
 pub use key_streams::{KeyGap, KeySource};
 pub(super) use key_streams::{ReplayedKeyStreams, key_stream_ends};
 pub(super) use keys::{MAX_PATH_BYTES, describe_stream_key, path_of_state};
-pub(super) use metrics::StreamMetrics;
+pub(super) use metrics::StreamGauges;
 pub use position::{StreamEpoch, StreamPosition};
 pub(super) use reader::HeldItem;
 pub use reader::{StreamItem, StreamReader, StreamStart};

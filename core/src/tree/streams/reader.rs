@@ -7,7 +7,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt;
 use parking_lot::Mutex;
-use prometheus_client::metrics::gauge::Gauge;
 use tokio::time::Instant;
 
 use super::board::Moved;
@@ -18,6 +17,7 @@ use super::records::read_item;
 use crate::error::Error;
 use crate::id::Version;
 use crate::latest::Follower;
+use crate::metrics::series::Gauge;
 use crate::tree::store::{FETCH_BYTES, FetchedValues, HeldEntry, HeldValue, ValuePrefetch};
 
 /// The polling interval of a waiting reader. Items from a seed or a replayed dead letter do not wake readers.

@@ -35,13 +35,14 @@ use super::homes::TreeHomes;
 use super::log_ends::LogEnds;
 use super::meta_store::Meta;
 use super::peers::first_catch_up::FirstCatchUp;
-use super::peers::flow_control::PeerFreshness;
+use super::peers::flow_control::show_freshness;
 use super::peers::links::Links;
 use super::retirement::Retirements;
 use super::shutdowns::ShutdownHistory;
 use super::sinks::Sinks;
 use super::site::{ClusterBuilder, Tenure};
 use super::sources::Sources;
+use super::sources::metrics::show_sources;
 use super::stopping::StopState;
 use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
@@ -79,7 +80,6 @@ pub(super) struct Inner {
     pub(super) saga_locks: SagaLocks,
     pub(super) metrics: Metrics,
     pub(super) buffers: BufferMetrics,
-    pub(super) freshness: PeerFreshness,
     pub(super) wal_metrics: WalMetrics,
     pub(super) tree_metrics: TreeMetrics,
     pub(super) trees: DashMap<String, Tree>,
@@ -300,7 +300,7 @@ impl Cluster {
             self.show_saturation(&tree);
             self.show_values(&tree);
             tree.show_buffers(&self.0.buffers);
-            self.0.freshness.show(&tree, &self.0.links, self.0.clock.wall_millis());
+            show_freshness(&self.0.metrics, &tree, &self.0.links, self.0.clock.wall_millis());
         }
         self.0.tenure.iter().for_each(|tenure| _ = tenure.node_metrics());
         memory::show(&self.0.limits.memory, &self.0.metrics);
@@ -311,7 +311,7 @@ impl Cluster {
         self.0.links.show_mailboxes(&self.0.metrics);
         self.0.links.show_unknown(&self.0.metrics);
         self.0.sinks.show_buffers(&self.0.buffers);
-        self.0.sources.metrics.show(&self.0.metrics, &self.sources());
+        show_sources(&self.0.metrics, &self.sources());
         #[cfg(feature = "server")]
         self.show_backups();
         self.show_health();

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tidewire_core::id::TreeName;
 use tidewire_core::metrics::Metrics;
 
+use crate::metrics::SiteSeries;
 use crate::status::HealthProblem;
 
 /// The Redis server of a site.
@@ -25,8 +26,6 @@ impl RedisPort {
     }
 
     pub(super) fn show(&self, metrics: &Metrics) {
-        // Gauge. The status shows them as `listen.redis_connections`.
-        let gauges = metrics.gauges("tidewire_redis_connections", "Open connections to the Redis port");
-        gauges.get_or_create(&Vec::new()).set(self.connections().cast_signed());
+        SiteSeries::new(metrics, []).redis_connections.set(Some(self.connections()));
     }
 }

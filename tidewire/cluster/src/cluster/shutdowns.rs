@@ -14,6 +14,7 @@ use tidewire_core::meta::{Codec, StoredValue, keys};
 use tidewire_core::tree::Tree;
 
 use super::handle::Cluster;
+use crate::metrics::SiteSeries;
 use crate::status::{AbandonedWork, Direction, ShutdownReport};
 
 /// What is stored about earlier shutdowns, as TOML.
@@ -112,12 +113,9 @@ impl Cluster {
     }
 
     fn add_to_counters(&self, work: AbandonedWork) {
-        let help = "Work that the shutdowns of this site could not finish";
-        // Counter by kind. It continues across restarts. The kind is `requests`, `connections`, `uncommitted_records`,
-        // `unsent_records` or `undelivered_changes`. See docs/operate/running.md#what-a-shutdown-abandoned.
-        let counters = self.0.metrics.counters("tidewire_shutdown_abandoned", help);
+        let counters = SiteSeries::new(&self.0.metrics, []).abandoned;
         for (kind, count) in work.by_kind() {
-            counters.get_or_create(&vec![("kind", kind.to_owned())]).inc_by(count);
+            counters.with(kind).inc_by(count);
         }
     }
 

@@ -10,15 +10,25 @@ use axum::extract::Request;
 use axum::http::header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TE, TRANSFER_ENCODING, UPGRADE, VIA};
 use axum::http::{HeaderValue, StatusCode, Version};
 use axum::response::Response;
-use prometheus_client::metrics::counter::Counter;
 use tidewire_cluster::forwarding::{ClusterRoute, FORWARDED, Forwarded, OWNER, RemoteOwner};
 use tidewire_core::error::Error;
 use tidewire_core::metrics::Metrics;
+use tidewire_core::metrics::series::Counter;
 
 use super::NodeApi;
 use super::request::{AttemptFailure, RoutedRequest};
 use super::response_body::ForwardedBody;
 use super::routing::not_processed;
+
+tidewire_core::metrics! {
+    /// The family behind [`ForwardMetrics`].
+    struct ForwardSeries by [outcome] {
+        /// HTTP requests that were meant for another node. The outcome is `answered`, `unavailable` (no owner was
+        /// reached, so the client got 503) or `outcome_unknown` (a write got 504). Only with `[site]`. See
+        /// docs/reference/http.md#several-nodes.
+        requests: Counter = "tidewire_forwarded_requests",
+    }
+}
 
 /// The numbers of requests that were meant for another node, by outcome.
 pub(super) struct ForwardMetrics {
@@ -29,11 +39,7 @@ pub(super) struct ForwardMetrics {
 
 impl ForwardMetrics {
     pub(super) fn new(metrics: &Metrics) -> Self {
-        // Counter by outcome. The outcome is `answered`, `unavailable` (no owner was reached, so the client got 503) or
-        // `outcome_unknown` (a write got 504). Only with `[site]`. See docs/reference/http.md#several-nodes.
-        let family =
-            metrics.counters("tidewire_forwarded_requests", "HTTP requests that were meant for another node");
-        let counter = |outcome: &str| family.get_or_create(&vec![("outcome", outcome.to_owned())]).clone();
+        let counter = |outcome| ForwardSeries::new(metrics, [outcome]).requests;
         Self {
             answered: counter("answered"),
             unavailable: counter("unavailable"),

@@ -82,12 +82,17 @@ impl Ui {
     }
 }
 
+tidewire_core::metrics! {
+    /// The series of a tree that the history reads.
+    struct TreeSeries by [tree] {
+        /// Writes that conflicted with a concurrent write to the same key; one of the two lost.
+        conflicts: Counter = "tidewire_conflicts",
+    }
+}
+
 async fn take_figures(site: Arc<dyn Site>, history: Arc<Mutex<History>>) {
     let stop = site.stop_token();
-    let conflicts = site.metrics().counters(
-        "tidewire_conflicts",
-        "Writes that met a concurrent write of the same key; one of the two lost",
-    );
+    let metrics = site.metrics();
     let mut ticks = tokio::time::interval(EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -99,7 +104,7 @@ async fn take_figures(site: Arc<dyn Site>, history: Arc<Mutex<History>>) {
         let moment = Moment {
             wall_ms: site.wall_millis(),
             status: &site.status(),
-            conflicts: &|tree| conflicts.get_or_create(&vec![("tree", tree.to_owned())]).get(),
+            conflicts: &|tree| TreeSeries::new(metrics, [tree]).conflicts.get(),
             free_bytes: site.free_bytes(),
         };
         history.lock().take(&moment);

@@ -181,7 +181,7 @@ impl RunnerState {
     /// Counts the items of a scan as delivered.
     pub(crate) fn count_items(&self, count: u64) {
         self.now.lock().delivered += count;
-        self.series.delivered.inc_by(count);
+        self.series.handles.delivered.inc_by(count);
     }
 
     /// The sink has made something durable.
@@ -194,7 +194,7 @@ impl RunnerState {
         now.delivered += more;
         now.passed += passed.end.since(passed.start);
         drop(now);
-        self.series.delivered.inc_by(more);
+        self.series.handles.delivered.inc_by(more);
     }
 
     pub(super) fn passed_records(&self) -> u64 {

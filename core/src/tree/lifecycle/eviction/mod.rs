@@ -73,7 +73,7 @@ impl Tree {
     /// Returns the number of keys that this site has evicted since it started.
     #[doc(hidden)]
     pub fn evicted_keys(&self) -> u64 {
-        self.gc_metrics().evicted(&self.0.identity.tree).get()
+        self.gc_metrics().evicted.get()
     }
 
     /// Returns why this site cannot evict although the tree exceeds its budget.
@@ -142,7 +142,7 @@ async fn evict(tree: &Tree, terms: &EvictionTerms, position: &mut u64) -> Result
     let victims = victims.ok_or(NO_ROOM)?;
     let outcomes = tree.run(victims).await.outcomes;
     let evicted = outcomes.iter().filter(|outcome| matches!(outcome, Ok(Some(_)))).count();
-    tree.gc_metrics().evicted(&tree.0.identity.tree).inc_by(evicted as u64);
+    tree.gc_metrics().evicted.inc_by(evicted as u64);
     let failure = outcomes.iter().find_map(|outcome| outcome.as_ref().err()).filter(|_| evicted == 0);
     failure.map(Error::to_string).map_or(Ok(evicted > 0), Err)
 }

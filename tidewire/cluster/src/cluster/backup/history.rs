@@ -9,6 +9,7 @@ use tidewire_core::meta::{MetaChange, keys};
 
 use super::failures::BackupFailures;
 use crate::cluster::handle::Cluster;
+use crate::metrics::BackupSeries;
 use crate::status::{BackupStatus, HealthProblem};
 
 #[derive(Default)]
@@ -111,14 +112,8 @@ impl Cluster {
     /// Updates the gauges about backups, if the site has a place for them.
     pub(in crate::cluster) fn show_backups(&self) {
         let (config, history, metrics) = (self.0.config(), &self.0.backups.history, &self.0.metrics);
-        // Gauge. Backups of any name count. It continues across restarts and takeovers. Before the first backup, it
-        // counts from the start of the site, or from the start before the first failed attempt.
-        let age = metrics.gauges("tidewire_backup_age_seconds", "Time since the last complete backup began");
-        // Gauge. It keeps its value across restarts and takeovers.
-        let failing = metrics.gauges("tidewire_backup_failing", "1 if the last attempt at a backup failed");
         if config.backup.dir.is_none() && config.backup.store.is_none() {
-            age.clear();
-            failing.clear();
+            BackupSeries::GROUP.remove(metrics, []);
             return;
         }
         let outcomes = history.outcomes.lock();
@@ -126,7 +121,8 @@ impl Cluster {
             None => self.0.started.elapsed().as_secs(),
             Some(began_ms) => self.0.clock.wall_millis().saturating_sub(began_ms) / 1_000,
         };
-        age.get_or_create(&Vec::new()).set(i64::try_from(seconds).unwrap_or(i64::MAX));
-        failing.get_or_create(&Vec::new()).set(i64::from(outcomes.failures.in_a_row > 0));
+        let series = BackupSeries::new(metrics, []);
+        series.age.set(seconds);
+        series.failing.set(outcomes.failures.in_a_row > 0);
     }
 }

@@ -11,9 +11,6 @@ mod watch;
 #[cfg(not(any(feature = "grpc", feature = "server")))]
 mod without_tls;
 
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
-use tidewire_core::metrics::{Labels, Metrics};
 #[cfg(any(feature = "grpc", feature = "server"))]
 pub(super) use watch::CertificateWatch;
 #[cfg(feature = "server")]
@@ -39,14 +36,4 @@ pub(super) fn expiry_phrase(seconds_left: u64) -> Option<String> {
         DAY..WARN_SECONDS => Some(format!("expires in {} days", seconds_left / DAY)),
         _ => None,
     }
-}
-
-fn expiry_gauges(metrics: &Metrics) -> Family<Labels, Gauge> {
-    let help = "Seconds until the first certificate of a use expires; without labels, the use is replication";
-    // Gauge by use, tree, sink. That series is present only with `[tls]`. See docs/operate/certificates.md#expiry.
-    metrics.gauges("tidewire_certificate_expires_seconds", help)
-}
-
-fn show_expiry(metrics: &Metrics, labels: &Labels, seconds_left: u64) {
-    expiry_gauges(metrics).get_or_create(labels).set(i64::try_from(seconds_left).unwrap_or(i64::MAX));
 }

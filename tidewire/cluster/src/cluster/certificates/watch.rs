@@ -7,15 +7,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_connectors::tls::{CertificateReport, ChainRole, DefectKind, Expiry, Renewable, renew_now};
 use tidewire_core::id::{SinkName, TreeName};
-use tidewire_core::metrics::Labels;
 use tidewire_core::opaque::Opaque;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::BackgroundLoop;
 
 use super::sink_files::{Reread, WatchedSinkFiles};
-use super::{expiry_gauges, expiry_phrase, seconds_left, show_expiry};
+use super::{expiry_phrase, seconds_left};
 use crate::cluster::handle::{Cluster, Inner};
 use crate::config::SinkConfig;
+use crate::metrics::CertificateSeries;
 use crate::status::causes::site as causes;
 use crate::status::{Cause, HealthProblem, ProblemSubject};
 
@@ -36,8 +36,6 @@ pub(in crate::cluster) struct CertificateWatch {
     sinks: Mutex<SmallMap<SinkKey, WatchedSinkFiles>>,
     /// Polling starts with the first sink that has files, so that other sites have no timer for it.
     is_polling: AtomicBool,
-    /// The labels of the gauges at the last scrape.
-    shown: Mutex<Vec<Labels>>,
 }
 
 /// What a set of certificates is used for.
@@ -58,14 +56,12 @@ impl CertificateUse {
         }
     }
 
-    fn labels(&self) -> Labels {
+    fn labels(&self) -> [&str; 3] {
         match self {
-            Self::Links => Vec::new(),
-            Self::Https => vec![("use", "https".to_owned())],
-            Self::Redis => vec![("use", "redis".to_owned())],
-            Self::Sink((tree, name)) => {
-                vec![("use", "sink".to_owned()), ("tree", tree.to_string()), ("sink", name.to_string())]
-            }
+            Self::Links => ["", "", ""],
+            Self::Https => ["https", "", ""],
+            Self::Redis => ["redis", "", ""],
+            Self::Sink((tree, name)) => ["sink", tree.as_str(), name.as_str()],
         }
     }
 }
@@ -184,20 +180,17 @@ impl Cluster {
     /// Sets the gauge of each use to the time until its first certificate expires.
     pub(in crate::cluster) fn show_certificates(&self) {
         let now_ms = self.0.links.wall.now_millis();
+        let reports = self.certificate_reports();
         let mut gauges =
-            SmallMap::from_iter(self.0.links.certificate_seconds_left().map(|left| (Vec::new(), left)));
-        for (usage, report) in self.certificate_reports() {
+            SmallMap::from_iter(self.0.links.certificate_seconds_left().map(|left| ([""; 3], left)));
+        for (usage, report) in &reports {
             let first = report.expiries.iter().map(|expiry| seconds_left(expiry.expires_ms, now_ms)).min();
             gauges.extend(first.map(|left| (usage.labels(), left)));
         }
-        let mut shown = self.0.certificates.shown.lock();
-        for gone in shown.iter().filter(|labels| !gauges.contains_key(*labels)) {
-            expiry_gauges(&self.0.metrics).remove(gone);
-        }
         for (labels, left) in &gauges {
-            show_expiry(&self.0.metrics, labels, *left);
+            CertificateSeries::new(&self.0.metrics, *labels).seconds_left.set(*left);
         }
-        *shown = gauges.into_keys().collect();
+        CertificateSeries::GROUP.retain(&self.0.metrics, &Vec::from_iter(gauges.into_keys()));
     }
 }
 

@@ -1,8 +1,8 @@
 //! The certificate watch of a build without the `grpc` and `server` features, which loads no certificates.
 
-use super::show_expiry;
 use crate::cluster::handle::Cluster;
 use crate::config::SinkConfig;
+use crate::metrics::CertificateSeries;
 use crate::status::HealthProblem;
 
 /// Has no state in this build.
@@ -21,7 +21,7 @@ impl Cluster {
 
     pub(in crate::cluster) fn show_certificates(&self) {
         if let Some(seconds) = self.0.links.certificate_seconds_left() {
-            show_expiry(&self.0.metrics, &Vec::new(), seconds);
+            CertificateSeries::new(&self.0.metrics, [""; 3]).seconds_left.set(seconds);
         }
     }
 }

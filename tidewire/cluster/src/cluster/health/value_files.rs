@@ -1,13 +1,13 @@
 //! Shows the value files of the trees in status, metrics and health.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{Tree, ValueUsage};
 
 use crate::cluster::handle::Cluster;
 use crate::config::ValueStorage;
+use crate::metrics::ValueSeries;
 use crate::status::{Facts, HealthProblem, ProblemSubject, ValueStatus, causes};
 
 /// Value files may take one in this many file descriptors. HTTP may take a half and Redis a quarter. The rest is for
@@ -31,39 +31,16 @@ impl Cluster {
 
     /// Updates the metrics of a tree's values. They exist with either setting.
     pub(in crate::cluster) fn show_values(&self, tree: &Tree) {
-        let (usage, labels) = (tree.value_usage(), vec![("tree", tree.identity().tree.to_string())]);
-        let gauges = [
-            // Gauge by tree. The overhead of each key does not count.
-            ("tidewire_tree_memory_bytes", "Keys, values and references in memory", tree.size().state_bytes),
-            // Gauge by tree. Without `values = "disk"`, these are the values that could move. See
-            // docs/data/values-on-disk.md.
-            ("tidewire_value_buffered_bytes", "Values in memory that can move to disk", usage.buffered_bytes),
-            // Gauge by tree.
-            ("tidewire_value_disk_bytes", "Size of the value files", usage.file_bytes),
-            // Gauge by tree.
-            ("tidewire_value_reclaimable_bytes", "Unused bytes in value files", usage.reclaimable_bytes),
-            // Gauge by tree. Each uses a file descriptor.
-            ("tidewire_value_files", "Open value files", usage.files),
-            // Gauge by tree.
-            ("tidewire_values_damaged", "Values that are known to be unreadable", usage.damaged_values),
-        ];
-        for (name, help, value) in gauges {
-            self.0
-                .metrics
-                .gauges(name, help)
-                .get_or_create(&labels)
-                .set(value.try_into().unwrap_or(i64::MAX));
-        }
-        let counters = [
-            // Counter by tree.
-            ("tidewire_value_spilled_bytes", "Bytes moved from memory to value files", usage.spilled_bytes),
-            // Counter by tree. Copying reclaims space.
-            ("tidewire_value_cleaned_bytes", "Bytes copied between value files", usage.cleaned_bytes),
-        ];
-        for (name, help, total) in counters {
-            let family = self.0.metrics.counters(name, help);
-            family.get_or_create(&labels).inner().fetch_max(total, Ordering::Relaxed);
-        }
+        let usage = tree.value_usage();
+        let series = ValueSeries::new(&self.0.metrics, [tree.identity().tree.as_str()]);
+        series.memory_bytes.set(tree.size().state_bytes);
+        series.buffered_bytes.set(usage.buffered_bytes);
+        series.file_bytes.set(usage.file_bytes);
+        series.reclaimable_bytes.set(usage.reclaimable_bytes);
+        series.files.set(usage.files);
+        series.damaged_values.set(usage.damaged_values);
+        series.spilled_bytes.raise_to(usage.spilled_bytes);
+        series.cleaned_bytes.raise_to(usage.cleaned_bytes);
     }
 
     pub(in crate::cluster) fn value_problems(&self) -> Vec<HealthProblem> {

@@ -1,13 +1,11 @@
-//! [`FlowControl`] holds the rate limits and latency probes for each peer. [`PeerFreshness`] tracks how far
+//! [`FlowControl`] holds the rate limits and latency probes for each peer. [`show_freshness`] shows how far
 //! this site lags behind each peer.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::metrics::Metrics;
 use tidewire_core::sink::PumpSettings;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
@@ -15,6 +13,7 @@ use tidewire_shipper::{RateLimit, Settings};
 
 use super::links::Links;
 use crate::config::{Peer, TreeConfig};
+use crate::metrics::FreshnessSeries;
 
 /// The configuration of the flow on links.
 pub(in crate::cluster) struct FlowControl {
@@ -65,47 +64,21 @@ impl FlowControl {
     }
 }
 
-/// The gauges of how far each origin's frontier is behind the local clock, and how far it is expected to be.
-pub(in crate::cluster) struct PeerFreshness {
-    age: Family<Labels, Gauge>,
-    expected: Family<Labels, Gauge>,
-}
-
-impl PeerFreshness {
-    pub(in crate::cluster) fn new(metrics: &Metrics) -> Self {
-        Self {
-            // Gauge by tree, origin. A sealed origin has no age.
-            age: metrics.gauges(
-                "tidewire_frontier_age_seconds",
-                "Age, by the local clock, of the timestamp up to which all writes of an origin are applied here",
-            ),
-            // Gauge by tree, origin. For an origin that is not a peer, it is the longest of all mailboxes, including
-            // those of other sites.
-            expected: metrics.gauges(
-                "tidewire_frontier_expect_every_seconds",
-                "The expect_every of the mailbox that brings the writes of an origin, or 0 for a live link",
-            ),
-        }
-    }
-
-    /// Updates the gauges of a tree, and removes those of sealed origins.
-    pub(in crate::cluster) fn show(&self, tree: &Tree, links: &Links, wall_millis: u64) {
-        // Local writes are visible at once; their closed timestamp moves only on request.
-        let own = tree.identity().origin();
-        for (origin, hlc) in tree.frontier().iter().filter(|(origin, _)| *origin != own) {
-            let name = tree.origin_name(origin);
-            let expected = links.expected_silence(&name).map(|own| own.max(links.mailbox_delay(tree, &name)));
-            let labels = vec![("tree", tree.identity().tree.to_string()), ("origin", name)];
-            let Some(expected) = expected else {
-                self.age.remove(&labels);
-                self.expected.remove(&labels);
-                continue;
-            };
-            let age = wall_millis.saturating_sub(hlc.millis()) / 1_000;
-            for (gauges, seconds) in [(&self.age, age), (&self.expected, expected.as_secs())] {
-                gauges.get_or_create(&labels).set(i64::try_from(seconds).unwrap_or(i64::MAX));
-            }
-        }
+/// Updates the gauges of how far each origin's frontier is behind the local clock, and removes those of sealed origins.
+pub(in crate::cluster) fn show_freshness(metrics: &Metrics, tree: &Tree, links: &Links, wall_millis: u64) {
+    // Local writes are visible at once; their closed timestamp moves only on request.
+    let own = tree.identity().origin();
+    for (origin, hlc) in tree.frontier().iter().filter(|(origin, _)| *origin != own) {
+        let name = tree.origin_name(origin);
+        let expected = links.expected_silence(&name).map(|own| own.max(links.mailbox_delay(tree, &name)));
+        let labels = [tree.identity().tree.as_str(), &name];
+        let Some(expected) = expected else {
+            FreshnessSeries::GROUP.remove(metrics, labels);
+            continue;
+        };
+        let series = FreshnessSeries::new(metrics, labels);
+        series.age.set(wall_millis.saturating_sub(hlc.millis()) / 1_000);
+        series.expected.set(expected.as_secs());
     }
 }
 

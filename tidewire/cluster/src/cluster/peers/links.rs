@@ -31,6 +31,7 @@ use super::reports;
 use super::transports::Transports;
 use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
 use crate::config::Peer;
+use crate::metrics::SiteSeries;
 
 /// A tree that takes part in the exchange.
 #[derive(Clone)]
@@ -204,10 +205,7 @@ impl Links {
     pub(in crate::cluster) fn show_unknown(&self, metrics: &Metrics) {
         self.transports.show_damage(metrics);
         let unknown = self.transports.unknown_connections();
-        let help = "Connections not admitted as a peer, across all transports";
-        // Gauge. The replication port allows 64 such connections and closes the oldest to make room.
-        let gauge = metrics.gauges("tidewire_unknown_connections", help).get_or_create(&Vec::new()).clone();
-        gauge.set(i64::try_from(unknown).unwrap_or(i64::MAX));
+        SiteSeries::new(metrics, []).unknown_connections.set(Some(unknown as u64));
     }
 
     /// The receiving side, once it listens.

@@ -30,6 +30,7 @@ use super::store;
 use super::survey::Inbox;
 use super::table::{NoticeRecord, NoticeTable};
 use crate::cluster::handle::Cluster;
+use crate::metrics::SiteSeries;
 use crate::retirement::{RetirementStage, RetirementStatus};
 use crate::status::causes::retirements as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject};
@@ -154,10 +155,7 @@ impl Cluster {
             refusals.insert(notice.site.clone(), notice.refusal());
         }
         self.0.metrics.hide_sites(hidden);
-        // Gauge. On those sites, all series about it disappear, except for its dead letters. See
-        // docs/operate/peers.md#retiring-a-site.
-        let gauges = self.0.metrics.gauges("tidewire_retired", "1 if the other sites have retired this site");
-        gauges.get_or_create(&Vec::new()).set(i64::from(table.is_retired(self.id())));
+        SiteSeries::new(&self.0.metrics, []).retired.set(Some(table.is_retired(self.id()).into()));
         self.0.homes.enforce(self);
         self.trees().iter().for_each(|tree| self.hold_writes(tree));
         if let Some(server) = self.0.links.server() {

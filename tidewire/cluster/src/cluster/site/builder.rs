@@ -37,7 +37,7 @@ use crate::cluster::directory_watch::SiteFiles;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::homes::TreeHomes;
 use crate::cluster::peers::first_catch_up::FirstCatchUp;
-use crate::cluster::peers::flow_control::{FlowControl, PeerFreshness};
+use crate::cluster::peers::flow_control::FlowControl;
 use crate::cluster::peers::links::Links;
 use crate::cluster::peers::mailboxes::Mailboxes;
 use crate::cluster::retirement::Retirements;
@@ -366,7 +366,6 @@ impl ClusterBuilder {
             wal_metrics: WalMetrics::new(&metrics),
             tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
             buffers: BufferMetrics::new(&metrics),
-            freshness: PeerFreshness::new(&metrics),
             config: Mutex::new(Arc::new(config)),
             reloading: tokio::sync::Mutex::default(),
             id,

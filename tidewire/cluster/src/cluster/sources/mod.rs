@@ -6,7 +6,7 @@ mod commands;
 mod configured;
 #[cfg(all(test, feature = "server"))]
 mod configured_tests;
-mod metrics;
+pub(super) mod metrics;
 mod takeover;
 
 use std::time::Duration;
@@ -35,7 +35,6 @@ pub(super) struct Sources {
     running: Mutex<SmallMap<SourceKey, SourceHandle>>,
     /// Held while a source is added, stopped, paused or resumed, so that its stored state matches the running one.
     changing: tokio::sync::Mutex<()>,
-    pub(super) metrics: metrics::SourceMetrics,
 }
 
 impl Sources {

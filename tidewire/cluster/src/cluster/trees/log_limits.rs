@@ -11,6 +11,7 @@ use crate::cluster::handle::Cluster;
 use crate::cluster::log_maintenance::of_consumers;
 use crate::cluster::peers::links::LogConsumers;
 use crate::config::HumanDuration;
+use crate::metrics::RetentionSeries;
 use crate::status::causes::trees as causes;
 use crate::status::{Facts, FallOffStatus, HealthProblem, ProblemSubject};
 
@@ -84,28 +85,12 @@ impl Cluster {
     /// Updates the gauges for the extent of a log and for its limits.
     pub(in crate::cluster) fn show_log_limits(&self, tree: &Tree) {
         let Some(log) = self.log_consumers(tree) else { return };
-        let set = |name: &str, help: &str, kind: Option<&str>, value: u64| {
-            let mut labels = vec![("tree", tree.identity().tree.to_string())];
-            labels.extend(kind.map(|kind| ("kind", kind.to_owned())));
-            self.0
-                .metrics
-                .gauges(name, help)
-                .get_or_create(&labels)
-                .set(i64::try_from(value).unwrap_or(i64::MAX));
-        };
-        let help = "Records from the oldest retained one to the head of the log";
-        // Gauge by tree.
-        set("tidewire_wal_retained_records", help, None, tree.bounds().records);
-        let help = "Age of the oldest record that the log retains";
-        // Gauge by tree.
-        set("tidewire_wal_retained_seconds", help, None, tree.oldest_record_age().as_secs());
+        let series = RetentionSeries::new(&self.0.metrics, [tree.identity().tree.as_str()]);
+        series.records.set(tree.bounds().records);
+        series.seconds.set(tree.oldest_record_age().as_secs());
         let exceeded = self.check_limits(&log);
         for (kind, time) in [("size", exceeded.size), ("age", exceeded.age)] {
-            let help =
-                "Time for which the log has exceeded wal_max_bytes (size) or wal_retention (age), or 0";
-            let seconds = time.map_or(0, |time| time.as_secs().max(1));
-            // Gauge by tree, kind. For `age`, only whole segments count.
-            set("tidewire_wal_limit_exceeded_seconds", help, Some(kind), seconds);
+            series.exceeded.with(kind).set(time.map_or(0, |time| time.as_secs().max(1)));
         }
     }
 

@@ -48,8 +48,6 @@ struct MailboxesState {
     /// Why the last search of a peer's inbox was incomplete.
     unsearched: SmallMap<ClusterId, String>,
     held_logs: held_logs::HeldLogs,
-    shown: metrics::ShownSeries,
-    shown_peers: metrics::ShownSeries,
 }
 
 /// The mailboxes of one peer, which all its trees share.

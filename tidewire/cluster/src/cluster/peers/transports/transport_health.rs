@@ -8,6 +8,7 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::transport::{extend_timeout, names_lost_message};
 use tokio::time::Instant;
 
+use crate::metrics::SiteSeries;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -83,12 +84,8 @@ impl TransportHealth {
 
     /// Updates the metric.
     pub(super) fn show(&self, metrics: &Metrics) {
-        let help = "Frames that arrived damaged, repeated or out of order, at either end of a link";
-        // Counter by transport. The transport is `grpc`, the name of a configured one, or `custom` for that of an
-        // embedding program.
-        let counters = metrics.counters("tidewire_damaged_frames", help);
         let count = std::mem::take(&mut self.findings.lock().uncounted_frames);
-        counters.get_or_create(&vec![("transport", self.name.clone())]).inc_by(count);
+        SiteSeries::new(metrics, []).damaged_frames.with(&self.name).inc_by(count);
     }
 
     /// Returns the address of the latest listener.

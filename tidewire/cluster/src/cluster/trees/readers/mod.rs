@@ -14,6 +14,7 @@ use tidewire_core::tree::Tree;
 
 use crate::cluster::handle::Cluster;
 use crate::cluster::log_maintenance::release;
+use crate::metrics::TreeSeries;
 
 /// The delay before retrying a failed expiry.
 const AGAIN: Duration = Duration::from_secs(10);
@@ -51,10 +52,7 @@ impl Cluster {
         if !tree.know_readers(&readers) {
             return Ok(());
         }
-        let help = "Named readers that expired after being idle for their time to live";
-        // Counter by tree. See docs/reference/http.md#named-readers.
-        let ended = self.0.metrics.counters("tidewire_readers_fell_off", help);
-        let ended = ended.get_or_create(&vec![("tree", name.to_string())]).clone();
+        let ended = TreeSeries::new(&self.0.metrics, [name.as_str()]).readers_fell_off;
         let keeper = ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.collecting(tree) };
         let stop = tree.tasks().stop_token();
         tree.tasks().spawn(format!("readers of {name}"), async move {

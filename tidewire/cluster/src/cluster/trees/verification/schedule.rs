@@ -11,12 +11,13 @@ use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::metrics::{Labels, Metrics};
+use tidewire_core::metrics::Metrics;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::handle::Cluster;
+use crate::metrics::ComparisonSeries;
 use crate::status::causes::links as causes;
 use crate::status::{ComparisonStatus, Facts, HealthProblem, ProblemSubject};
 
@@ -30,19 +31,6 @@ const RETRY_DIVISOR: u32 = 10;
 const FAILURES_TO_REPORT: u32 = 2;
 /// The interval of a requested comparison, which determines how often it is retried.
 const REQUESTED_INTERVAL: Duration = Duration::from_secs(1_800);
-
-/// The names and help texts of the gauges, in the order in which [`ScheduledComparisons::show`] sets them.
-const GAUGES: [(&str, &str); 3] = [
-    // Gauge by tree, peer. Only for trees that set `verify_every`. See docs/operate/repair.md#scheduled-comparisons.
-    ("tidewire_differences", "Keys that differed from a peer in the last comparison"),
-    // Gauge by tree, peer. Only for trees that set `verify_every`.
-    (
-        "tidewire_last_verified_seconds",
-        "Time since a tree was last compared with a peer, or since that was scheduled",
-    ),
-    // Gauge by tree, peer. Only for trees that set `verify_every`.
-    ("tidewire_verify_interval_seconds", "The verify_every setting of a tree"),
-];
 
 /// The names of a tree and a peer.
 type TreeAndPeer = (String, String);
@@ -108,10 +96,8 @@ impl ScheduledComparisons {
     /// Adds, changes and removes schedules so that they match `intervals`.
     fn update(&self, intervals: SmallMap<TreeAndPeer, Duration>, metrics: &Metrics) {
         let mut schedules = self.schedules.lock();
-        for (pair, _) in schedules.extract(|pair| !intervals.contains_key(pair)) {
-            for (name, help) in GAUGES {
-                metrics.gauges(name, help).remove(&labels(&pair));
-            }
+        for ((tree, peer), _) in schedules.extract(|pair| !intervals.contains_key(pair)) {
+            ComparisonSeries::GROUP.remove(metrics, [&tree, &peer]);
         }
         for (pair, interval) in intervals {
             let new = || Schedule {
@@ -135,13 +121,11 @@ impl ScheduledComparisons {
     }
 
     fn show(&self, metrics: &Metrics) {
-        let gauges = GAUGES.map(|(name, help)| metrics.gauges(name, help));
-        for (pair, schedule) in &*self.schedules.lock() {
-            let age = schedule.verified_at.unwrap_or(schedule.scheduled_at).elapsed();
-            let values = [schedule.differences as u64, age.as_secs(), schedule.interval.as_secs()];
-            for (gauge, value) in gauges.iter().zip(values) {
-                gauge.get_or_create(&labels(pair)).set(i64::try_from(value).unwrap_or(i64::MAX));
-            }
+        for ((tree, peer), schedule) in &*self.schedules.lock() {
+            let series = ComparisonSeries::new(metrics, [tree, peer]);
+            series.differences.set(schedule.differences);
+            series.age.set(schedule.verified_at.unwrap_or(schedule.scheduled_at).elapsed().as_secs());
+            series.interval.set(schedule.interval.as_secs());
         }
     }
 
@@ -158,10 +142,6 @@ impl ScheduledComparisons {
         });
         statuses.collect()
     }
-}
-
-fn labels((tree, peer): &TreeAndPeer) -> Labels {
-    vec![("tree", tree.clone()), ("peer", peer.clone())]
 }
 
 impl Cluster {

@@ -3,6 +3,11 @@
 //! There is no global registry, because several sites share one process in the demo and in tests. Each counter is
 //! looked up in its family once, and is incremented per group or page, never per record.
 
+#[doc(hidden)]
+pub mod series;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -21,16 +26,14 @@ pub type Labels = Vec<(&'static str, String)>;
 
 type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
 
-/// The labels that the series of a tree can have. [`Metrics::remove_tree`] misses a series with any other label.
-const TREE_LABELS: [&str; 10] =
-    ["tree", "buffer", "direction", "kind", "origin", "outcome", "peer", "reason", "sink", "use"];
-
 #[derive(Debug, Default)]
 struct Families {
     registry: Registry,
     counters: SmallMap<String, Family<Labels, Counter>>,
     gauges: SmallMap<String, Family<Labels, Gauge>>,
-    histograms: Vec<Histograms>,
+    histograms: SmallMap<String, Histograms>,
+    /// The labels of the series of each declared metric, because a family cannot list them.
+    series: SmallMap<&'static str, BTreeSet<Labels>>,
     /// The sites whose series are not rendered.
     hidden_sites: Vec<String>,
     /// Another registry that is rendered after this one.
@@ -66,41 +69,40 @@ impl Metrics {
         family.clone()
     }
 
-    /// Registers a family of histograms in seconds, from 50 us to about 26 s.
+    /// Returns a family of histograms in seconds, from 50 us to about 26 s, registering it on first use.
     #[doc(hidden)]
     pub fn seconds(&self, name: &str, help: &str) -> Family<Labels, Histogram, fn() -> Histogram> {
-        let family: Histograms =
-            Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.000_05, 2.0, 20)));
         let Families { registry, histograms, .. } = &mut *self.0.lock();
-        registry.register(name, help, family.clone());
-        histograms.push(family.clone());
-        family
+        let family = histograms.entry(name.to_owned()).or_insert_with(|| {
+            let family: Histograms =
+                Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.000_05, 2.0, 20)));
+            registry.register(name, help, family.clone());
+            family
+        });
+        family.clone()
     }
 
     /// Removes all series of a deleted tree.
     #[doc(hidden)]
     pub fn remove_tree(&self, tree: &str) {
-        // A family cannot list its series, so their labels are taken from the rendered text.
-        let mut text = String::new();
-        let (counters, gauges, histograms) = {
-            let families = self.0.lock();
-            encode(&mut text, &families.registry).expect("writing to a string does not fail");
-            (families.counters.clone(), families.gauges.clone(), families.histograms.clone())
-        };
-        let tree_label = format!("tree=\"{tree}\"");
-        let series: BTreeSet<Labels> =
-            text.lines().filter(|line| line.contains(&tree_label)).map(tree_labels_of).collect();
-        for labels in &series {
-            for family in counters.values() {
-                family.remove(labels);
-            }
-            for family in gauges.values() {
-                family.remove(labels);
-            }
-            for family in &histograms {
-                family.remove(labels);
-            }
+        let label = ("tree", tree.to_owned());
+        let names: Vec<&str> = self.0.lock().series.keys().copied().collect();
+        for name in names {
+            self.remove_series(name, &|labels| labels.contains(&label));
         }
+    }
+
+    fn remove_series(&self, name: &'static str, is_removed: &dyn Fn(&Labels) -> bool) {
+        let Families { counters, gauges, histograms, series, .. } = &mut *self.0.lock();
+        series.entry(name).or_default().retain(|labels| {
+            if !is_removed(labels) {
+                return true;
+            }
+            counters.get(name).inspect(|family| _ = family.remove(labels));
+            gauges.get(name).inspect(|family| _ = family.remove(labels));
+            histograms.get(name).inspect(|family| _ = family.remove(labels));
+            false
+        });
     }
 
     /// Leaves the series about these sites out of [`render`](Self::render), so that a retired site raises no alerts.
@@ -137,54 +139,44 @@ impl Metrics {
     }
 }
 
-/// Returns the names and values of the labels of a rendered series.
-fn labels_of(line: &str) -> impl Iterator<Item = (&str, &str)> {
-    let labels = line.split(['{', ',', '}']).filter_map(|label| label.split_once('='));
-    labels.map(|(name, value)| (name, value.trim_matches('"')))
-}
-
 /// Returns the sites that the labels of a rendered series name.
 fn sites_of(line: &str) -> impl Iterator<Item = &str> {
-    labels_of(line).filter(|(name, _)| matches!(*name, "origin" | "peer" | "site")).map(|(_, site)| site)
+    let labels = line.split(['{', ',', '}']).filter_map(|label| label.split_once('='));
+    labels
+        .filter(|(name, _)| matches!(*name, "origin" | "peer" | "site"))
+        .map(|(_, site)| site.trim_matches('"'))
 }
 
-/// Returns the labels with which a rendered series of a tree was created. The bound of a bucket is not one of them.
-fn tree_labels_of(line: &str) -> Labels {
-    let known = |name: &str| TREE_LABELS.into_iter().find(|known| *known == name);
-    labels_of(line).filter_map(|(name, value)| Some((known(name)?, value.to_owned()))).collect()
+crate::metrics! {
+    /// The series of one buffer.
+    struct BufferSeries by [tree, buffer] {
+        /// Bytes waiting in a buffer. The buffers are `pending` (writes waiting for the disk), `recent` (the cache for
+        /// readers of the log) and `apply` (writes received from peers).
+        bytes: Gauge = "tidewire_buffer_bytes",
+        /// Capacity of a buffer in bytes.
+        budget: Gauge = "tidewire_buffer_budget_bytes",
+    }
 }
 
 /// Gauges for the size and the limit of each buffer of a site. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct BufferMetrics {
-    bytes: Family<Labels, Gauge>,
-    budget: Family<Labels, Gauge>,
-}
+pub struct BufferMetrics(Metrics);
 
 impl BufferMetrics {
-    /// Registers both families.
+    /// Reports to `metrics`.
     pub fn new(metrics: &Metrics) -> Self {
-        Self {
-            // Gauge by tree, buffer. The buffers are `pending` (writes waiting for the disk), `recent` (the cache for
-            // readers of the log) and `apply` (writes received from peers).
-            bytes: metrics.gauges("tidewire_buffer_bytes", "Bytes waiting in a buffer"),
-            // Gauge by tree, buffer.
-            budget: metrics.gauges("tidewire_buffer_budget_bytes", "Capacity of a buffer in bytes"),
-        }
+        Self(metrics.clone())
     }
 
     /// Removes the gauges of one buffer of a tree.
     pub fn forget(&self, tree: &str, buffer: &str) {
-        let labels = vec![("tree", tree.to_owned()), ("buffer", buffer.to_owned())];
-        self.bytes.remove(&labels);
-        self.budget.remove(&labels);
+        BufferSeries::GROUP.remove(&self.0, [tree, buffer]);
     }
 
     /// Sets the current size and the limit of one buffer of a tree.
     pub fn show(&self, tree: &str, buffer: &str, bytes: u64, budget: u64) {
-        let labels = vec![("tree", tree.to_owned()), ("buffer", buffer.to_owned())];
-        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        self.bytes.get_or_create(&labels).set(gauge(bytes));
-        self.budget.get_or_create(&labels).set(gauge(budget));
+        let series = BufferSeries::new(&self.0, [tree, buffer]);
+        series.bytes.set(bytes);
+        series.budget.set(budget);
     }
 }
