@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use tidewire_connectors_base::format::{ColumnType, FormatName, FormatSettings, HeaderName, SetOp};
-use tidewire_connectors_base::{InvalidSettings, connector_settings, format_option};
+use tidewire_connectors_base::settings::bounds::{between, mib, millis, seconds};
+use tidewire_connectors_base::{InvalidSettings, format_option, settings};
 use tidewire_core::error::SinkError;
 use tidewire_core::units::{ByteSize, HumanDuration};
 
@@ -101,150 +102,100 @@ pub struct KafkaSecurity {
     pub password_file: Option<PathBuf>,
 }
 
-connector_settings! {
+settings! {
     /// The settings of a Kafka sink.
     ///
     /// Later versions may add fields, so create it with [`new`](Self::new).
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct KafkaConfig {
+        #[required]
         /// A comma-separated list of `host:port` broker addresses.
-        #[setting(required)]
         pub brokers: String,
         /// The topic to write to. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`. With `source`,
         /// it must contain `{table}`, and may contain `{schema}`.
-        #[serde(default = "default_topic")]
-        pub topic: String,
+        pub topic: String = "{tree}".to_owned(),
         /// The name of a PostgreSQL source of the tree. Each of its tables then gets its own topic and schema. See
         /// docs/connect/kafka-tables.md.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub source: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub source: Option<String> = None,
         /// Selects the format "value" (default) or "json" if `format` is not set.
-        #[serde(default)]
-        pub value: ValueFormat,
+        pub value: ValueFormat = ValueFormat::default(),
         /// The message format: "value" (the bytes as written, default), "json", "flat", "debezium", "avro" or
         /// `"json_schema"`. See docs/connect/formats.md.
-        #[serde(default)]
-        pub format: Option<FormatName>,
+        pub format: Option<FormatName> = None,
         #[doc = format_option!(schemas_enable)]
-        #[serde(default)]
-        pub schemas_enable: Option<bool>,
+        pub schemas_enable: Option<bool> = None,
         #[doc = format_option!(columns)]
-        #[serde(default)]
-        pub columns: BTreeMap<String, ColumnType>,
+        pub columns: BTreeMap<String, ColumnType> = BTreeMap::new(),
         /// The registry for `avro` and `json_schema`: `url`, `username`, `password_file`, `ca_file`.
-        #[serde(default)]
-        pub schema_registry: Option<SchemaRegistryConfig>,
+        pub schema_registry: Option<SchemaRegistryConfig> = None,
         /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
-        #[serde(default)]
-        pub schema_file: Option<PathBuf>,
+        pub schema_file: Option<PathBuf> = None,
         /// Whether to reject every value that violates the JSON Schema in `schema_file`. By default, only a wrong
         /// structure is rejected, and other violations are logged.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        pub strict_schema: bool,
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub strict_schema: bool = false,
         #[doc = format_option!(exclude_fields)]
-        #[serde(default)]
-        pub exclude_fields: Vec<String>,
+        pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
-        #[serde(default)]
-        pub mask_fields: Vec<String>,
+        pub mask_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(set_op)]
-        #[serde(default)]
-        pub set_op: Option<SetOp>,
+        pub set_op: Option<SetOp> = None,
         /// The headers to send, such as `["dot"]`. Defaults to all. The sink always needs `hlc` to recognize its
         /// topic.
-        #[serde(default)]
-        pub message_headers: Option<Vec<HeaderName>>,
+        pub message_headers: Option<Vec<HeaderName>> = None,
         /// Whether to create the topic if it is missing. Defaults to `true`.
-        #[serde(default = "default_true")]
-        pub create_topic: bool,
+        pub create_topic: bool = true,
         /// The partition count of a topic that the sink creates, 1 to 10,000. Defaults to the brokers' setting.
-        #[setting(range(1, 10_000))]
-        #[serde(default)]
-        pub partitions: Option<u32>,
+        #[bounds(between(1_u32, 10_000))]
+        pub partitions: Option<u32> = None,
         /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting.
-        #[setting(range(1, 100))]
-        #[serde(default)]
-        pub replication: Option<u16>,
+        #[bounds(between(1_u16, 100))]
+        pub replication: Option<u16> = None,
         /// Kafka's settings for a topic that the sink creates, such as `cleanup.policy`. An existing topic is not
         /// changed.
-        #[serde(default, deserialize_with = "plain_values")]
-        pub topic_config: BTreeMap<String, String>,
+        #[serde(deserialize_with = "plain_values")]
+        pub topic_config: BTreeMap<String, String> = BTreeMap::new(),
         /// The compression of batches: "none" (default), "lz4", "snappy" or "zstd".
-        #[serde(default)]
-        pub compression: Compression,
+        pub compression: Compression = Compression::default(),
         /// The delivery guarantee. Defaults to `at_least_once`.
-        #[serde(default)]
-        pub delivery: KafkaDelivery,
+        pub delivery: KafkaDelivery = KafkaDelivery::default(),
         /// How long a transaction stays open with `exactly_once`, 10 ms to 10 s. Defaults to 250 ms. It is committed
         /// earlier if no change arrives for 5 ms, and later if the changes span many partitions.
-        #[serde(default = "default_interval")]
-        pub transaction_interval: HumanDuration,
+        pub transaction_interval: HumanDuration = millis(250),
         /// The topic that records the sink's position. `{cluster}`, `{tree}` and `{sink}` are replaced by the names.
         /// With `exactly_once` it is also the transactional ID and defaults to `tidewire.{cluster}.{tree}.{sink}`.
         /// Otherwise there is none by default.
-        #[serde(default)]
-        pub progress_topic: Option<String>,
+        pub progress_topic: Option<String> = None,
         /// Whether to write progress records even when there are no messages, so that their `resolved` timestamps
         /// keep advancing. Off by default.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        pub resolved: bool,
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub resolved: bool = false,
         /// The client's buffer for keys and values, 64 KiB to 1 GiB. The sink waits while it is full. Defaults to 32
         /// MiB.
-        #[serde(default = "default_queue")]
-        pub queue_bytes: ByteSize,
+        pub queue_bytes: ByteSize = mib(32),
         /// If messages are pending and none is acknowledged for this long, the sink reports an error and retries.
         /// From 1 s to 1 h. Defaults to 60 s.
-        #[serde(default = "default_stall")]
-        pub stall_after: HumanDuration,
+        pub stall_after: HumanDuration = seconds(60),
         /// How long the sink waits for the brokers and the topic when it starts, 1 s to 10 min. Defaults to 30 s.
-        #[serde(default = "default_connect")]
-        pub connect_timeout: HumanDuration,
+        pub connect_timeout: HumanDuration = seconds(30),
         /// How often the sink checks the partition count, 100 ms to 1 h. Defaults to 30 s.
-        #[serde(default = "default_check")]
-        pub partition_check: HumanDuration,
+        pub partition_check: HumanDuration = seconds(30),
         /// TLS and authentication. Requires a full build. See docs/connect/kafka.md.
-        #[serde(default)]
-        pub security: Option<KafkaSecurity>,
+        pub security: Option<KafkaSecurity> = None,
         /// The token endpoint or token file for OAUTHBEARER. See docs/connect/kafka.md.
-        #[serde(default)]
-        pub oauth: Option<KafkaOAuth>,
+        pub oauth: Option<KafkaOAuth> = None,
         /// Additional librdkafka properties. Those that the sink's guarantees depend on are rejected.
-        #[serde(default, deserialize_with = "plain_values")]
-        pub librdkafka: BTreeMap<String, String>,
+        #[serde(deserialize_with = "plain_values")]
+        pub librdkafka: BTreeMap<String, String> = BTreeMap::new(),
     }
 }
 
-pub(super) fn default_topic() -> String {
-    "{tree}".to_owned()
-}
-
-pub(super) const fn default_true() -> bool {
-    true
-}
-
-pub(super) const fn default_queue() -> ByteSize {
-    ByteSize::new(32 << 20)
-}
-
-fn default_interval() -> HumanDuration {
-    Duration::from_millis(250).into()
-}
-
-fn default_stall() -> HumanDuration {
-    Duration::from_secs(60).into()
-}
-
-pub(super) fn default_connect() -> HumanDuration {
-    Duration::from_secs(30).into()
-}
-
-fn default_check() -> HumanDuration {
-    Duration::from_secs(30).into()
-}
-
 /// Takes numbers and booleans too, because `linger.ms = 20` is how people write it.
-pub(super) fn plain_values<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
+pub(super) fn plain_values<'de, D: Deserializer<'de>, T: From<BTreeMap<String, String>>>(
+    from: D,
+) -> Result<T, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "a string, a whole number or a boolean")]
     enum Plain {
@@ -258,44 +209,13 @@ pub(super) fn plain_values<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMa
         Plain::Number(number) => number.to_string(),
         Plain::Flag(flag) => flag.to_string(),
     };
-    Ok(values.into_iter().map(|(key, value)| (key, text(value))).collect())
+    Ok(T::from(values.into_iter().map(|(key, value)| (key, text(value))).collect()))
 }
 
 impl KafkaConfig {
     /// Creates the default settings for `brokers` and `topic`.
     pub fn new(brokers: impl Into<String>, topic: impl Into<String>) -> Self {
-        Self {
-            brokers: brokers.into(),
-            topic: topic.into(),
-            source: None,
-            value: ValueFormat::default(),
-            format: None,
-            schemas_enable: None,
-            columns: BTreeMap::new(),
-            schema_registry: None,
-            schema_file: None,
-            strict_schema: false,
-            exclude_fields: Vec::new(),
-            mask_fields: Vec::new(),
-            set_op: None,
-            message_headers: None,
-            create_topic: default_true(),
-            partitions: None,
-            replication: None,
-            topic_config: BTreeMap::new(),
-            compression: Compression::default(),
-            delivery: KafkaDelivery::default(),
-            transaction_interval: default_interval(),
-            progress_topic: None,
-            resolved: false,
-            queue_bytes: default_queue(),
-            stall_after: default_stall(),
-            connect_timeout: default_connect(),
-            partition_check: default_check(),
-            security: None,
-            oauth: None,
-            librdkafka: BTreeMap::new(),
-        }
+        Self { topic: topic.into(), ..Self::with_defaults(brokers.into()) }
     }
 
     /// Returns the format settings.

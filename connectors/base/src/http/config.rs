@@ -5,87 +5,56 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use hyper::Uri;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tidewire_core::units::HumanDuration;
 
 use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
-use crate::{InvalidSettings, connector_settings, format_option};
+use crate::settings::bounds::{between, seconds};
+use crate::{InvalidSettings, format_option, settings};
 
-connector_settings! {
+settings! {
     /// The settings of an HTTP sink.
     ///
     /// Later versions may add fields, so create it with [`new`](Self::new).
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct HttpConfig {
+        #[required]
         /// The `http` or `https` URL that changes are posted to.
-        #[setting(required)]
         pub url: String,
         /// The maximum number of changes per request, from 1 to 1,000. Defaults to 100.
-        #[setting(range(1, 1_000))]
-        #[serde(default = "default_batch")]
-        pub batch: u32,
+        #[bounds(between(1_u32, 1_000))]
+        pub batch: u32 = 100,
         /// A file with the signing secret: `whsec_` followed by base64. If the file has several lines, each request
         /// has one signature per line. By default, requests are not signed.
-        #[serde(default)]
-        pub secret_file: Option<PathBuf>,
+        pub secret_file: Option<PathBuf> = None,
         /// A PEM file with the CA certificates for verifying the receiver, or with its self-signed certificate.
         /// Defaults to the CAs of the system and the public ones.
-        #[serde(default)]
-        pub ca_file: Option<PathBuf>,
+        pub ca_file: Option<PathBuf> = None,
         /// The time limit for a request, from 1 second to 10 minutes. Defaults to 30 seconds.
-        #[serde(default = "default_timeout")]
-        pub timeout: HumanDuration,
+        pub timeout: HumanDuration = seconds(30),
         #[doc = format_option!(format)]
         #[setting(json_formats)]
-        #[serde(default)]
-        pub format: Option<FormatName>,
+        pub format: Option<FormatName> = None,
         #[doc = format_option!(schemas_enable)]
-        #[serde(default)]
-        pub schemas_enable: Option<bool>,
+        pub schemas_enable: Option<bool> = None,
         #[doc = format_option!(columns)]
-        #[serde(default)]
-        pub columns: BTreeMap<String, ColumnType>,
+        pub columns: BTreeMap<String, ColumnType> = BTreeMap::new(),
         #[doc = format_option!(exclude_fields)]
-        #[serde(default)]
-        pub exclude_fields: Vec<String>,
+        pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
-        #[serde(default)]
-        pub mask_fields: Vec<String>,
+        pub mask_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(set_op)]
-        #[serde(default)]
-        pub set_op: Option<SetOp>,
+        pub set_op: Option<SetOp> = None,
         #[doc = format_option!(resolved)]
-        #[serde(default)]
-        pub resolved: bool,
+        pub resolved: bool = false,
     }
-}
-
-const fn default_batch() -> u32 {
-    100
-}
-
-fn default_timeout() -> HumanDuration {
-    Duration::from_secs(30).into()
 }
 
 impl HttpConfig {
     /// Creates the default settings for `url`.
     pub fn new(url: impl Into<String>) -> Self {
-        Self {
-            url: url.into(),
-            batch: default_batch(),
-            secret_file: None,
-            ca_file: None,
-            timeout: default_timeout(),
-            format: None,
-            schemas_enable: None,
-            columns: BTreeMap::new(),
-            exclude_fields: Vec::new(),
-            mask_fields: Vec::new(),
-            set_op: None,
-            resolved: false,
-        }
+        Self::with_defaults(url.into())
     }
 
     /// Validates the settings and returns them unchanged. This does not read files or open connections.

@@ -3,60 +3,44 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
-use crate::{InvalidSettings, connector_settings, format_option};
+use crate::{InvalidSettings, format_option, settings};
 
-connector_settings! {
+settings! {
     /// The settings of a JSON lines sink.
     ///
     /// Later versions may add fields, so create it with [`new`](Self::new).
-    #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct JsonlConfig {
+        #[required]
         /// The file that lines are appended to, or `-` for standard output. The sink creates the file if it is
         /// missing.
-        #[setting(required)]
         pub path: PathBuf,
         #[doc = format_option!(format)]
         #[setting(json_formats)]
-        #[serde(default)]
-        pub format: Option<FormatName>,
+        pub format: Option<FormatName> = None,
         #[doc = format_option!(schemas_enable)]
-        #[serde(default)]
-        pub schemas_enable: Option<bool>,
+        pub schemas_enable: Option<bool> = None,
         #[doc = format_option!(columns)]
-        #[serde(default)]
-        pub columns: BTreeMap<String, ColumnType>,
+        pub columns: BTreeMap<String, ColumnType> = BTreeMap::new(),
         #[doc = format_option!(exclude_fields)]
-        #[serde(default)]
-        pub exclude_fields: Vec<String>,
+        pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
-        #[serde(default)]
-        pub mask_fields: Vec<String>,
+        pub mask_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(set_op)]
-        #[serde(default)]
-        pub set_op: Option<SetOp>,
+        pub set_op: Option<SetOp> = None,
         #[doc = format_option!(resolved)]
-        #[serde(default)]
-        pub resolved: bool,
+        pub resolved: bool = false,
     }
 }
 
 impl JsonlConfig {
     /// Creates the default settings for the file at `path`, or for standard output if `path` is `-`.
     pub fn new(path: impl Into<PathBuf>) -> Self {
-        Self {
-            path: path.into(),
-            format: None,
-            schemas_enable: None,
-            columns: BTreeMap::new(),
-            exclude_fields: Vec::new(),
-            mask_fields: Vec::new(),
-            set_op: None,
-            resolved: false,
-        }
+        Self::with_defaults(path.into())
     }
 
     /// Validates the settings and returns them unchanged.

@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 
 use rdkafka::ClientConfig;
 use serde::{Deserialize, Serialize};
-use tidewire_connectors_base::{InvalidSettings, connector_settings};
+use tidewire_connectors_base::settings::bounds::{mib, seconds};
+use tidewire_connectors_base::{InvalidSettings, settings};
 use tidewire_core::units::{ByteSize, HumanDuration};
 use tidewire_source::SourceError;
 
 use super::errors::from_sink_error;
 use crate::client;
-use crate::config::{
-    KafkaConfig, KafkaSecurity, default_connect, default_queue, default_topic, default_true, plain_values,
-};
+use crate::config::{KafkaConfig, KafkaSecurity, plain_values};
 use crate::oauth::KafkaOAuth;
 
 /// The librdkafka properties that the source's guarantees depend on, in addition to [`client::OWNED`].
@@ -62,65 +61,44 @@ pub enum OnMissingKey {
     Keep,
 }
 
-connector_settings! {
+settings! {
     /// The settings of a Kafka source.
     ///
     /// Later versions may add fields, so create it with [`new`](Self::new).
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct KafkaSourceConfig {
+        #[required]
         /// A comma-separated list of `host:port` broker addresses.
-        #[setting(required)]
         pub brokers: String,
         /// The topic to read. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
-        #[serde(default = "default_topic")]
-        pub topic: String,
+        pub topic: String = "{tree}".to_owned(),
         /// Where to start on the first run and after a reset: "earliest" (default) or "latest".
-        #[serde(default)]
-        pub start: KafkaStart,
+        pub start: KafkaStart = KafkaStart::default(),
         /// For a message that the tree cannot store: "halt" (default) or "skip".
-        #[serde(default)]
-        pub on_invalid: OnInvalidMessage,
+        pub on_invalid: OnInvalidMessage = OnInvalidMessage::default(),
         /// For keys that a compacted topic lacks: "report" (default), "delete" or "keep".
-        #[serde(default)]
-        pub on_missing_key: OnMissingKey,
+        pub on_missing_key: OnMissingKey = OnMissingKey::default(),
         /// Whether to skip messages whose header `tw-tree` names the source's tree. Defaults to `true`.
-        #[serde(default = "default_true")]
-        pub skip_own_messages: bool,
+        pub skip_own_messages: bool = true,
         /// The client's buffer for prefetched messages, 64 KiB to 1 GiB. Defaults to 32 MiB.
-        #[serde(default = "default_queue")]
-        pub queue_bytes: ByteSize,
+        pub queue_bytes: ByteSize = mib(32),
         /// How long the source waits for the brokers before it reconnects, 1 s to 10 min. Defaults to 30 s.
-        #[serde(default = "default_connect")]
-        pub connect_timeout: HumanDuration,
+        pub connect_timeout: HumanDuration = seconds(30),
         /// TLS and authentication. Requires a full build. See docs/connect/kafka.md.
-        #[serde(default)]
-        pub security: Option<KafkaSecurity>,
+        pub security: Option<KafkaSecurity> = None,
         /// The token endpoint or token file for OAUTHBEARER. See docs/connect/kafka.md.
-        #[serde(default)]
-        pub oauth: Option<KafkaOAuth>,
+        pub oauth: Option<KafkaOAuth> = None,
         /// Additional librdkafka properties. Those that the source's guarantees depend on are rejected.
-        #[serde(default, deserialize_with = "plain_values")]
-        pub librdkafka: BTreeMap<String, String>,
+        #[serde(deserialize_with = "plain_values")]
+        pub librdkafka: BTreeMap<String, String> = BTreeMap::new(),
     }
 }
 
 impl KafkaSourceConfig {
     /// Creates the default settings for `brokers` and `topic`.
     pub fn new(brokers: impl Into<String>, topic: impl Into<String>) -> Self {
-        Self {
-            brokers: brokers.into(),
-            topic: topic.into(),
-            start: KafkaStart::default(),
-            on_invalid: OnInvalidMessage::default(),
-            on_missing_key: OnMissingKey::default(),
-            skip_own_messages: default_true(),
-            queue_bytes: default_queue(),
-            connect_timeout: default_connect(),
-            security: None,
-            oauth: None,
-            librdkafka: BTreeMap::new(),
-        }
+        Self { topic: topic.into(), ..Self::with_defaults(brokers.into()) }
     }
 
     /// Returns the settings that a source shares with a sink. They follow the same rules.

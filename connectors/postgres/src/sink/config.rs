@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use serde::Deserialize;
 use tidewire_connectors_base::format::{ColumnType, Columns, FormatName, FormatSettings};
-use tidewire_connectors_base::{InvalidSettings, connector_settings, format_option};
+use tidewire_connectors_base::settings::bounds::seconds;
+use tidewire_connectors_base::{InvalidSettings, format_option, settings};
 use tidewire_core::error::SinkError;
 use tidewire_core::units::HumanDuration;
 use tokio_postgres::Client;
@@ -22,99 +22,56 @@ pub(super) const VALUE_COLUMN: &str = "value";
 /// The optional column that holds a value if it is not text.
 pub(super) const BINARY_VALUE_COLUMN: &str = "value_bytes";
 
-connector_settings! {
+const KEY_COLUMN: &str = "key";
+const VERSION_COLUMN: &str = "version";
+
+settings! {
     /// The settings of a [`PostgresSink`](super::PostgresSink).
-    #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+    #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     #[non_exhaustive]
     pub struct PostgresSinkConfig {
+        #[required]
         /// The database, as `postgres://USER@HOST:PORT/DATABASE`, without a password.
-        #[setting(required)]
         pub url: String,
         /// The table, as `TABLE` or `SCHEMA.TABLE`. It is created if it is missing. Required, unless `source` is set.
-        #[serde(default)]
-        pub table: String,
+        pub table: String = String::new(),
         /// Instead of `table`: the name of a PostgreSQL source of the tree. The sink then writes all of its tables, in
         /// whole transactions.
-        pub source: Option<String>,
+        pub source: Option<String> = None,
         /// With `source`: whether the sink creates missing tables and adds missing columns. Defaults to `true`.
-        #[serde(default = "default_create_tables")]
-        pub create_tables: bool,
+        pub create_tables: bool = true,
         /// The file with the password. It is read for each new connection.
-        pub password_file: Option<PathBuf>,
+        pub password_file: Option<PathBuf> = None,
         /// A PEM file with the CA certificates for verifying the server. Defaults to the CAs of the system.
-        pub ca_file: Option<PathBuf>,
+        pub ca_file: Option<PathBuf> = None,
         /// The column for the key. Defaults to `key`.
-        #[serde(default = "default_key_column")]
-        pub key_column: String,
+        pub key_column: String = KEY_COLUMN.to_owned(),
         /// The column for the timestamp of the key's version. Defaults to `version`.
-        #[serde(default = "default_version_column")]
-        pub version_column: String,
+        pub version_column: String = VERSION_COLUMN.to_owned(),
         /// The fields of JSON values that become columns. By default, the whole value is one column.
-        #[serde(default)]
-        pub columns: BTreeMap<String, ColumnType>,
+        pub columns: BTreeMap<String, ColumnType> = BTreeMap::new(),
         /// Whether to fill every column of an existing table from the JSON field with the same name.
-        #[serde(default)]
-        pub match_columns: bool,
+        pub match_columns: bool = false,
         #[doc = format_option!(exclude_fields)]
-        #[serde(default)]
-        pub exclude_fields: Vec<String>,
+        pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
-        #[serde(default)]
-        pub mask_fields: Vec<String>,
+        pub mask_fields: Vec<String> = Vec::new(),
         /// The table in which sinks store their positions. Defaults to `tidewire_sinks` in the schema of `table`.
-        pub progress_table: Option<String>,
+        pub progress_table: Option<String> = None,
         /// Whether each transaction names the tree in a logical message, by which a PostgreSQL source recognizes a
         /// loop. Defaults to `true`.
-        #[serde(default = "default_mark_transactions")]
-        pub mark_transactions: bool,
+        pub mark_transactions: bool = true,
         /// The time limit for a statement, from 1 second to 10 minutes. Defaults to 30 seconds. A large statement
         /// gets one more second for every 256 KiB.
-        #[serde(default = "default_timeout")]
-        pub timeout: HumanDuration,
+        pub timeout: HumanDuration = seconds(30),
     }
-}
-
-fn default_key_column() -> String {
-    "key".to_owned()
-}
-
-fn default_version_column() -> String {
-    "version".to_owned()
-}
-
-fn default_create_tables() -> bool {
-    true
-}
-
-fn default_mark_transactions() -> bool {
-    true
-}
-
-fn default_timeout() -> HumanDuration {
-    Duration::from_secs(30).into()
 }
 
 impl PostgresSinkConfig {
     /// Creates the default settings for a server and a table.
     pub fn new(url: impl Into<String>, table: impl Into<String>) -> Self {
-        Self {
-            url: url.into(),
-            table: table.into(),
-            source: None,
-            create_tables: default_create_tables(),
-            password_file: None,
-            ca_file: None,
-            key_column: default_key_column(),
-            version_column: default_version_column(),
-            columns: BTreeMap::new(),
-            match_columns: false,
-            exclude_fields: Vec::new(),
-            mask_fields: Vec::new(),
-            progress_table: None,
-            mark_transactions: default_mark_transactions(),
-            timeout: default_timeout(),
-        }
+        Self { table: table.into(), ..Self::with_defaults(url.into()) }
     }
 
     /// Creates the default settings for writing all tables of a PostgreSQL source to a server.
@@ -209,8 +166,8 @@ impl PostgresSinkConfig {
             ("table", !self.table.is_empty()),
             ("columns", !self.columns.is_empty()),
             ("match_columns", self.match_columns),
-            ("key_column", self.key_column != default_key_column()),
-            ("version_column", self.version_column != default_version_column()),
+            ("key_column", self.key_column != KEY_COLUMN),
+            ("version_column", self.version_column != VERSION_COLUMN),
         ];
         let message = "cannot be combined with source, which determines the tables and columns; remove it";
         let conflicts =

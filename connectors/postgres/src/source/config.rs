@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
-use tidewire_connectors_base::{InvalidSettings, connector_settings};
+use tidewire_connectors_base::settings::bounds::seconds;
+use tidewire_connectors_base::{InvalidSettings, settings};
 use tidewire_core::units::HumanDuration;
 
 use crate::ConnectionSettings;
@@ -49,65 +50,43 @@ pub enum OnLargeRow {
     Skip,
 }
 
-connector_settings! {
+settings! {
     /// The settings of a [`PostgresSource`](super::PostgresSource).
     ///
     /// Later versions may add fields, so create it with [`new`](Self::new).
-    #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+    #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct PostgresSourceConfig {
+        #[required]
         /// The database, as `postgres://USER@HOST:PORT/DATABASE`.
-        #[setting(required)]
         pub url: String,
+        #[required]
         /// The publication that lists the tables to read. It must exist.
-        #[setting(required)]
         pub publication: String,
+        #[required]
         /// The replication slot. The source creates it if necessary, and nothing else may use it.
-        #[setting(required)]
         pub slot: String,
         /// A file that contains the user's password. It is read for each connection.
-        #[serde(default)]
-        pub password_file: Option<PathBuf>,
+        pub password_file: Option<PathBuf> = None,
         /// The certificates to trust instead of the system's authorities.
-        #[serde(default)]
-        pub ca_file: Option<PathBuf>,
+        pub ca_file: Option<PathBuf> = None,
         /// Text to put in front of every key. Empty by default.
-        #[serde(default)]
-        pub key_prefix: String,
+        pub key_prefix: String = String::new(),
         /// For rows that one transaction inserts and deletes: "report" (default), "deliver" or "skip".
-        #[serde(default)]
-        pub on_transient_row: OnTransientRow,
+        pub on_transient_row: OnTransientRow = OnTransientRow::default(),
         /// After a migration that changes existing rows: "report" (default) or "resync".
-        #[serde(default)]
-        pub on_migration: OnMigration,
+        pub on_migration: OnMigration = OnMigration::default(),
         /// For rows that are too large for the tree: "halt" (default) or "skip".
-        #[serde(default)]
-        pub on_large_row: OnLargeRow,
+        pub on_large_row: OnLargeRow = OnLargeRow::default(),
         /// How long the server may stay silent before the source reconnects. The default is 30 seconds.
-        #[serde(default = "default_timeout")]
-        pub timeout: HumanDuration,
+        pub timeout: HumanDuration = seconds(30),
     }
-}
-
-fn default_timeout() -> HumanDuration {
-    Duration::from_secs(30).into()
 }
 
 impl PostgresSourceConfig {
     /// Creates the default settings for reading `publication` through `slot`.
     pub fn new(url: impl Into<String>, publication: impl Into<String>, slot: impl Into<String>) -> Self {
-        Self {
-            url: url.into(),
-            publication: publication.into(),
-            slot: slot.into(),
-            password_file: None,
-            ca_file: None,
-            key_prefix: String::new(),
-            on_transient_row: OnTransientRow::default(),
-            on_migration: OnMigration::default(),
-            on_large_row: OnLargeRow::default(),
-            timeout: default_timeout(),
-        }
+        Self::with_defaults(url.into(), publication.into(), slot.into())
     }
 
     /// Validates the settings and returns them unchanged. This does not read files or open connections.

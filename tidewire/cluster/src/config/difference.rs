@@ -8,8 +8,8 @@ use super::reloading::is_reloadable;
 /// Returns the keys that have changed and take effect only after a restart, in order.
 ///
 /// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, sources, new
-/// transports, `home`, `interest`, `canary`, `verify_every`, and most of `[limits]` and `[log]` with the trees' overrides. Access
-/// tokens are not listed either, because only `serve` uses them, and it reloads them itself.
+/// transports, and the settings that are declared as `reloadable`. Access tokens are not listed either, because
+/// only `serve` uses them, and it reloads them itself.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
     let mut keys = Vec::new();
     compare_transports(running, wanted, &mut keys);
@@ -39,21 +39,9 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
             continue;
         }
         let at = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-        // Plugins name their own keys, under `log.NAME` and `transports.NAME`, so the place matters too.
-        let is_tree = path.starts_with("trees[") && path.ends_with(']');
-        let is_taken_over = match name.as_str() {
-            "home" | "interest" | "canary" | "verify_every" => is_tree,
-            "wal_retention" | "wal_max_bytes" | "evict_above" | "evict_from_sinks" => is_tree,
-            "gc_interval" | "snapshot_interval" | "snapshot_records" if is_tree => true,
-            "token_file" => path == "listen",
-            _ => false,
-        };
-        if is_taken_over || is_reloadable(&at) {
-            continue;
-        }
         match (running.get(name), wanted.get(name)) {
             (Some(Value::Table(running)), Some(Value::Table(wanted))) => compare(&at, running, wanted, keys),
-            (running, wanted) if running != wanted => keys.push(at),
+            (running, wanted) if running != wanted && !is_reloadable(path, name) => keys.push(at),
             _ => {}
         }
     }

@@ -7,7 +7,6 @@
 
 #[cfg(feature = "server")]
 pub(crate) mod admin;
-mod bounds;
 mod built_in_sinks;
 mod built_in_sources;
 mod declaration;
@@ -68,6 +67,7 @@ pub use sections::streams::{StreamRuleConfig, StreamSettings};
 pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig, ValueStorage};
 #[cfg(any(feature = "grpc", feature = "server"))]
 pub(crate) use sink_files::SinkFiles;
+use tidewire_connectors::settings::bounds;
 pub use tidewire_core::units::{ByteSize, HumanDuration};
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;

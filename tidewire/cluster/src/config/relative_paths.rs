@@ -5,25 +5,26 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 use super::ClusterConfig;
+use super::declaration::DeclaredSettings;
 
 /// The tables whose keys the user names, so that `invoice_file` in one of them is not a file.
 const USER_TABLES: [&str; 4] = ["columns", "headers", "librdkafka", "topic_config"];
 
 pub(super) fn resolve(config: &mut ClusterConfig, directory: &Path) {
-    let ClusterConfig { cluster, listen, tls, backup, tokens, .. } = config;
-    let optional = [
-        &mut cluster.secrets_dir,
-        &mut listen.certificate,
-        &mut listen.key,
-        &mut listen.token_file,
-        &mut tls.certificate,
-        &mut tls.key,
-        &mut tls.ca,
-        &mut backup.dir,
+    let ClusterConfig { cluster, listen, tls, backup, streams, tokens, .. } = config;
+    let sections = [
+        cluster.values_mut(),
+        listen.values_mut(),
+        tls.values_mut(),
+        backup.values_mut(),
+        streams.values_mut(),
     ];
-    let required = tokens.iter_mut().map(|token| &mut token.file).chain([&mut cluster.data_dir]);
-    optional.into_iter().flatten().chain(required).for_each(|path| resolve_path(path, directory));
-    config.streams.webhook_key_files.iter_mut().for_each(|path| resolve_path(path, directory));
+    for value in sections.into_iter().chain(tokens.iter_mut().map(DeclaredSettings::values_mut)).flatten() {
+        let resolve = |path: &mut PathBuf| resolve_path(path, directory);
+        value.downcast_mut::<PathBuf>().into_iter().for_each(resolve);
+        value.downcast_mut::<Option<PathBuf>>().into_iter().flatten().for_each(resolve);
+        value.downcast_mut::<Vec<PathBuf>>().into_iter().flatten().for_each(resolve);
+    }
 
     for sink in &mut config.sinks {
         resolve_settings(&mut sink.settings, sink.kind == "jsonl", directory);

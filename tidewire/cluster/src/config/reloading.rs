@@ -1,76 +1,37 @@
-//! Classifies each setting of `[limits]` and `[log]`: a reload applies it, or it needs a restart for a stated reason.
+//! Applies the settings that are declared as `reloadable`, and explains why others need a restart.
 
+use tidewire_connectors::settings::{DeclaredSettings, SettingDeclaration};
 use tidewire_core::limits::Limits;
 
-use super::ClusterConfig;
+use super::{ClusterConfig, LimitSettings, Listen, LogSettings, TreeConfig};
 use crate::memory::process_bound;
 
-/// What a reload does with a setting that has changed.
-enum OnReload {
-    /// Copies the value from the second configuration to the first, and returns whether it differed.
-    Apply(fn(&mut ClusterConfig, &ClusterConfig) -> bool),
-    /// Keeps the old value, for this reason.
-    Restart(&'static str),
-}
+pub(super) const FIXED_PROVIDER: &str = "open logs cannot move to another provider, and a restart refuses a tree whose \
+    provider differs from the one that it was created with";
 
-/// Declares a setting that a reload applies. Core must list its limit in `reloadable_limits!`.
-macro_rules! reloadable {
-    ($section:ident.$key:ident) => {
-        (
-            concat!(stringify!($section), ".", stringify!($key)),
-            OnReload::Apply(|running, wanted| {
-                std::mem::replace(&mut running.$section.$key, wanted.$section.$key) != wanted.$section.$key
-            }),
-        )
+/// Finds a setting of a section that a reload applies in part. `path` is the section, such as `log` or `trees[orders]`.
+fn declaration(path: &str, name: &str) -> Option<SettingDeclaration> {
+    // Plugins name their own keys, under `log.NAME` and `transports.NAME`, so the whole path matters.
+    let settings: Vec<SettingDeclaration> = match path {
+        "limits" => LimitSettings::declare(),
+        "listen" => Listen::declare(),
+        "log" => LogSettings::declare(),
+        _ if path.starts_with("trees[") && path.ends_with(']') => TreeConfig::declare(),
+        _ => return None,
     };
+    settings.into_iter().find(|setting| setting.name == name)
 }
 
-const fn restart(key: &'static str, reason: &'static str) -> (&'static str, OnReload) {
-    (key, OnReload::Restart(reason))
+/// Returns whether a reload applies the setting `name` of the section at `path`.
+pub(super) fn is_reloadable(path: &str, name: &str) -> bool {
+    declaration(path, name).is_some_and(|setting| setting.is_reloadable)
 }
 
-const FIXED_PROVIDER: &str = "open logs cannot move to another provider, and a restart refuses a tree whose \
-                              provider differs from the one that it was created with";
-
-const SETTINGS: &[(&str, OnReload)] = &[
-    restart(
-        "limits.max_record_bytes",
-        "links and client ports size their buffers for it when they open, and a lower value would turn records in \
-         transit into dead letters",
-    ),
-    reloadable!(limits.max_clock_skew),
-    reloadable!(limits.commit_deadline),
-    reloadable!(limits.drain_budget),
-    reloadable!(limits.relay_after),
-    reloadable!(limits.range_delete_keys),
-    reloadable!(limits.lease_ttl),
-    reloadable!(limits.max_memory_bytes),
-    restart("log.provider", FIXED_PROVIDER),
-    reloadable!(log.segment_bytes_min),
-    reloadable!(log.segment_bytes_max),
-    restart(
-        "log.pending_bytes",
-        "it is also the size of the largest batch, for which client ports and batches across trees size their \
-         buffers when they start",
-    ),
-    reloadable!(log.recent_bytes),
-    reloadable!(log.linger),
-    reloadable!(log.wal_retention),
-    reloadable!(log.wal_max_bytes),
-    reloadable!(log.gc_interval),
-    reloadable!(log.gc_idle_interval),
-    reloadable!(log.snapshot_interval),
-    reloadable!(log.snapshot_records),
-    restart("log.replay_save_interval", "it applies to the replay of logs at startup"),
-];
-
-fn on_reload(key: &str) -> Option<&'static OnReload> {
-    SETTINGS.iter().find(|(known, _)| *known == key).map(|(_, action)| action)
-}
-
-/// Returns whether `key` is a setting of `[limits]` or `[log]` that a reload applies.
-pub(super) fn is_reloadable(key: &str) -> bool {
-    matches!(on_reload(key), Some(OnReload::Apply(_)))
+/// Copies the reloadable settings of a section, and returns the keys of those that differed.
+fn reload<S: DeclaredSettings>(path: &str, running: &mut S, wanted: &S) -> Vec<String> {
+    let mut settings: Vec<SettingDeclaration> = S::declare();
+    settings.retain(|setting| setting.is_reloadable && running.copy_setting(setting.name, wanted));
+    settings.iter().map(|setting| format!("{path}.{}", setting.name)).collect()
 }
 
 /// Explains why a key in [`Reloaded::needs_restart`](crate::Reloaded::needs_restart) cannot change while the site runs.
@@ -82,10 +43,9 @@ pub(super) fn is_reloadable(key: &str) -> bool {
 /// assert!(tidewire::config::restart_reason("log.pending_bytes").contains("largest batch"));
 /// ```
 pub fn restart_reason(key: &str) -> &'static str {
-    match on_reload(key) {
-        Some(OnReload::Restart(reason)) => reason,
+    match key.rsplit_once('.').and_then(|(path, name)| declaration(path, name)) {
+        Some(SettingDeclaration { restart_reason: Some(reason), .. }) => reason,
         None if key.starts_with("log.") => "a log provider reads its settings only when it starts",
-        None if key.starts_with("trees[") && key.ends_with("].log_provider") => FIXED_PROVIDER,
         _ => "it is read only at startup",
     }
 }
@@ -95,14 +55,8 @@ impl ClusterConfig {
     /// to `limits` and its clones. Returns their keys.
     pub(crate) fn reload_limits(&mut self, wanted: &Self, limits: &Limits) -> Vec<String> {
         let (before, memory_before) = (self.limits(), self.limits.max_memory_bytes);
-        let mut changed = Vec::new();
-        for (key, action) in SETTINGS {
-            if let OnReload::Apply(copy) = action
-                && copy(self, wanted)
-            {
-                changed.push((*key).to_owned());
-            }
-        }
+        let mut changed = reload("limits", &mut self.limits, &wanted.limits);
+        changed.extend(reload("log", &mut self.log, &wanted.log));
         if self.limits.max_memory_bytes != memory_before {
             let most = self.limits.max_memory_bytes.map_or(limits.memory.default_most(), |most| most.get());
             limits.memory.resize(&process_bound(most, self.listen.redis.is_some()));
@@ -116,31 +70,33 @@ impl ClusterConfig {
 
 #[cfg(all(test, feature = "server"))]
 mod tests {
-    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     use tidewire_core::limits::MemoryBound;
 
     use super::*;
-    use crate::config::schema::SectionSchema;
+
+    fn limits_and_log() -> Vec<SettingDeclaration> {
+        let mut settings: Vec<SettingDeclaration> = LimitSettings::declare();
+        settings.append(&mut LogSettings::declare());
+        settings
+    }
 
     #[test]
     fn every_setting_of_limits_and_log_is_classified() {
-        let keys = |name: &'static str| {
-            let section = SectionSchema::named(name).expect("a section");
-            section.keys.iter().map(move |key| format!("{name}.{}", key.name))
-        };
-        let declared: BTreeSet<String> = keys("limits").chain(keys("log")).collect();
-        let classified: BTreeSet<String> = SETTINGS.iter().map(|(key, _)| (*key).to_owned()).collect();
-        assert_eq!(declared, classified, "add each new setting to SETTINGS");
-        assert_eq!(classified.len(), SETTINGS.len(), "a setting is listed twice");
+        for SettingDeclaration { name, is_reloadable, restart_reason, .. } in limits_and_log() {
+            assert_ne!(
+                is_reloadable,
+                restart_reason.is_some(),
+                "{name} needs `reloadable` or `needs_restart`"
+            );
+        }
     }
 
     #[test]
     fn core_can_change_every_reloadable_setting() {
-        for (key, _) in SETTINGS.iter().filter(|(key, _)| is_reloadable(key)) {
-            let (_, name) = key.split_once('.').expect("a section and a name");
-            let name = match name {
+        for setting in limits_and_log().iter().filter(|setting| setting.is_reloadable) {
+            let name = match setting.name {
                 "gc_interval" => "gc_floor",
                 "gc_idle_interval" => "gc_ceiling",
                 same => same,

@@ -2,11 +2,9 @@
 
 use std::sync::LazyLock;
 
-use serde::de::DeserializeOwned;
-use tidewire_connectors::settings::{ConnectorSettings, SettingDeclaration, SettingVisitor};
-
-use super::kind_probe::kind_of;
-use super::{SettingSchema, ValueKind};
+use super::SettingSchema;
+use super::setting::settings_of;
+use crate::config::declaration::DeclaredSettings;
 
 /// The name of each type of sink, with the settings that it has in addition to those of every sink.
 pub(crate) static SINK_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = LazyLock::new(|| {
@@ -43,21 +41,9 @@ pub(crate) fn source_keys(kind: &str) -> &'static [SettingSchema] {
 }
 
 #[allow(dead_code, reason = "a build may have no connector")]
-fn schema_of<C: ConnectorSettings>() -> Vec<SettingSchema> {
-    let mut schema = ConnectorSchema(Vec::new());
-    C::declare(&mut schema);
+fn schema_of<C: DeclaredSettings>() -> Vec<SettingSchema> {
+    let mut schema = settings_of::<C>();
     // Every sink has this setting, so it is declared in `SinkConfig`.
-    schema.0.retain(|setting| setting.name != "delivery");
-    schema.0
-}
-
-struct ConnectorSchema(Vec<SettingSchema>);
-
-impl SettingVisitor for ConnectorSchema {
-    fn visit<T: DeserializeOwned + 'static>(&mut self, setting: SettingDeclaration) {
-        let SettingDeclaration { name, doc, is_required, range, choices } = setting;
-        let count = range.map(|(min, max)| ValueKind::Count { min, max });
-        let kind = count.or(choices.map(ValueKind::Choice)).unwrap_or_else(kind_of::<T>);
-        self.0.push(SettingSchema { required: is_required, doc, ..SettingSchema::of_plugin(name, kind) });
-    }
+    schema.retain(|setting| setting.name != "delivery");
+    schema
 }

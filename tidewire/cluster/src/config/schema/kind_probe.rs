@@ -1,21 +1,33 @@
-//! Finds the [`ValueKind`] of a connector's setting through the `Deserialize` implementation of its type.
+//! Finds the [`ValueKind`] of a setting through the `Deserialize` implementation of its type.
 
 use std::any::TypeId;
+use std::net::SocketAddr;
 
 use serde::de::{self, DeserializeOwned, Deserializer, Visitor};
 use serde::forward_to_deserialize_any;
 
 use super::ValueKind;
-use crate::config::{ByteSize, HumanDuration};
+use crate::config::serde_names::field_names;
+use crate::config::{ByteSize, Forward, HumanDuration, TreeRight};
 
-/// The values that a field of type `T` accepts. Lists are taken to be lists of strings.
+/// The values that a field of type `T` accepts. Lists are taken to be lists of strings, unless they are named here.
 pub(super) fn kind_of<T: DeserializeOwned + 'static>() -> ValueKind {
-    // Serde sees durations and sizes as strings.
+    // Serde sees durations, sizes and addresses as strings.
     if is_or_wraps::<T, HumanDuration>() {
         return ValueKind::Duration;
     }
     if is_or_wraps::<T, ByteSize>() {
         return ValueKind::Size;
+    }
+    if is_or_wraps::<T, SocketAddr>() {
+        return ValueKind::Address;
+    }
+    if is_or_wraps::<T, Forward>() {
+        return ValueKind::BoolOr(&["on_demand"]);
+    }
+    if is_or_wraps::<T, Vec<TreeRight>>() {
+        let fields = field_names::<TreeRight>().expect("the type is a struct that derives `Deserialize`");
+        return ValueKind::Flags(fields[0], &fields[1..]);
     }
     let mut probe = KindProbe(ValueKind::Own);
     drop(T::deserialize(&mut probe));

@@ -6,7 +6,6 @@
 pub(crate) mod connectors;
 mod kind_probe;
 mod setting;
-mod setting_type;
 pub(crate) mod stores;
 mod value_kind;
 
@@ -14,7 +13,7 @@ use std::sync::LazyLock;
 
 use connectors::{sink_keys, source_keys};
 pub(crate) use setting::SettingSchema;
-use setting::in_example_order;
+use setting::settings_of;
 pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 use super::declaration::DeclaredSection;
@@ -45,7 +44,7 @@ fn single<T: DeclaredSection>(name: &'static str, description: &'static str) -> 
         optional: false,
         open: false,
         description,
-        keys: in_example_order(T::schema()),
+        keys: settings_of::<T>(),
     }
 }
 

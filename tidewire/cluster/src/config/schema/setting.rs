@@ -1,8 +1,10 @@
 //! [`SettingSchema`]: the name, value kind and description of one setting.
 
+use serde::de::DeserializeOwned;
+use tidewire_connectors::settings::{DeclaredSettings, SettingDeclaration, SettingVisitor};
+
 use super::ValueKind;
-use super::setting_type::SettingType;
-use crate::config::bounds::{Bounds, Quantity};
+use super::kind_probe::kind_of;
 
 /// Everything that is needed to check one key of a file and to print it in the example.
 #[derive(Clone, Copy, Debug)]
@@ -20,11 +22,6 @@ pub(crate) struct SettingSchema {
 }
 
 impl SettingSchema {
-    /// An optional setting that is stored in a field of type `T`.
-    pub(in crate::config) fn of<T: SettingType>(name: &'static str, doc: &'static str) -> Self {
-        Self { doc, ..Self::of_plugin(name, T::kind()) }
-    }
-
     /// A setting of a plugin, which has its own documentation.
     pub(super) fn of_plugin(name: &'static str, kind: ValueKind) -> Self {
         Self {
@@ -38,27 +35,23 @@ impl SettingSchema {
         }
     }
 
-    pub(crate) fn required(self) -> Self {
-        Self { required: true, ..self }
-    }
-
-    /// Narrows the range of a count, so that a number which does not fit its field is reported with its line.
-    /// The bounds of sizes and durations are checked after parsing.
-    pub(in crate::config) fn bounded<T: Quantity>(self, bounds: &Bounds<T>) -> Self {
-        let ValueKind::Count { min, max } = self.kind else {
-            return Self {
-                #[cfg(test)]
-                range: Some(bounds.in_words().leak()),
-                ..self
-            };
+    fn declared(setting: SettingDeclaration, kind: ValueKind) -> Self {
+        let kind = match (kind, setting.count) {
+            // A number that does not fit is reported with its line. Sizes and durations are checked after parsing.
+            (ValueKind::Count { min, max }, (least, most)) => {
+                ValueKind::Count { min: least.unwrap_or(min), max: most.unwrap_or(max) }
+            }
+            _ => setting.choices.map_or(kind, ValueKind::Choice),
         };
-        let (min, max) =
-            (bounds.min.as_count().unwrap_or(min), bounds.max.and_then(T::as_count).unwrap_or(max));
-        Self { kind: ValueKind::Count { min, max }, ..self }
-    }
-
-    pub(crate) fn listed_after(self, previous: &'static str) -> Self {
-        Self { previous: Some(previous), ..self }
+        Self {
+            name: setting.name,
+            kind,
+            required: setting.is_required,
+            doc: setting.doc,
+            #[cfg(test)]
+            range: setting.range.map(|range| &*range.leak()),
+            previous: setting.previous,
+        }
     }
 
     /// The text for the example, which also says whether the setting is required.
@@ -81,8 +74,18 @@ impl SettingSchema {
     }
 }
 
-/// Moves each setting that is declared with `#[listed_after]` to its place.
-pub(super) fn in_example_order(settings: Vec<SettingSchema>) -> Vec<SettingSchema> {
+#[derive(Default)]
+struct SchemaList(Vec<SettingSchema>);
+
+impl SettingVisitor for SchemaList {
+    fn visit<T: DeserializeOwned + 'static>(&mut self, setting: SettingDeclaration) {
+        self.0.push(SettingSchema::declared(setting, kind_of::<T>()));
+    }
+}
+
+/// Returns the settings of a struct in the order of the example.
+pub(super) fn settings_of<S: DeclaredSettings>() -> Vec<SettingSchema> {
+    let SchemaList(settings) = S::declare();
     let (mut ordered, moved): (Vec<_>, Vec<_>) =
         settings.into_iter().partition(|setting| setting.previous.is_none());
     for setting in moved {

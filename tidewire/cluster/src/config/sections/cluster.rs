@@ -157,7 +157,7 @@ settings! {
     /// The `[backup]` section: backups of a running node.
     ///
     /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct BackupSettings {
         /// The directory under which `tidewire backup` writes backups. Default: none.
@@ -181,7 +181,7 @@ impl Default for BackupSettings {
 
 settings! {
     /// The `[cluster]` section: the name of this site, and its directories.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct Identity {
         #[required]

@@ -15,7 +15,7 @@ settings! {
     /// claim to be any peer.
     ///
     /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct TlsSettings {
         /// The certificate of this site. It must be valid for both server and client authentication.
@@ -103,7 +103,7 @@ impl std::fmt::Display for Role {
 
 settings! {
     /// A `[[tokens]]` section: a token with limited access to the HTTP API.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct TokenConfig {
         #[required]

@@ -9,7 +9,7 @@ settings! {
     /// The `[listen]` section: the addresses to listen on, and access to the HTTP API. Port 0 picks a free port.
     ///
     /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct Listen {
         /// The address of the HTTP API, including health checks and metrics.
@@ -55,6 +55,7 @@ settings! {
         /// A token is one line of 16 to 4,096 visible ASCII characters, such as the output of `openssl rand -hex 32`.
         /// If the file has several lines, each is a valid token, which lets you rotate tokens. Replication links do not
         /// use the token.
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub token_file: Option<PathBuf> = None,
         /// If true, /metrics also requires a token.

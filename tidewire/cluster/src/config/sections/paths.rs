@@ -6,7 +6,7 @@ settings! {
     /// The `[paths]` section. It applies when a file is loaded, and has no effect on a configuration built in code.
     ///
     /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct PathSettings {
         /// If true, relative paths start at the directory of this file instead of the working directory.

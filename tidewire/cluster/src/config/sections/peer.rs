@@ -24,7 +24,7 @@ settings! {
     /// assert!(peer.send && peer.receive);
     /// assert_ne!(peer.forward, Forward::Never);
     /// ```
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct Peer {
         #[required]
@@ -47,7 +47,7 @@ settings! {
         /// Default: the built-in transport.
         /// `url` must be in a form that the transport understands. A transport that authenticates names still checks
         /// them. See docs/connect/transports.md.
-        #[listed_after(compression)]
+        #[setting(listed_after("compression"))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub transport: Option<String> = None,
         /// The name that the peer's certificate must contain. Default: tidewire://cluster/ID, or the host in url.

@@ -7,7 +7,7 @@ settings! {
     /// The `[redis]` section: the databases of the Redis port, which `listen.redis` turns on.
     ///
     /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct RedisSettings {
         /// The trees that SELECT 0, SELECT 1 and so on choose. Default: the only tree.

@@ -73,7 +73,7 @@ settings! {
     /// sink.settings.insert("path".to_owned(), "orders.jsonl".into());
     /// assert_eq!(sink.start, SinkStart::Beginning);
     /// ```
-    #[derive(Clone, Debug, PartialEq)]
+    #[derive(Clone, Debug, PartialEq, Serialize)]
     pub struct SinkConfig {
         #[required]
         /// The name under which the sink's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.

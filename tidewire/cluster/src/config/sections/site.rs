@@ -8,7 +8,7 @@ settings! {
     /// The `[site]` section: keeps the data in a store, so that another node can take over.
     ///
     /// Later versions may add fields, so create it with [`new`](Self::new).
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct SiteSettings {
         #[required]

@@ -20,7 +20,7 @@ settings! {
     /// source.settings.insert("brokers".to_owned(), "127.0.0.1:9092".into());
     /// assert_eq!(source.min_replicas, None);
     /// ```
-    #[derive(Clone, Debug, PartialEq)]
+    #[derive(Clone, Debug, PartialEq, serde::Serialize)]
     pub struct SourceConfig {
         #[required]
         /// The name under which the source's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.

@@ -14,7 +14,7 @@ settings! {
     /// The `[streams]` section: streams over HTTP.
     ///
     /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct StreamSettings {
         /// The tree whose streams are served under /v1/stream. Default: the only tree in the file.
@@ -84,7 +84,7 @@ settings! {
     /// A `[[stream_rules]]` section: a rule that trims old items from the streams whose paths start with a prefix.
     ///
     /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct StreamRuleConfig {
         #[required]

@@ -7,6 +7,7 @@ use tidewire_core::record::{Interest, InterestError};
 use super::log::{gc_interval_bounds, retention_bounds, snapshot_interval_bounds};
 use crate::config::bounds::{between, bytes, gib, hours, mib, seconds};
 use crate::config::declaration::settings;
+use crate::config::reloading::FIXED_PROVIDER;
 use crate::config::{ByteSize, HumanDuration};
 use crate::memory::buffer_bytes;
 
@@ -70,7 +71,7 @@ settings! {
     /// let tree = TreeConfig { consistency: Consistency::Eventual, ..TreeConfig::new("sessions") };
     /// assert_eq!(tree.partitions, 8);
     /// ```
-    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct TreeConfig {
         #[required]
@@ -110,16 +111,18 @@ settings! {
         /// a seed from a peer.
         ///
         /// Up to 64 prefixes and 8 KiB are allowed. See docs/operate/peers.md#holding-some-of-the-keys.
+        #[setting(reloadable)]
         pub interest: Vec<String> = Vec::new(),
         /// How often the replication latency to each peer is measured, even without writes. "0s" turns this off.
         ///
         /// See docs/reference/monitoring.md#links.
-        #[listed_after(consistency)]
+        #[setting(listed_after("consistency"), reloadable)]
         pub canary: HumanDuration = seconds(0),
         /// The first home of the tree, which is the only site that accepts writes to its keys. Set it on every site, and
         /// change the home with `trees move`.
         ///
         /// Changing this setting later does not move the home. See docs/data/home.md.
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub home: Option<String> = None,
         /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
@@ -127,15 +130,18 @@ settings! {
         /// Without it, the tree is compared only after a recovery, and with "0s" never. See
         /// docs/operate/repair.md#scheduled-comparisons and docs/operate/repair.md#comparisons-after-a-recovery.
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub verify_every: Option<HumanDuration> = None,
         /// Makes the tree a cache: above this size, such as "1GiB", the keys written longest ago are deleted on all sites.
         ///
         /// See docs/data/eviction.md.
         #[bounds(between(bytes(64 * 1024), gib(1024 * 1024)))]
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub evict_above: Option<ByteSize> = None,
         /// Allows evict_above although the tree has sinks, which then delete the evicted keys too.
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub evict_from_sinks: Option<bool> = None,
         /// With "disk", older plain values and stream items move to files, while keys stay in memory. Default: "memory".
@@ -152,24 +158,30 @@ settings! {
         /// Overrides log.provider for this tree: "files", or a provider in a custom server. Fixed at creation.
         ///
         /// See docs/connect/plugins.md#log-providers.
+        #[setting(needs_restart(FIXED_PROVIDER))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub log_provider: Option<String> = None,
         /// Overrides log.wal_retention for this tree.
         #[bounds(retention_bounds())]
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub wal_retention: Option<HumanDuration> = None,
         /// Overrides log.wal_max_bytes for this tree.
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub wal_max_bytes: Option<ByteSize> = None,
         /// Overrides log.gc_interval for this tree.
         #[bounds(gc_interval_bounds())]
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub gc_interval: Option<HumanDuration> = None,
         /// Overrides log.snapshot_interval for this tree.
         #[bounds(snapshot_interval_bounds())]
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub snapshot_interval: Option<HumanDuration> = None,
         /// Overrides log.snapshot_records for this tree.
+        #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub snapshot_records: Option<u32> = None,
     }

@@ -8,7 +8,7 @@ use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 use super::cluster::check_name;
 use super::problems::Problems;
 use crate::config::bounds::{Violation, between};
-use crate::config::declaration::DeclaredSection;
+use crate::config::declaration::{DeclaredSection, DeclaredSettings, out_of_bounds};
 use crate::config::sections::log::SMALLEST_SEGMENT;
 use crate::config::{ByteSize, ClusterConfig, Consistency, OnStall, Problem};
 
@@ -30,7 +30,7 @@ impl ClusterConfig {
         violations.sort_by_key(|(_, violation)| violation.allows_zero);
         let (sizes, others): (Vec<_>, Vec<_>) =
             violations.into_iter().partition(|(_, violation)| violation.is_size);
-        let problem = |(path, violation): (&str, Violation)| violation.into_problem(path);
+        let problem = |(path, violation): (&str, Violation)| out_of_bounds(path, violation);
         problems.extend(sizes.into_iter().map(problem));
         self.check_pending_bytes(problems);
         problems.extend(others.into_iter().map(problem));

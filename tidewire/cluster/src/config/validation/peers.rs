@@ -9,7 +9,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::CertificateNames;
 
-use crate::config::declaration::DeclaredSection;
+use crate::config::declaration::DeclaredSettings;
 use crate::config::{Forward, MAILBOX_TRANSPORT, Peer};
 
 impl Peer {

@@ -3,19 +3,19 @@
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use super::{ByteSize, HumanDuration, Problem};
+use tidewire_core::units::{ByteSize, HumanDuration};
 
 /// The range of values that a setting allows. Both ends are included.
-pub(super) struct Bounds<T> {
-    pub(super) min: T,
-    pub(super) max: Option<T>,
+pub struct Bounds<T> {
+    pub min: T,
+    pub max: Option<T>,
     allows_zero: bool,
     is_file_only: bool,
     message: fn(T, &Self) -> String,
 }
 
 /// Allows the values from `min` to `max`.
-pub(super) fn between<T: Quantity>(min: T, max: T) -> Bounds<T> {
+pub fn between<T: Quantity>(min: T, max: T) -> Bounds<T> {
     Bounds {
         max: Some(max),
         message: |value, bounds| format!("{value} is outside {bounds}"),
@@ -24,35 +24,34 @@ pub(super) fn between<T: Quantity>(min: T, max: T) -> Bounds<T> {
 }
 
 /// Allows `min` and all larger values.
-pub(super) fn at_least<T: Quantity>(min: T) -> Bounds<T> {
+pub fn at_least<T: Quantity>(min: T) -> Bounds<T> {
     let message = |value: T, bounds: &Bounds<T>| format!("{value} is less than {}", bounds.min);
     Bounds { min, max: None, allows_zero: false, is_file_only: false, message }
 }
 
 impl<T: Quantity> Bounds<T> {
     /// Also allows zero, for a size or duration where zero turns the feature off.
-    pub(super) fn or_zero(self) -> Self {
+    pub fn or_zero(self) -> Self {
         Self { allows_zero: true, ..self }
     }
 
     /// Applies the maximum of a count only to files and environment variables, not to a struct built in code.
-    pub(super) fn file_only(self) -> Self {
+    pub fn file_only(self) -> Self {
         Self { is_file_only: true, ..self }
     }
 
     /// Replaces the standard error message.
-    pub(super) fn message(self, message: fn(T, &Self) -> String) -> Self {
+    pub fn message(self, message: fn(T, &Self) -> String) -> Self {
         Self { message, ..self }
     }
 
     /// Describes the allowed values for the manual.
-    #[cfg(all(test, feature = "server"))]
-    pub(super) fn in_words(&self) -> String {
+    pub fn in_words(&self) -> String {
         if self.allows_zero { format!("{}, or {self}", T::default()) } else { self.to_string() }
     }
 
     /// Checks the value of the setting `key`. An optional setting that is not set passes.
-    pub(super) fn check(&self, key: &'static str, value: impl Into<Option<T>>) -> Option<Violation> {
+    pub fn check(&self, key: &'static str, value: impl Into<Option<T>>) -> Option<Violation> {
         let value: T = value.into()?;
         let is_off = self.allows_zero && value == T::default();
         let is_inside = self.min <= value && (self.is_file_only || self.max.is_none_or(|max| value <= max));
@@ -75,27 +74,19 @@ impl<T: Display> Display for Bounds<T> {
 }
 
 /// A setting whose value is out of bounds.
-pub(super) struct Violation {
-    pub(super) key: &'static str,
-    pub(super) message: String,
+pub struct Violation {
+    pub key: &'static str,
+    pub message: String,
     /// Whether the setting is a size. This and `allows_zero` decide the order in which problems are reported.
-    pub(super) is_size: bool,
-    pub(super) allows_zero: bool,
-}
-
-impl Violation {
-    /// The problem to report for the section at `path`, such as `limits` or `trees[0]`.
-    pub(super) fn into_problem(self, path: &str) -> Problem {
-        Problem::new(format!("{path}.{}", self.key), self.message)
-    }
+    pub is_size: bool,
+    pub allows_zero: bool,
 }
 
 /// A type that can have bounds: a count, a size or a duration. Its default is zero.
-pub(super) trait Quantity: Copy + Default + Display + PartialOrd {
+pub trait Quantity: Copy + Default + Display + PartialOrd {
     const IS_SIZE: bool = false;
 
     /// The value as a TOML integer, if it is a count.
-    #[cfg(feature = "server")]
     fn as_count(self) -> Option<i64> {
         None
     }
@@ -108,47 +99,45 @@ impl Quantity for ByteSize {
 }
 
 impl Quantity for u16 {
-    #[cfg(feature = "server")]
     fn as_count(self) -> Option<i64> {
         Some(self.into())
     }
 }
 
 impl Quantity for u32 {
-    #[cfg(feature = "server")]
     fn as_count(self) -> Option<i64> {
         Some(self.into())
     }
 }
 
-pub(super) fn bytes(count: u64) -> ByteSize {
+pub fn bytes(count: u64) -> ByteSize {
     ByteSize::new(count)
 }
 
-pub(super) fn kib(count: u64) -> ByteSize {
+pub fn kib(count: u64) -> ByteSize {
     bytes(count << 10)
 }
 
-pub(super) fn mib(count: u64) -> ByteSize {
+pub fn mib(count: u64) -> ByteSize {
     bytes(count << 20)
 }
 
-pub(super) fn gib(count: u64) -> ByteSize {
+pub fn gib(count: u64) -> ByteSize {
     bytes(count << 30)
 }
 
-pub(super) fn millis(count: u64) -> HumanDuration {
+pub fn millis(count: u64) -> HumanDuration {
     Duration::from_millis(count).into()
 }
 
-pub(super) fn seconds(count: u64) -> HumanDuration {
+pub fn seconds(count: u64) -> HumanDuration {
     Duration::from_secs(count).into()
 }
 
-pub(super) fn minutes(count: u64) -> HumanDuration {
+pub fn minutes(count: u64) -> HumanDuration {
     Duration::from_mins(count).into()
 }
 
-pub(super) fn hours(count: u64) -> HumanDuration {
+pub fn hours(count: u64) -> HumanDuration {
     Duration::from_hours(count).into()
 }
