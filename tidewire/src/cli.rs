@@ -1,6 +1,8 @@
 //! The command line interface. Parses the arguments, runs the command, and reports a failure as one line and an exit
 //! code.
 
+#[cfg(test)]
+mod catalogue;
 mod help;
 #[cfg(test)]
 mod reference;
@@ -47,7 +49,7 @@ use tidewire_cli::wal::WalCommand;
 use tidewire_cli::watch::WatchArgs;
 use tidewire_cli::{
     backup, certificates, collect, config, consume, consumers, data, dump, generate, letters, load, peers,
-    readers, scan, sinks, status, streams, trees, verify, wal, watch,
+    problems, readers, scan, sinks, status, streams, trees, verify, wal, watch,
 };
 use tidewire_cluster::internal::Types;
 use tidewire_cluster::terminal::{CommandFailure, Printable};
@@ -166,6 +168,8 @@ enum Command {
     Stores(StoresCommand),
     /// Show health and problems, then trees, peers and lag
     Status(status::StatusArgs),
+    /// List the problems and notices of a site with their remedies, explain a cause, or accept a loss
+    Problems(problems::ProblemsArgs),
     /// List, create, change and delete trees on a running server
     #[command(subcommand)]
     Trees(TreesCommand),
@@ -275,6 +279,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Load(args) => load::load(&args, out)?,
         Command::Watch(args) => watch::watch(&args, out)?,
         Command::Status(args) => status::status(&args, out)?,
+        Command::Problems(args) => problems::run(&args, out)?,
         Command::Streams(command) => streams::run(&command, raw)?,
         Command::Consume(args) => consume::consume(&args)?,
         Command::Consumers(command) => consumers::run(&command, out)?,

@@ -54,6 +54,7 @@
 //! | `peers VERB`, `sinks VERB`, `sources VERB`, `trees VERB` | Most are named like [`Cluster::resume_peer`] and [`Cluster::accept_sink`] |
 //! | `peers retire`, `peers reseed` | [`Cluster::retire_peers`], [`Cluster::reseed`] |
 //! | `sinks takeover`, `sinks skip` | [`Cluster::take_over_sink`], [`Cluster::skip_sink_record`] |
+//! | `problems`, `problems accept` | [`Cluster::problems`], [`Cluster::accept_problem`] |
 //! | `trees accept-loss` | [`Cluster::accept_loss`] |
 //! | `verify`, `verify --repair` | [`Tree::verify`], [`Cluster::repair`] |
 //! | `dead-letters list` | [`Tree::dead_letters`], or [`Cluster::dead_letters`] for a sink |

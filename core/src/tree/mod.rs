@@ -146,10 +146,10 @@ pub use write::conditions::FailedCondition;
 pub use write::delete_where::{DeletedKeys, KeySelection, ValueFilter};
 #[doc(hidden)]
 pub use write::key_changes::FailedMerge;
-#[doc(hidden)]
-pub use write::loss_notes::{LossKind, LossNotes};
 pub use write::observer::{ObservedWrite, Observer, Observing};
 pub use write::operation::{Operation, PutOptions};
+#[doc(hidden)]
+pub use write::{loss_causes, loss_notes::LossNotes};
 #[doc(hidden)]
 pub use {snapshot::snapshot_value_files, store::VALUES_DIR, store::ValueFileInfo};
 

@@ -300,9 +300,32 @@ fn a_site_compares_its_trees_after_it_has_lost_its_metadata() {
         world.sites[0].stop().await;
         world.start(0).await;
         world.cluster(0).accept_loss(Some("t")).await.expect("the tree has lost nothing");
-        world.cluster(0).demand_problem(problem_kinds::METADATA_LOST, &["trees accept-loss --all"]);
+        world.cluster(0).demand_problem(problem_kinds::METADATA_LOST, &["problems accept"]);
         world.cluster(0).accept_loss(None).await.expect("accepted");
         world.kill_and_start(0).await;
         assert!(!world.cluster(0).has_problem(problem_kinds::METADATA_LOST));
+    });
+}
+
+#[test]
+fn the_rolled_back_items_of_each_stream_are_accepted_alone() {
+    virtual_time(async {
+        let mut world = started(2).await;
+        world.isolate(0);
+        for (at, path) in [(0, "s"), (0, "u"), (1, "s"), (1, "u")] {
+            world.tree(at).stream(path).append("first").await.expect("appended");
+            sleep(SECOND).await;
+        }
+        world.recover().await;
+        sleep(30 * SECOND).await;
+        let ids =
+            |world: &World| Vec::from_iter(world.cluster(0).problems().into_iter().map(|problem| problem.id));
+        let before = ids(&world);
+        assert_eq!(before.len(), 2);
+        world.cluster(0).accept_problem(&before[0]).await.expect("accepted");
+        assert_eq!(ids(&world), before[1..]);
+        world.kill_and_start(0).await;
+        sleep(30 * SECOND).await;
+        assert_eq!(ids(&world), before[1..]);
     });
 }

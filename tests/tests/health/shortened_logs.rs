@@ -58,7 +58,7 @@ fn a_loss_after_a_crash_is_reported_through_restarts_until_it_is_accepted() {
 
             world.sites[0].stop().await;
             world.start(0).await;
-            world.cluster(0).demand_problem(LOG_SHORTENED, &["last 3 records", "trees accept-loss t"]);
+            world.cluster(0).demand_problem(LOG_SHORTENED, &["last 3 records", "problems accept"]);
             let unknown = world.cluster(0).accept_loss(Some("other")).await.expect_err("no such tree");
             assert!(unknown.kind() == ErrorKind::NotFound && is_reported(&world));
             assert_eq!(world.cluster(0).accept_loss(Some("t")).await.expect("accepted").len(), 1);
@@ -206,7 +206,7 @@ fn a_batch_that_a_cut_log_cannot_take_is_reported_until_it_is_accepted() {
         world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["tree t", "cut or replaced"]);
         world.sites[0].stop().await;
         world.start(0).await;
-        world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["trees accept-loss"]);
+        world.cluster(0).demand_problem(BATCH_INCOMPLETE, &["problems accept"]);
         world.cluster(0).accept_loss(None).await.expect("accepted");
         world.kill_and_start(0).await;
         assert!(!world.cluster(0).has_problem(BATCH_INCOMPLETE));

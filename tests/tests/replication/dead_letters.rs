@@ -303,7 +303,7 @@ async fn write_and_drop(world: &World, key: &'static str) {
     tokio::time::sleep(Duration::from_secs(5)).await;
     let tree = world.tree(2);
     tree.drop_letter(tree.dead_letters()[0].dot()).await.expect("dropped");
-    world.cluster(2).demand_problem(WRITES_DROPPED, &[key, "--repair", "trees accept-loss t"]);
+    world.cluster(2).demand_problem(WRITES_DROPPED, &[key, "--repair", "problems accept"]);
 }
 
 #[test]

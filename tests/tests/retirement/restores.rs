@@ -196,7 +196,7 @@ fn a_site_that_a_restore_could_not_ask_is_reported_until_it_is_resumed_or_sealed
             assert!(cluster(&world, 0).has_problem(kind), "{}", account(&world));
             world.sites[0].crash().await;
             world.start(0).await;
-            cluster(&world, 0).demand_problem(kind, &["peers resume b`", "peers seal b`"]);
+            cluster(&world, 0).demand_problem(kind, &["peers resume b`", "problems accept"]);
 
             if resumes {
                 cluster(&world, 0).resume_peer("b").await.expect("readmitted");

@@ -36,6 +36,7 @@ pub mod nodes;
 mod output;
 mod peer_settings;
 pub mod peers;
+pub mod problems;
 mod progress;
 pub mod readers;
 mod replicas;

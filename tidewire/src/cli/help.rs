@@ -10,7 +10,7 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Transactions", &["batch", "sagas"]),
     ("Changes and streams", &["watch", "readers", "streams", "consume", "consumers"]),
     ("Import and export", &["load", "dump", "import", "sinks", "sources"]),
-    ("Inspect", &["status", "doctor", "trace", "verify"]),
+    ("Inspect", &["status", "problems", "doctor", "trace", "verify"]),
     ("Manage sites", &["trees", "peers", "site", "nodes", "stores"]),
     ("Back up and repair", &["backup", "restore", "dead-letters", "wal", "gc"]),
     ("Tools", &["bench", "generate"]),

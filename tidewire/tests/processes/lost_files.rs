@@ -84,6 +84,9 @@ fn a_log_that_loses_its_end_while_the_site_is_stopped_is_reported_until_that_is_
         };
         assert!(restart(&mut server, &damage), "{}", server.log());
         assert!(restart(&mut server, &|| {}));
+        let (code, list) = server.tidewire(&["problems"]);
+        assert!(code == Some(0) && list.contains("  degraded  log.shortened  for "), "{list}");
+        assert_eq!(server.tidewire(&["problems", "accept", "0123456789"]).0, Some(1));
         assert_eq!(server.tidewire(&["trees", "accept-loss"]).0, Some(2));
         let (code, output) =
             server.tidewire(&["trees", "accept-loss", if is_removed { "--all" } else { "t" }]);

@@ -8,7 +8,8 @@ use crate::tree::consumers::find_rival_progress;
 use crate::tree::formats::field_list::FieldList;
 use crate::tree::merged::StreamHead;
 use crate::tree::store::{KeyTag, State};
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
+use crate::tree::write::loss_causes;
+use crate::tree::write::loss_notes::LossNotes;
 
 /// Examines a group that is about to be applied to `state`.
 pub(in crate::tree) fn find_rival_writes(state: &State, group: &Group, losses: &LossNotes) {
@@ -69,6 +70,8 @@ pub(in crate::tree) fn find_rival_entry(
         known.value == arriving.value || known.site == arriving.site && known.hlc >= arriving.hlc
     });
     if !is_known && [0, order.len().saturating_sub(1)].map(conflicts_with).contains(&Some(true)) {
-        losses.note(LossKind::RivalEntries, || format!("\"{}\" near the ID {id}", hidden.key.escape_ascii()));
+        losses.note(loss_causes::RIVAL_ENTRIES.id, || {
+            format!("\"{}\" near the ID {id}", hidden.key.escape_ascii())
+        });
     }
 }

@@ -21,7 +21,8 @@ use crate::tree::store::{GroupOutcome, LossWatch, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
+use crate::tree::write::loss_causes;
+use crate::tree::write::loss_notes::LossNotes;
 use crate::wal::{Decider, DurableGroups, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.
@@ -94,7 +95,7 @@ impl StateApplier {
         let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
         let mut watch = self.merging.loss_watch.lock();
         if let Some(key) = watch.unmerged_deadline.take() {
-            self.losses.note_key(LossKind::UnmergedDeadline, &key);
+            self.losses.note_key(loss_causes::UNMERGED_DEADLINE.id, &key);
         }
         self.examine_late_writes(state, group, &watch);
         (outcome, state.stream_bytes())
@@ -113,10 +114,10 @@ impl StateApplier {
                 let (key, version) =
                     (visible_key(record.key), Version { hlc: record.hlc, origin: block.origin() });
                 if watch.skipped.has_survived(state, &key, now) {
-                    self.losses.note_key(LossKind::SkippedDelete, &key);
+                    self.losses.note_key(loss_causes::SKIPPED_DELETE.id, &key);
                 }
                 if watch.freed.is_extended(state, &key, now, |write| write == version) {
-                    self.losses.note_key(LossKind::ExpiredEarly, &key);
+                    self.losses.note_key(loss_causes::EXPIRED_EARLY.id, &key);
                 }
             }
         }

@@ -274,7 +274,7 @@ impl Tree {
             own: (own, incarnation),
             conflicts: gauges.conflicts.clone(),
             passed_over: gauges.passed_over.clone(),
-            losses: LossNotes::default(),
+            losses: LossNotes::new(config.clock.clone()),
             forgotten: AtomicU64::new(0),
         });
         let writer = Writer::new(config.writer(applier.clone()), recovered.start);

@@ -210,18 +210,20 @@ impl Tree {
         list
     }
 
-    /// Durably accepts the loss of the [`unaccepted_drops`](Self::unaccepted_drops), and returns them.
+    /// Durably accepts the loss of the [`unaccepted_drops`](Self::unaccepted_drops) that an operator has seen.
     ///
     /// # Errors
     /// Fails if the decision cannot be stored.
     #[doc(hidden)]
-    pub async fn accept_drops(&self) -> Result<DroppedWrites, Error> {
-        let Some(letters) = &self.0.letters else { return Ok(DroppedWrites::default()) };
-        let reported = self.unaccepted_drops();
-        if !reported.is_empty() {
-            letters.accepted_drops().change(|list| *list = self.unrepaired_drops(letters)).await?;
-        }
-        Ok(reported)
+    pub async fn accept_drops(&self, seen: &DroppedWrites) -> Result<(), Error> {
+        let Some(letters) = &self.0.letters else { return Ok(()) };
+        let extend = |accepted: &mut DroppedWrites| {
+            let mut list = self.unrepaired_drops(letters);
+            list.retain(|entry| accepted.lists(entry) || seen.lists(entry));
+            *accepted = list;
+        };
+        letters.accepted_drops().change(extend).await?;
+        Ok(())
     }
 
     /// Returns the HLC of the last record in a dead letter's block. The log retains the block while the dead letter

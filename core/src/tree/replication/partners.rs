@@ -21,7 +21,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, TreeTag};
 use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::handle::Tree;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 
 /// Returns the metadata key under which a tree's partners are stored.
 pub fn partners_key(tree: &str) -> String {
@@ -237,7 +237,7 @@ impl Tree {
         }
         // A list that just fits is reported too, because the sender of a seed may have cut it.
         if !has_room() {
-            self.loss_notes().note(LossKind::TooManyPartners, || SeedPartners::MAX_TREES.to_string());
+            self.loss_notes().note(loss_causes::TOO_MANY_PARTNERS.id, || SeedPartners::MAX_TREES.to_string());
         }
         Ok(())
     }

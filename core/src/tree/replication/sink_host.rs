@@ -24,7 +24,7 @@ use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage, Strea
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 use crate::tree::store::Entry;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 
 /// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
 /// name, the owner, the site's own progress if it has any, whether the owner is paused or halted, and as of when.
@@ -140,7 +140,7 @@ impl Tree {
             return Ok(());
         }
         let names: Vec<String> = absent.iter().map(ToString::to_string).collect();
-        self.loss_notes().note(LossKind::ReusedOffsets, || names.join(", "));
+        self.loss_notes().note(loss_causes::REUSED_OFFSETS.id, || names.join(", "));
         self.loss_notes().store().await
     }
 

@@ -16,7 +16,7 @@ use crate::tree::replication::verify::tests::{Near, ship};
 use crate::tree::snapshot::ChunkBuilder;
 use crate::tree::tests::{Site, letter_of, ready_groups};
 use crate::tree::write::applied_state::AppliedState;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 use crate::tree::{ApplyTarget, Prefer, RepairOptions, RepairOutcome, Tree};
 
 /// Two sites that have ended the same saga, and a third whose `tree` has neither outcome yet.
@@ -71,7 +71,7 @@ impl TwoOutcomes {
     /// Applies the abort while `operation` waits for an unrelated note to be stored. No later note can be stored.
     async fn abort_during<T>(&self, operation: impl Future<Output = Result<T, Error>>) -> T {
         self.meta.hang();
-        self.tree.loss_notes().note_key(LossKind::KeptDespiteSeed, b"unrelated");
+        self.tree.loss_notes().note_key(loss_causes::KEPT_DESPITE_SEED.id, b"unrelated");
         let abort = Box::pin(async {
             sleep(Duration::from_secs(20)).await;
             ship(&self.aborted, &self.tree, &mut 0).await;
@@ -88,7 +88,7 @@ impl TwoOutcomes {
         let tree = self.sites[2].open(Arc::new(disk)).await.expect("opens again");
         self.meta.heal();
         tree.load_partners(Arc::new(self.meta.clone())).await.expect("loaded");
-        assert!(tree.loss_notes().all().contains_key(&LossKind::SagaEndedTwice));
+        assert!(tree.loss_notes().all().contains_key(&loss_causes::SAGA_ENDED_TWICE.id));
     }
 }
 

@@ -6,7 +6,8 @@ use super::record::{SagaRecord, SagaState};
 use crate::limits::SAGA_OUTCOME_MILLIS;
 use crate::record::{Group, Kind, SAGA_KEYS};
 use crate::tree::store::State;
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
+use crate::tree::write::loss_causes;
+use crate::tree::write::loss_notes::LossNotes;
 
 pub(in crate::tree) fn is_saga_record(key: &[u8]) -> bool {
     key.strip_prefix(&SAGA_KEYS[..]).is_some_and(|rest| rest.starts_with(b"r"))
@@ -53,7 +54,7 @@ pub(in crate::tree) fn compare_outcomes(key: &[u8], stored: &[u8], arriving: &[u
     };
     if is_conflict {
         let (first, second) = (one.state.name(), other.state.name());
-        losses.note(LossKind::SagaEndedTwice, || {
+        losses.note(loss_causes::SAGA_ENDED_TWICE.id, || {
             format!("{:?} of {} ({first} and {second})", one.name, one.site)
         });
     }

@@ -20,7 +20,7 @@ use crate::meta::MemMeta;
 use crate::record::{Interest, Mutation};
 use crate::tree::replication::seed::tests::seed;
 use crate::tree::tests::{Site, letter_of, ready_groups};
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 use crate::tree::{
     ApplyTarget, Batch, Condition, Event, ListEnd, Members, MergeOperation, Operation, ReapTerms, Start, Tree,
 };
@@ -405,7 +405,7 @@ async fn a_second_outcome_is_noticed_in_a_seed_a_dead_letter_and_a_replayed_log(
                 let letter = letter_of(&groups, &key);
                 tree.park(vec![letter.clone()]).await.expect("parked");
                 tree.apply(groups).await.expect("applied");
-                tree.loss_notes().accept(tree.size().log.next).await.expect("accepted");
+                tree.loss_notes().accept_all(tree.size().log.next).await.expect("accepted");
                 tree.replay_letter(letter.dot()).await.expect("replayed");
             }
             _ => {
@@ -416,6 +416,6 @@ async fn a_second_outcome_is_noticed_in_a_seed_a_dead_letter_and_a_replayed_log(
                 tree.load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
             }
         }
-        assert!(tree.loss_notes().all().contains_key(&LossKind::SagaEndedTwice), "{path}");
+        assert!(tree.loss_notes().all().contains_key(&loss_causes::SAGA_ENDED_TWICE.id), "{path}");
     }
 }

@@ -5,85 +5,65 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::loss_causes;
+use crate::clock::HybridClock;
 use crate::error::Error;
+use crate::health::{CauseId, Finding, FindingRegister};
 use crate::id::{Lsn, TreeName};
 use crate::meta::{MetaChange, MetaStore};
 use crate::small_map::SmallMap;
 
-/// What a note is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LossKind {
-    /// The sender of a seed had lost values, and this site has kept them.
-    KeptDespiteSeed,
-    /// A seed that an operator had requested has deleted values, although no delete explains that.
-    DeletedBySeed,
-    /// An item of a key stream was replaced.
-    OverwrittenItem,
-    /// A saga was committed, and independently committed again or ended in another way.
-    SagaEndedTwice,
-    /// A full site has freed an expired value, whose deadline another site had extended.
-    ExpiredEarly,
-    /// A full site had no memory for the delete of an absent key, and an older value has arrived since.
-    SkippedDelete,
-    /// This site wrote on a restored copy before it had recovered, and does not have a sink that this may affect.
-    ReusedOffsets,
-    /// A peer's last write from this site is older than both the log and the run history.
-    UncheckedPeer,
-    /// The sender of a seed had dropped writes, which this site now lacks too.
-    InheritedDrop,
-    /// A seed has brought back a value although this site had a newer delete.
-    ReturnedKey,
-    /// Two sites have independently made progress as the home of one consumer.
-    RivalConsumer,
-    /// Two sites have independently added entries to one Redis stream.
-    RivalEntries,
-    /// A stream has expired, because its home did not learn that this site was using it.
-    ExpiredStream,
-    /// A deadline was written in a form that does not merge with the concurrent writes of other sites.
-    UnmergedDeadline,
-    /// A metadata entry that guards against a loss could not be decoded.
-    DamagedRecord,
-    /// A seed had more incomplete batches than it can list.
-    UnlistedBatches,
-    /// The tree shares batches with as many trees as it can remember.
-    TooManyPartners,
-}
-
-/// The stored name of each kind.
-const NAMES: [(LossKind, &str); 17] = [
-    (LossKind::KeptDespiteSeed, "kept"),
-    (LossKind::DeletedBySeed, "deleted"),
-    (LossKind::OverwrittenItem, "overwritten"),
-    (LossKind::SagaEndedTwice, "saga"),
-    (LossKind::ExpiredEarly, "expired"),
-    (LossKind::SkippedDelete, "skipped"),
-    (LossKind::ReusedOffsets, "reused"),
-    (LossKind::UncheckedPeer, "unchecked"),
-    (LossKind::InheritedDrop, "inherited"),
-    (LossKind::ReturnedKey, "returned"),
-    (LossKind::RivalConsumer, "consumer"),
-    (LossKind::RivalEntries, "entries"),
-    (LossKind::ExpiredStream, "stream"),
-    (LossKind::UnmergedDeadline, "deadline"),
-    (LossKind::DamagedRecord, "damaged"),
-    (LossKind::UnlistedBatches, "unlisted"),
-    (LossKind::TooManyPartners, "partners"),
+/// Release 0.4 stored a line for each loss, with one of these names and the example.
+static OLD_NAMES: [(&str, CauseId); 17] = [
+    ("kept", loss_causes::KEPT_DESPITE_SEED.id),
+    ("deleted", loss_causes::DELETED_BY_SEED.id),
+    ("inherited", loss_causes::INHERITED_DROP.id),
+    ("returned", loss_causes::RETURNED_KEY.id),
+    ("unlisted", loss_causes::UNLISTED_BATCHES.id),
+    ("partners", loss_causes::TOO_MANY_PARTNERS.id),
+    ("expired", loss_causes::EXPIRED_EARLY.id),
+    ("skipped", loss_causes::SKIPPED_DELETE.id),
+    ("saga", loss_causes::SAGA_ENDED_TWICE.id),
+    ("reused", loss_causes::REUSED_OFFSETS.id),
+    ("unchecked", loss_causes::UNCHECKED_PEER.id),
+    ("consumer", loss_causes::RIVAL_CONSUMER.id),
+    ("entries", loss_causes::RIVAL_ENTRIES.id),
+    ("overwritten", loss_causes::OVERWRITTEN_ITEM.id),
+    ("stream", loss_causes::EXPIRED_STREAM.id),
+    ("deadline", loss_causes::UNMERGED_DEADLINE.id),
+    ("damaged", loss_causes::DAMAGED_RECORD.id),
 ];
 
-/// One line of text for the first loss of each kind.
-type Notes = SmallMap<LossKind, String>;
+/// The last loss of each cause that a replay has found, with its position in the log.
+pub(in crate::tree) type ReplayedLosses = SmallMap<CauseId, (Lsn, String)>;
 
-/// The last loss of each kind that a replay has found, with its position in the log.
-pub(in crate::tree) type ReplayedLosses = SmallMap<LossKind, (Lsn, String)>;
-
+/// The name of the fact that every note has.
+const EXAMPLE: &str = "example";
 /// How much of a key or an unreadable line is shown.
 const SHOWN_CHARS: usize = 200;
 /// The pause after the notes could not be stored.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Returns the key of the log position below which losses are accepted, given the key of the notes.
-fn accepted_key(key: &str) -> String {
-    format!("accepted_{key}")
+fn example(finding: &Finding) -> String {
+    finding.facts.get(EXAMPLE).cloned().unwrap_or_default()
+}
+
+/// Reads a register, or the lines of release 0.4. Also returns the first line that is neither.
+fn decode(stored: &[u8]) -> (FindingRegister, Option<String>) {
+    if let Some(register) = stored.starts_with(b"\n").then(|| FindingRegister::decode(stored)).flatten() {
+        return (register, None);
+    }
+    let (mut register, mut unreadable) = (FindingRegister::default(), None);
+    for line in String::from_utf8_lossy(stored).lines() {
+        let (name, text) = line.split_once(' ').unwrap_or_default();
+        match OLD_NAMES.iter().find(|(known, _)| *known == name) {
+            Some((_, cause)) => _ = register.raise((cause, ""), None, 0, &[(EXAMPLE, &text)]),
+            None => _ = unreadable.get_or_insert_with(|| line.chars().take(SHOWN_CHARS).collect()),
+        }
+    }
+    // An operator may have seen these before the restart.
+    register.list();
+    (register, unreadable)
 }
 
 /// The notes of an open tree.
@@ -91,14 +71,13 @@ fn accepted_key(key: &str) -> String {
 pub struct LossNotes {
     /// The store and the key in it. Unset for a tree that does not belong to a site.
     place: OnceLock<(Arc<dyn MetaStore>, String)>,
-    current: Mutex<Notes>,
-    /// The losses since the last call of `accept` began, which that call does not cover. Locked after `current`.
-    recent: Mutex<Notes>,
+    clock: Option<Arc<HybridClock>>,
+    current: Mutex<FindingRegister>,
     /// These become notes once it is known that they have not been accepted.
     replayed: Mutex<ReplayedLosses>,
     added: tokio::sync::Notify,
-    /// What the metadata store has. The lock is held until a commit returns.
-    stored: tokio::sync::Mutex<Notes>,
+    /// What the metadata store has, or nothing if that is uncertain. The lock is held until a commit returns.
+    stored: tokio::sync::Mutex<Vec<u8>>,
 }
 
 impl std::fmt::Debug for LossNotes {
@@ -108,45 +87,73 @@ impl std::fmt::Debug for LossNotes {
 }
 
 impl LossNotes {
-    /// Returns the description of the first loss of each kind.
-    pub fn all(&self) -> SmallMap<LossKind, String> {
-        self.current.lock().clone()
+    pub(in crate::tree) fn new(clock: Arc<HybridClock>) -> Self {
+        Self { clock: Some(clock), ..Self::default() }
     }
 
-    /// Durably removes the notes, and returns them. A replay will not report the losses before the position `applied` again.
+    /// Returns the open findings for an operator, including those whose cause this version does not know.
+    pub fn list(&self) -> Vec<Finding> {
+        self.current.lock().list()
+    }
+
+    /// Returns the example of each known cause that has an open finding.
+    pub(in crate::tree) fn all(&self) -> SmallMap<CauseId, String> {
+        let known = |finding: &Finding| {
+            let cause = loss_causes::ALL.iter().find(|cause| finding.is_open && cause.id == finding.cause)?;
+            Some((cause.id, example(finding)))
+        };
+        self.current.lock().all().filter_map(known).collect()
+    }
+
+    /// Durably ends a listed finding, unless it has occurred again. A replay will not report it for positions before `applied`.
     ///
     /// # Errors
-    /// Fails if the metadata cannot be written. The notes then stay.
-    pub async fn accept(&self, applied: Lsn) -> Result<SmallMap<LossKind, String>, Error> {
-        let mut stored = self.stored.lock().await;
-        let notes = {
-            let current = self.current.lock();
-            self.recent.lock().clear();
-            current.clone()
-        };
-        // Even a commit that fails may have taken effect.
-        stored.clear();
-        if let Some((meta, key)) = self.place.get().filter(|_| !notes.is_empty()) {
-            let accepted = MetaChange::put(accepted_key(key), applied.get().to_string());
-            meta.commit(vec![MetaChange::delete(key.clone()), accepted]).await?;
+    /// Fails if the metadata cannot be written. The finding then stays.
+    pub async fn accept(&self, mut seen: Finding, applied: Lsn) -> Result<bool, Error> {
+        {
+            let mut current = self.current.lock();
+            if !current.accept(seen.id(), seen.revision) {
+                return Ok(false);
+            }
+            seen.next_position = applied.get();
+            current.merge([&seen]);
         }
-        self.current.lock().clone_from(&self.recent.lock());
-        Ok(notes)
-    }
-
-    pub(in crate::tree) fn note(&self, kind: LossKind, describe: impl FnOnce() -> String) {
-        let mut current = self.current.lock();
-        self.recent.lock().entry(kind).or_insert_with(|| {
-            let text = describe();
-            current.entry(kind).or_insert_with(|| text.clone());
+        // The background task stores the decision if this call is cancelled.
+        self.added.notify_one();
+        let stored = self.store().await;
+        if stored.is_err() {
+            // Accepting has taken one revision, which the store may have after all.
+            seen.revision += 2;
+            self.current.lock().merge([&seen]);
             self.added.notify_one();
-            text
-        });
+        }
+        stored.map(|()| true)
     }
 
-    pub(in crate::tree) fn note_key(&self, kind: LossKind, key: &[u8]) {
+    #[cfg(test)]
+    pub(in crate::tree) async fn accept_all(&self, applied: Lsn) -> Result<(), Error> {
+        for finding in self.list() {
+            assert!(self.accept(finding, applied).await?);
+        }
+        Ok(())
+    }
+
+    pub(in crate::tree) fn note(&self, cause: CauseId, describe: impl FnOnce() -> String) {
+        self.note_at(cause, None, describe);
+    }
+
+    fn note_at(&self, cause: &str, position: Option<Lsn>, describe: impl FnOnce() -> String) {
+        let now_ms = self.clock.as_ref().map_or(0, |clock| clock.shown_millis());
+        let mut current = self.current.lock();
+        let text = if current.get((cause, "")).is_none() { describe() } else { String::new() };
+        if current.raise((cause, ""), position.map(Lsn::get), now_ms, &[(EXAMPLE, &text)]) {
+            self.added.notify_one();
+        }
+    }
+
+    pub(in crate::tree) fn note_key(&self, cause: CauseId, key: &[u8]) {
         let (shown, rest) = key.split_at(key.len().min(SHOWN_CHARS));
-        self.note(kind, || {
+        self.note(cause, || {
             format!("\"{}\"{}", shown.escape_ascii(), if rest.is_empty() { "" } else { "..." })
         });
     }
@@ -155,7 +162,7 @@ impl LossNotes {
     /// while the tree opens, after the notes are loaded and before anything else can write `key`.
     pub async fn discard_damaged(&self, key: &str) {
         tracing::error!(key, "cannot decode a metadata entry; continuing without it");
-        self.note(LossKind::DamagedRecord, || key.to_owned());
+        self.note(loss_causes::DAMAGED_RECORD.id, || key.to_owned());
         // A full disk must not prevent the start. The entry then stays, and the note is stored later.
         if let Some((meta, _)) = self.place.get()
             && self.store().await.is_ok()
@@ -185,11 +192,11 @@ impl LossNotes {
     /// Stores the notes if they have changed.
     pub(in crate::tree) async fn store(&self) -> Result<(), Error> {
         let mut stored = self.stored.lock().await;
-        let current = self.all();
+        let current = self.current.lock().encode();
         let Some((meta, key)) = self.place.get().filter(|_| current != *stored) else { return Ok(()) };
-        let lines = NAMES.iter().filter_map(|(kind, name)| Some(format!("{name} {}", current.get(kind)?)));
-        let text = lines.collect::<Vec<_>>().join("\n");
-        meta.commit(vec![MetaChange::put(key.clone(), text)]).await?;
+        // Even a commit that fails may have taken effect.
+        stored.clear();
+        meta.commit(vec![MetaChange::put(key.clone(), current.clone())]).await?;
         *stored = current;
         Ok(())
     }
@@ -202,33 +209,32 @@ impl LossNotes {
         end: Lsn,
     ) -> Result<(), Error> {
         let key = format!("losses/{tree}");
-        let bytes = meta.get(&key).await?.unwrap_or_default();
-        let parse = |line: &str| {
-            let (name, text) = line.split_once(' ')?;
-            Some((NAMES.iter().find(|(_, known)| *known == name)?.0, text.to_owned()))
-        };
-        let content = String::from_utf8_lossy(&bytes);
-        let stored: Notes = content.lines().filter_map(parse).collect();
-        self.current.lock().extend(stored.clone());
-        if let Some(line) = content.lines().find(|line| parse(line).is_none()) {
-            // The line may describe a loss that only a newer release knows.
-            let start: String = line.chars().take(SHOWN_CHARS).collect();
-            self.note(LossKind::DamagedRecord, || format!("{key}, with the line {start:?}"));
-        }
-        *self.stored.lock().await = stored;
-        let accepted = meta.get(&accepted_key(&key)).await?.unwrap_or_default();
+        // Release 0.4 accepted all losses below one position.
+        let accepted_key = format!("accepted_{key}");
+        let accepted = meta.get(&accepted_key).await?.unwrap_or_default();
         let accepted = Lsn::new(String::from_utf8_lossy(&accepted).parse().unwrap_or(0));
+        let (mut register, unreadable) = decode(&meta.get(&key).await?.unwrap_or_default());
+        // A log that was shortened or replaced will use some positions again.
         if accepted > end {
-            // The log was shortened or replaced, so it will use these positions again.
-            meta.commit(vec![MetaChange::put(accepted_key(&key), end.get().to_string())]).await?;
+            meta.commit(vec![MetaChange::put(accepted_key, end.get().to_string())]).await?;
+        }
+        if register.rewind(end.get()) {
+            meta.commit(vec![MetaChange::put(key.clone(), register.encode())]).await?;
+        }
+        // Old lines stay in the store until the first change replaces them.
+        *self.stored.lock().await = register.encode();
+        let mut earlier = std::mem::replace(&mut *self.current.lock(), register);
+        for finding in earlier.list() {
+            self.note_at(&finding.cause, None, || example(&finding));
+        }
+        if let Some(line) = unreadable {
+            self.note(loss_causes::DAMAGED_RECORD.id, || format!("{key}, with the line {line:?}"));
+        }
+        let replayed = std::mem::take(&mut *self.replayed.lock());
+        for (cause, (at, text)) in replayed.into_iter().filter(|(_, (at, _))| *at >= accepted) {
+            self.note_at(cause, Some(at), || text);
         }
         self.place.get_or_init(|| (meta, key));
-        let replayed = std::mem::take(&mut *self.replayed.lock());
-        for (kind, (at, text)) in replayed {
-            if at >= accepted {
-                self.note(kind, || text);
-            }
-        }
         // Earlier notes had no place to be stored.
         self.added.notify_one();
         Ok(())
@@ -248,21 +254,46 @@ mod tests {
 
     #[tokio::test]
     async fn a_loss_that_is_noted_while_others_are_accepted_stays() {
-        for kind in [LossKind::ExpiredEarly, LossKind::SkippedDelete] {
+        for kind in [loss_causes::EXPIRED_EARLY.id, loss_causes::SKIPPED_DELETE.id] {
             let meta = FaultyMeta::new(Arc::new(MemMeta::new()));
             let notes = open(&meta).await;
-            notes.note(LossKind::ExpiredEarly, || "old".into());
+            notes.note(loss_causes::EXPIRED_EARLY.id, || "old".into());
             meta.hang();
-            let mut accepting = std::pin::pin!(notes.accept(Lsn::new(1)));
+            let mut accepting = std::pin::pin!(notes.accept_all(Lsn::new(1)));
             assert!(futures::poll!(&mut accepting).is_pending());
             notes.note(kind, || "new".into());
             meta.heal();
-            assert_eq!(
-                accepting.await.expect("accepted"),
-                Notes::from([(LossKind::ExpiredEarly, "old".into())])
-            );
+            accepting.await.expect("accepted");
             notes.store().await.expect("stored");
-            assert_eq!(open(&meta).await.all(), Notes::from([(kind, "new".into())]));
+            assert_eq!(open(&meta).await.all(), SmallMap::from([(kind, "new".into())]));
         }
+    }
+
+    #[tokio::test]
+    async fn each_loss_that_an_older_release_stored_can_be_accepted_alone() {
+        let meta = FaultyMeta::new(Arc::new(MemMeta::new()));
+        let names = "kept deleted inherited returned unlisted partners expired skipped saga reused \
+                     unchecked consumer entries overwritten stream deadline damaged";
+        let lines: Vec<_> = names.split(' ').map(|name| format!("{name} \"a key\"")).collect();
+        meta.commit(vec![MetaChange::put("losses/t", lines.join("\n"))]).await.expect("stored");
+        for left in (1..=17).rev() {
+            let (seen, notes) = (open(&meta).await.list().remove(0), open(&meta).await);
+            assert_eq!(notes.all().values().filter(|text| *text == "\"a key\"").count(), left);
+            assert!(notes.accept(seen, Lsn::new(1)).await.expect("stored"));
+        }
+        assert!(open(&meta).await.list().is_empty());
+    }
+
+    #[tokio::test]
+    async fn an_acceptance_covers_only_the_replayed_losses_of_its_cause() {
+        let meta = FaultyMeta::new(Arc::new(MemMeta::new()));
+        let (accepted, other) = (loss_causes::SAGA_ENDED_TWICE.id, loss_causes::OVERWRITTEN_ITEM.id);
+        let notes = open(&meta).await;
+        notes.note(accepted, String::new);
+        notes.accept_all(Lsn::new(1)).await.expect("accepted");
+        let notes = LossNotes::default();
+        notes.set_replayed([accepted, other].map(|cause| (cause, (Lsn::ZERO, String::new()))).into());
+        notes.load(Arc::new(meta), &TreeName::new("t").expect("a name"), Lsn::new(1)).await.expect("loaded");
+        assert_eq!(notes.all(), SmallMap::from([(other, String::new())]));
     }
 }

@@ -8,6 +8,7 @@ pub(super) mod delete_where;
 pub(super) mod key_changes;
 mod keys;
 pub(super) mod known_origins;
+pub mod loss_causes;
 pub(super) mod loss_notes;
 pub(super) mod observer;
 pub(super) mod operation;

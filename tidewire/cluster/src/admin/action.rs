@@ -7,6 +7,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::AdminRequest;
 use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
 use super::peers::{CompleteReturn, ListPeers, PeerList};
+use super::problems::{AcceptProblem, AcceptedProblem};
 use super::sinks::{ListSinks, SinkList};
 use super::sources::{AffectedSource, ListSources, ResyncSource, SourceList};
 use super::trees::{AcceptLoss, AcceptedLosses, MoveTree, MovedTree};
@@ -53,6 +54,11 @@ pub enum Action {
     AcceptLoss {
         /// The name of the tree, or `None` for the whole site.
         tree: Option<String>,
+    },
+    /// Ends the report of one possible loss, or acknowledges a notice.
+    AcceptProblem {
+        /// The ID of the problem.
+        id: String,
     },
     /// Starts the next steps of a site's return.
     CompleteReturn {
@@ -109,6 +115,9 @@ impl Action {
                 Self::AcceptLoss { tree } => {
                     AcceptLoss::respond(AcceptedLosses { accepted: site.accept_loss(tree.as_deref()).await? })
                 }
+                Self::AcceptProblem { id } => AcceptProblem::respond(AcceptedProblem {
+                    accepted: site.accept_problem(&id).await?.description,
+                }),
                 Self::CompleteReturn { id, mode } => {
                     CompleteReturn::respond(site.complete_return(&id, mode).await?)
                 }

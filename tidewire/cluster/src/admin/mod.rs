@@ -17,6 +17,7 @@ pub mod maintenance;
 pub mod nodes;
 mod parameter;
 pub mod peers;
+pub mod problems;
 pub mod readers;
 mod schema;
 pub mod sinks;

@@ -2,12 +2,14 @@
 
 use super::endpoint::Flag;
 use super::{
-    Endpoint, Method, dead_letters, maintenance, nodes, peers, readers, sinks, sources, streams, trees,
+    Endpoint, Method, dead_letters, maintenance, nodes, peers, problems, readers, sinks, sources, streams,
+    trees,
 };
 use crate::config::Role;
 
 static FAMILIES: &[&[&Endpoint]] = &[
     maintenance::ENDPOINTS,
+    problems::ENDPOINTS,
     trees::ENDPOINTS,
     streams::ENDPOINTS,
     dead_letters::ENDPOINTS,

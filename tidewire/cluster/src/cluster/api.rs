@@ -34,7 +34,7 @@ use crate::frontend::client_links::ClientLinks;
 use crate::frontend::latency::RequestLatencies;
 use crate::frontend::site::Site;
 use crate::retirement::{ReturnMode, ReturnSummary};
-use crate::status::{DetailedStatus, HomeMove, Member, PeerSource, Readiness, Status};
+use crate::status::{DetailedStatus, HealthProblem, HomeMove, Member, PeerSource, Readiness, Status};
 
 impl Cluster {
     /// Executes an admin command about trees or their streams.
@@ -138,6 +138,10 @@ impl Site for Cluster {
 
     fn client_links(&self) -> Option<Arc<dyn ClientLinks>> {
         Some(Arc::new(self.clone()))
+    }
+
+    async fn accept_problem(&self, id: &str) -> Result<HealthProblem, Error> {
+        Self::accept_problem(self, id).await
     }
 
     async fn accept_loss(&self, tree: Option<&str>) -> Result<Vec<String>, Error> {

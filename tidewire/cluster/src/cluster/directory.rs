@@ -12,7 +12,8 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_site::node::{NODE_LAYOUT, RevocableDisk};
 
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::losses;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The layout of a new directory, which every release can open.
 const VERSION: &str = "1";
@@ -199,26 +200,15 @@ impl DataDirectory {
 
     /// Returns a health problem if the site has adopted trees without their metadata.
     pub(super) fn lost_metadata(&self) -> Option<HealthProblem> {
-        let description = "the site has started without its metadata, so its dead letters, the positions of its sinks \
-                           and readers, and the effects of admin commands are gone";
-        let advice = "restore a backup, or repeat the commands that created trees, added sinks, or added, paused or \
-                      sealed peers; reset the sinks with start = \"now\" to the beginning, and then run \
-                      `tidewire trees accept-loss --all`";
-        self.lacks_metadata.load(Ordering::Relaxed).then(|| {
-            HealthProblem::new(problem_kinds::METADATA_LOST, ProblemSubject::site(), description)
-                .with_advice(advice)
-        })
+        self.lacks_metadata
+            .load(Ordering::Relaxed)
+            .then(|| losses::METADATA_LOST.problem(ProblemSubject::site(), &[]))
     }
 
-    /// Ends that problem, and returns it.
-    pub(super) async fn accept_lost_metadata(
-        &self,
-        meta: &dyn MetaStore,
-    ) -> Result<Option<HealthProblem>, Error> {
-        let Some(problem) = self.lost_metadata() else { return Ok(None) };
+    /// Ends that problem, and returns whether there was one.
+    pub(super) async fn accept_lost_metadata(&self, meta: &dyn MetaStore) -> Result<bool, Error> {
         meta.commit(vec![MetaChange::delete(METADATA_LOST_KEY)]).await?;
-        self.lacks_metadata.store(false, Ordering::Relaxed);
-        Ok(Some(problem))
+        Ok(self.lacks_metadata.swap(false, Ordering::Relaxed))
     }
 
     /// Writes the `VERSION` file. This must follow storing the id, so that an interrupted first start is repeated from

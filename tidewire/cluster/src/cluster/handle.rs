@@ -29,6 +29,7 @@ use super::backup::rejoin::Rejoin;
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
+use super::health::notices::AcknowledgedNotices;
 use super::health::stall_timers::StallTimers;
 use super::health::stalls::Delivery;
 use super::homes::TreeHomes;
@@ -60,6 +61,9 @@ pub(super) struct Inner {
     /// What the last SIGHUP could not apply, as health problems.
     pub(super) reload_problems: Mutex<Vec<HealthProblem>>,
     pub(super) problem_starts: ProblemStarts,
+    pub(super) notices: AcknowledgedNotices,
+    /// The reports of streams with rolled-back items.
+    pub(super) rolled_back: Mutex<Vec<HealthProblem>>,
     pub(super) redis: Mutex<Option<super::redis_port::RedisPort>>,
     pub(super) id: ClusterId,
     pub(super) boot: BootId,
@@ -201,6 +205,7 @@ impl Cluster {
         Box::pin(async move {
             self.recall_shutdowns().await?;
             self.recall_trees().await?;
+            self.0.notices.load(self.0.meta.store().as_ref()).await?;
             let config = self.0.config();
             self.look_if_restored().await?;
             self.recall_retirements().await?;

@@ -24,7 +24,9 @@ use tidewire_core::wal::LogIdentity;
 
 use super::cross_tree::{LastBatches, parse_pair};
 use super::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::cluster::findings::{Accepting, FindingSource, revision_of, tree_of};
+use crate::status::causes::losses;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The prefix of the stored ends, which the name of the tree follows.
 pub(super) const LOG_END_PREFIX: &str = "log_end/";
@@ -125,16 +127,8 @@ impl LogEnd {
     }
 
     fn problem(&self, tree: &TreeName) -> HealthProblem {
-        let description = format!(
-            "tree {tree}: its log had lost its last {} records when the site started, so its files were removed or cut",
-            self.lost
-        );
-        let advice = format!(
-            "this ends when peers have returned those writes, so follow any advice about its links; otherwise \
-             restore a backup, or continue without them with `tidewire trees accept-loss {tree}`"
-        );
-        HealthProblem::new(problem_kinds::LOG_SHORTENED, ProblemSubject::of_tree(tree), description)
-            .with_advice(advice)
+        let revision = revision_of((self.cursor.to_string(), self.lost));
+        losses::LOG_SHORTENED.finding(ProblemSubject::of_tree(tree), revision, &[("count", &self.lost)])
     }
 }
 
@@ -182,22 +176,6 @@ impl LogEnds {
         self.stored.lock().await.remove(tree);
         self.shortened.lock().remove(tree);
         log_end_key(tree.as_str())
-    }
-
-    /// Takes a shortened log as it is now. Returns the problem that this has ended.
-    pub(super) async fn accept(
-        &self,
-        tree: &Tree,
-        meta: &dyn MetaStore,
-    ) -> Result<Option<HealthProblem>, Error> {
-        let (name, mut stored) = (&tree.identity().tree, self.stored.lock().await);
-        if !self.is_shortened(name) {
-            return Ok(None);
-        }
-        let end = LogEnd::of(tree);
-        meta.commit(vec![self.put(name, &end)]).await?;
-        stored.insert(name.clone(), Some(end.cursor));
-        Ok(self.shortened.lock().remove(name).map(|log| log.end.problem(name)))
     }
 
     pub(super) fn is_shortened(&self, tree: &TreeName) -> bool {
@@ -333,11 +311,30 @@ impl Cluster {
             let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), self.store_log_ends()).await;
         }
     }
+}
 
-    /// Returns a health problem for each open tree whose log lacks writes that it once had.
-    pub(super) fn shortened_logs(&self) -> Vec<HealthProblem> {
-        let shortened = self.0.log_ends.shortened.lock();
-        let open = shortened.iter().filter(|(name, _)| self.find_tree(name.as_str()).is_some());
+/// The open trees whose logs lack writes that they once had. Accepting takes such a log as it is now.
+pub(super) struct ShortenedLogs;
+
+impl FindingSource for ShortenedLogs {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        let shortened = cluster.0.log_ends.shortened.lock();
+        let open = shortened.iter().filter(|(name, _)| cluster.find_tree(name.as_str()).is_some());
         open.map(|(name, log)| log.end.problem(name)).collect()
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move {
+            let Some(tree) = tree_of(cluster, problem) else { return Ok(false) };
+            let (name, ends) = (&tree.identity().tree, &cluster.0.log_ends);
+            let mut stored = ends.stored.lock().await;
+            if !ends.is_shortened(name) {
+                return Ok(false);
+            }
+            let end = LogEnd::of(&tree);
+            cluster.0.meta.store().commit(vec![ends.put(name, &end)]).await?;
+            stored.insert(name.clone(), Some(end.cursor));
+            Ok(ends.shortened.lock().remove(name).is_some())
+        })
     }
 }

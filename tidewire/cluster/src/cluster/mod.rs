@@ -24,6 +24,7 @@ mod consumers;
 mod cross_tree;
 mod directory;
 mod directory_watch;
+mod findings;
 mod handle;
 mod health;
 mod homes;

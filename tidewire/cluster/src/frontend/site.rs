@@ -20,7 +20,7 @@ use super::admin_command::AdminCommand;
 use super::client_links::ClientLinks;
 use super::latency::RequestLatencies;
 use crate::retirement::{ReturnMode, ReturnSummary};
-use crate::status::{DetailedStatus, HomeMove, Readiness, Status};
+use crate::status::{DetailedStatus, HealthProblem, HomeMove, Readiness, Status};
 use crate::trace::KeyTrace;
 
 /// The interface through which the API server accesses a site.
@@ -101,6 +101,15 @@ pub trait Site: Send + Sync + 'static {
     #[doc(hidden)]
     async fn accept_loss(&self, _tree: Option<&str>) -> Result<Vec<String>, Error> {
         Err(Error::new(ErrorKind::NotFound, "this server does not report lost data"))
+    }
+
+    /// Ends the report of one possible loss, or acknowledges a notice.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::accept_problem`](crate::Cluster::accept_problem). The default implementation always returns
+    /// `NotFound`.
+    async fn accept_problem(&self, _id: &str) -> Result<HealthProblem, Error> {
+        Err(Error::new(ErrorKind::NotFound, "this server has no problems that can be accepted"))
     }
 
     /// Makes a source compare its tables with the tree, and returns the name of that tree.

@@ -10,7 +10,8 @@ use crate::tree::consumers::keys::{self, ConsumerKeys, FAILOVERS, Part};
 use crate::tree::consumers::records::{Checkpoint, Placement};
 use crate::tree::store::State;
 use crate::tree::streams::{StreamEpoch, read};
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
+use crate::tree::write::loss_causes;
+use crate::tree::write::loss_notes::LossNotes;
 
 /// Examines a value from another site that is about to be applied to `state`.
 pub(in crate::tree) fn find_rival_progress(
@@ -29,7 +30,7 @@ pub(in crate::tree) fn find_rival_progress(
         epoch.is_none() && was_also_run_here(state, name, key, version) && progress().is_some()
     };
     if is_rival {
-        losses.note(LossKind::RivalConsumer, || format!("consumer {name:?} in stream {path:?}"));
+        losses.note(loss_causes::RIVAL_CONSUMER.id, || format!("consumer {name:?} in stream {path:?}"));
     }
 }
 

@@ -18,7 +18,7 @@ use crate::id::{Hlc, Version};
 use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::Tree;
 use crate::tree::store::FreedValues;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 
 /// The time in which a value that is gone may have been extended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -199,7 +199,7 @@ impl Tree {
         for id in from..end {
             let Some(merged) = u32::try_from(id).ok().and_then(|id| state.merged_key(id)) else { continue };
             if watch.freed.is_extended(&state, merged.key(), now, &is_new) {
-                self.loss_notes().note_key(LossKind::ExpiredEarly, merged.key());
+                self.loss_notes().note_key(loss_causes::EXPIRED_EARLY.id, merged.key());
             }
         }
         (end < limit).then_some(end)

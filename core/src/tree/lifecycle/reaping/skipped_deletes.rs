@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::id::{Hlc, OriginTag};
 use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::Tree;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 
 /// The stored time is this far ahead, so that few deletes have to wait for the metadata.
 const STORED_AHEAD_MS: u64 = 2_000;
@@ -105,7 +105,7 @@ impl Tree {
             let state = self.0.applied.read();
             let mut watch = watch.lock();
             if let Some(key) = watch.skipped.settle(&state, arrived, now).or(survivor) {
-                self.loss_notes().note_key(LossKind::SkippedDelete, &key);
+                self.loss_notes().note_key(loss_causes::SKIPPED_DELETE.id, &key);
             }
             watch.skipped.examined.join(&frontier);
         }

@@ -12,11 +12,12 @@ mod seeds;
 use std::sync::Arc;
 
 use crate::disk::MemDisk;
+use crate::health::CauseId;
 use crate::id::Lsn;
 use crate::record::ReadyGroup;
 use crate::record::merged::{HiddenKey, Part, contributions, element_value};
 use crate::tree::tests::Site;
-use crate::tree::{ApplyTarget, LogView, LossKind, Members, ReapTerms, Tree};
+use crate::tree::{ApplyTarget, LogView, Members, ReapTerms, Tree};
 
 /// A site with its disk and its open tree.
 struct Node {
@@ -69,7 +70,7 @@ impl Node {
         self.tree.remove(key, [member]).await.expect("removed");
     }
 
-    fn has_noted(&self, kind: LossKind) -> bool {
+    fn has_noted(&self, kind: CauseId) -> bool {
         self.tree.loss_notes().all().contains_key(&kind)
     }
 

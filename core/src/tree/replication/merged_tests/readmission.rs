@@ -6,7 +6,7 @@ use crate::error::ErrorKind;
 use crate::id::Dot;
 use crate::tree::replication::seed::tests::seed;
 use crate::tree::tests::letter_of;
-use crate::tree::{ApplyTarget, LossKind, Members};
+use crate::tree::{ApplyTarget, Members, loss_causes};
 
 fn seal(on: &Node, others: &[&Node]) {
     let sealed = others.iter().map(|node| node.tree.identity().cluster.clone()).collect();
@@ -290,7 +290,7 @@ async fn a_deleted_key_that_a_seed_brings_back_is_noted() {
         }
         seed(&c.tree, &away.tree).await.expect("seeded");
         assert_eq!(
-            [c.tree.get("k").is_some(), c.has_noted(LossKind::ReturnedKey)],
+            [c.tree.get("k").is_some(), c.has_noted(loss_causes::RETURNED_KEY.id)],
             [returns; 2],
             "{is_range}"
         );

@@ -4,7 +4,7 @@ use super::{Node, assert_same, exchange, three_nodes};
 use crate::error::{Error, ErrorKind};
 use crate::latest::Latest;
 use crate::tree::replication::seed::tests::seed;
-use crate::tree::{EntryId, Feature, LossKind, TreeHome, ValueType};
+use crate::tree::{EntryId, Feature, TreeHome, ValueType, loss_causes};
 
 async fn add(node: &Node, millis: u64) -> Result<(), Error> {
     add_value(node, millis, b"v").await
@@ -148,7 +148,7 @@ async fn entries_of_two_homes_are_noted_unless_the_move_was_orderly() {
             heir.send_to(&former).await;
             former.send_to(&c).await;
             heir.receive(&former, is_seed).await;
-            let noted = [&former, &heir, &c].map(|node| node.has_noted(LossKind::RivalEntries));
+            let noted = [&former, &heir, &c].map(|node| node.has_noted(loss_causes::RIVAL_ENTRIES.id));
             assert_eq!(noted, [false, case != "orderly", false], "{case}, seed: {is_seed}");
         }
     }

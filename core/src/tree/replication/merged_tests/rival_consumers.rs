@@ -1,7 +1,7 @@
 //! Two homes of one consumer are noted if they repeat work, and successive homes never are.
 
 use super::{Node, exchange, three_nodes};
-use crate::tree::{Batch, Claimed, ConsumerOptions, Lease, LossKind, Outcome, Source};
+use crate::tree::{Batch, Claimed, ConsumerOptions, Lease, Outcome, Source, loss_causes};
 
 /// Appends three items on the first node, and sends them to the others.
 async fn append(nodes: &[&Node]) {
@@ -50,7 +50,11 @@ async fn a_consumer_that_two_sites_create_is_noted_if_both_make_progress() {
                 work(node, is_done).await;
             }
             b.receive(&a, is_seed).await;
-            assert_eq!(b.has_noted(LossKind::RivalConsumer), first && second, "{first} {second} {is_seed}");
+            assert_eq!(
+                b.has_noted(loss_causes::RIVAL_CONSUMER.id),
+                first && second,
+                "{first} {second} {is_seed}"
+            );
         }
     }
 }
@@ -68,7 +72,11 @@ async fn the_late_progress_of_a_former_home_is_noted_by_its_heir() {
             work(&former, is_done).await;
             heir.tree.consumer("c").take_over().await.expect("taken over");
             heir.receive(&former, is_seed).await;
-            assert_eq!(heir.has_noted(LossKind::RivalConsumer), is_done, "{is_second_failover} {is_seed}");
+            assert_eq!(
+                heir.has_noted(loss_causes::RIVAL_CONSUMER.id),
+                is_done,
+                "{is_second_failover} {is_seed}"
+            );
         }
     }
 }
@@ -96,6 +104,10 @@ async fn successive_homes_are_not_noted_although_their_writes_are_reordered() {
         }
         work(&c, true).await;
         exchange(&[&c, &b, &a]).await;
-        assert_eq!([&a, &b, &c].map(|node| node.has_noted(LossKind::RivalConsumer)), [false; 3], "{case}");
+        assert_eq!(
+            [&a, &b, &c].map(|node| node.has_noted(loss_causes::RIVAL_CONSUMER.id)),
+            [false; 3],
+            "{case}"
+        );
     }
 }

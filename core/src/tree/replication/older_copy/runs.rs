@@ -19,7 +19,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, PartitionId};
 use crate::tree::Tree;
 use crate::tree::snapshot::SnapshotName;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 use crate::wal::{Mirror, TreeFile};
 
 /// The run history of an open tree.
@@ -139,7 +139,7 @@ impl Tree {
         let has_forgotten = self.0.runs.history.read().has_forgotten(last_held);
         if last_held > Hlc::ZERO && has_forgotten {
             let describe = || format!("{last_held}@{}", self.0.identity.cluster);
-            self.loss_notes().note(LossKind::UncheckedPeer, describe);
+            self.loss_notes().note(loss_causes::UNCHECKED_PEER.id, describe);
             self.loss_notes().store().await?;
         }
         Ok(())

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, Version};
 use crate::record::Interest;
 use crate::tree::Tree;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 
 /// Returns the end of an origin's open span.
 fn open_end(origin: OriginTag) -> Version {
@@ -66,7 +66,7 @@ impl Tree {
         if inherited.is_empty() {
             return Ok(());
         }
-        self.loss_notes().note(LossKind::InheritedDrop, || {
+        self.loss_notes().note(loss_causes::INHERITED_DROP.id, || {
             let Some((_, key)) = inherited.writes().next() else {
                 return "their keys are unknown".to_owned();
             };
@@ -122,7 +122,7 @@ impl Tree {
                 "this site may lack writes of the returning site that it will not send again; reseed from it"
             );
             let describe = || format!("those of {cluster}, which has returned and will not send them again");
-            self.loss_notes().note(LossKind::InheritedDrop, describe);
+            self.loss_notes().note(loss_causes::INHERITED_DROP.id, describe);
             self.loss_notes().store().await?;
         }
         Ok(())

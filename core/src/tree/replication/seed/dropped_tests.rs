@@ -6,10 +6,11 @@ use std::time::Duration;
 use super::tests::seed;
 use crate::dead_letters::Letter;
 use crate::disk::MemDisk;
+use crate::health::CauseId;
 use crate::id::{Hlc, TreeTag};
 use crate::record::{Coverage, Interest};
 use crate::tree::tests::{Site, letter_of, ready_groups};
-use crate::tree::{ApplyTarget, LossKind, Members, Operation, ReapTerms, SeedReader, Tree};
+use crate::tree::{ApplyTarget, Members, Operation, ReapTerms, SeedReader, Tree, loss_causes};
 
 /// A cluster that wrote a batch with `big` in it.
 async fn origin(site: &mut Site) -> Tree {
@@ -73,14 +74,14 @@ async fn what_was_dropped_stays_elsewhere_and_the_list_goes_on_with_each_seed_un
     }
     assert!(d.get("x").is_some() && d.get("big").is_none() && dropped(&d) == 1, "it took the list over");
     assert_eq!((dropped(&a), dropped(&b), dropped(&c)), (0, 0, 1));
-    let notes = [&a, &b, &c, &d].map(|tree| tree.loss_notes().all().remove(&LossKind::InheritedDrop));
+    let notes = [&a, &b, &c, &d].map(|tree| tree.loss_notes().all().remove(&loss_causes::INHERITED_DROP.id));
     assert_eq!(notes, [None, None, None, Some("\"big\"".to_owned())]);
-    d.loss_notes().accept(d.size().log.next).await.expect("accepted");
+    d.loss_notes().accept_all(d.size().log.next).await.expect("accepted");
     seed(&d, &b).await.expect("seeded");
     seed(&c, &d).await.expect("seeded");
     assert!(d.get("big").is_some() && c.get("big").is_some());
     assert_eq!((dropped(&c), dropped(&d)), (0, 0), "nothing is missing any more");
-    assert!(!d.loss_notes().all().contains_key(&LossKind::InheritedDrop));
+    assert!(!d.loss_notes().all().contains_key(&loss_causes::INHERITED_DROP.id));
 }
 
 #[tokio::test(start_paused = true)]
@@ -175,7 +176,7 @@ async fn a_sealed_site_keeps_the_writes_that_a_widened_site_went_without() {
 
     assert!(b.let_return(&a.identity().cluster).await.expect("stored"));
     assert_eq!(dropped(&b), 0, "the keys count as incomplete instead");
-    assert!(!has_note(&b, LossKind::InheritedDrop));
+    assert!(!has_note(&b, loss_causes::INHERITED_DROP.id));
     seed(&b, &a).await.expect("seeded");
     assert!(b.get("only-here").is_some() && !listed(Interest::all()));
 }
@@ -186,14 +187,15 @@ async fn a_seed_spares_a_dropped_write_whose_loss_was_accepted() {
     let a = origin(&mut at_a).await;
     let b = open(&mut at_b, &MemDisk::new(), &[&a]).await;
     drop_big(&b, &a, |letter| letter).await;
-    assert_eq!(b.accept_drops().await.expect("accepted").len(), 1);
+    assert_eq!(b.unaccepted_drops().len(), 1);
+    b.accept_drops(&b.unaccepted_drops()).await.expect("accepted");
     assert!(b.unaccepted_drops().is_empty());
     a.enroll(&b.identity().cluster, b.identity().incarnation).await.expect("enrolls");
     seed(&a, &b).await.expect("seeded");
     assert!(a.get("big").is_some() && dropped(&b) == 1);
 }
 
-fn has_note(tree: &Tree, kind: LossKind) -> bool {
+fn has_note(tree: &Tree, kind: CauseId) -> bool {
     tree.loss_notes().all().contains_key(&kind)
 }
 
@@ -209,11 +211,11 @@ async fn writes_that_a_returning_site_will_not_send_again_are_reported() {
         .await
         .expect("stored");
     b.let_return(&a.identity().cluster).await.expect("stored");
-    assert!(has_note(&b, LossKind::InheritedDrop));
-    b.accept_drops().await.expect("accepted");
-    b.loss_notes().accept(b.size().log.next).await.expect("accepted");
+    assert!(has_note(&b, loss_causes::INHERITED_DROP.id));
+    b.accept_drops(&b.unaccepted_drops()).await.expect("accepted");
+    b.loss_notes().accept_all(b.size().log.next).await.expect("accepted");
     b.let_return(&a.identity().cluster).await.expect("stored");
-    assert!(!has_note(&b, LossKind::InheritedDrop));
+    assert!(!has_note(&b, loss_causes::INHERITED_DROP.id));
 }
 
 #[tokio::test(start_paused = true)]
@@ -226,7 +228,7 @@ async fn incomplete_batches_that_do_not_fit_in_a_seed_are_reported() {
             a.note_lone_part(a.identity().origin(), TreeTag::new(tag), Hlc::MAX);
         }
         seed(&b, &a).await.expect("seeded");
-        assert_eq!((has_note(&b, LossKind::UnlistedBatches), dropped(&b)), (count > 256, 0));
+        assert_eq!((has_note(&b, loss_causes::UNLISTED_BATCHES.id), dropped(&b)), (count > 256, 0));
     }
 }
 
@@ -236,6 +238,6 @@ async fn partners_that_do_not_fit_in_a_seed_are_reported() {
     let tree = origin(&mut site).await;
     for count in [4_095, 4_097] {
         tree.note_partners(&(1..=count).map(TreeTag::new).collect()).await.expect("noted");
-        assert_eq!(has_note(&tree, LossKind::TooManyPartners), count > 4_096);
+        assert_eq!(has_note(&tree, loss_causes::TOO_MANY_PARTNERS.id), count > 4_096);
     }
 }

@@ -6,7 +6,8 @@ use crate::id::Version;
 use crate::record::{Group, Kind};
 use crate::tree::store::State;
 use crate::tree::streams::Streams;
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
+use crate::tree::write::loss_causes;
+use crate::tree::write::loss_notes::LossNotes;
 
 impl KeyIndex {
     /// Notes a loss if readers can have passed `item`, and `is_replaced` holds.
@@ -14,7 +15,7 @@ impl KeyIndex {
         let known = self.known.lock();
         if (known.floor.max(1)..=known.last).contains(&item) && is_replaced(&known) {
             let describe = || format!("the key {:?} of the stream {:?}", self.source.key_of(item), self.path);
-            losses.note(LossKind::OverwrittenItem, describe);
+            losses.note(loss_causes::OVERWRITTEN_ITEM.id, describe);
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::record::Mutation;
 use crate::tree::replication::verify::tests::{Near, ship};
 use crate::tree::streams::{Append, Appended, Fork, Stream, StreamOptions, StreamStart};
 use crate::tree::tests::{Site, letter_of, ready_groups};
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 use crate::tree::{
     ApplyTarget, Batch, Claimed, Consumer, ConsumerOptions, Outcome, Prefer, RepairOptions, RepairOutcome,
     Source, Tree,
@@ -317,7 +317,7 @@ async fn a_repair_reports_an_item_that_it_replaces_but_not_one_that_it_restores(
         }
         let report = tree.repair_from(&peer, &options, &barred).await.expect("repaired");
         assert_eq!(report.count(RepairOutcome::Repaired), 1);
-        assert_eq!(tree.loss_notes().all().contains_key(&LossKind::OverwrittenItem), is_replaced);
+        assert_eq!(tree.loss_notes().all().contains_key(&loss_causes::OVERWRITTEN_ITEM.id), is_replaced);
     }
 }
 
@@ -331,7 +331,7 @@ async fn a_dead_letter_replaces_an_item_only_after_storing_the_report() {
         tree.park(vec![letter.clone()]).await.expect("parked");
         ship(&peer, &tree, &mut sent).await;
         // The write may have been reported when it arrived, but readers have still got the first value since then.
-        tree.loss_notes().accept(tree.size().log.next).await.expect("accepted");
+        tree.loss_notes().accept_all(tree.size().log.next).await.expect("accepted");
         if is_replaced {
             meta.fail_commits_after(0);
             tree.replay_letter(letter.dot()).await.expect_err("the note cannot be stored");
@@ -339,6 +339,6 @@ async fn a_dead_letter_replaces_an_item_only_after_storing_the_report() {
         }
         tree.replay_letter(letter.dot()).await.expect("replayed");
         assert_eq!(read(&tree.stream("s"), StreamStart::Beginning), value);
-        assert_eq!(tree.loss_notes().all().contains_key(&LossKind::OverwrittenItem), is_replaced);
+        assert_eq!(tree.loss_notes().all().contains_key(&loss_causes::OVERWRITTEN_ITEM.id), is_replaced);
     }
 }

@@ -12,7 +12,8 @@ use crate::tree::streams::board::Slot;
 use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::records::{StreamState, read};
 use crate::tree::streams::{Stream, StreamEpoch, Streams, path_of_state};
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
+use crate::tree::write::loss_causes;
+use crate::tree::write::loss_notes::LossNotes;
 
 /// Tells whether the record of a stream's deletion has overtaken the answer to a visit.
 pub(super) struct DeletionWatch {
@@ -82,7 +83,7 @@ impl Streams {
                 let missed = missed.filter(|visit| StreamEpoch::from_bytes(&visit.epoch).is_none_or(exists));
                 let mut visits = forwarded.iter().chain(missed.as_deref());
                 if visits.any(|visit| visit.would_have_kept(state.touched_ms, record.hlc.millis())) {
-                    losses.note(LossKind::ExpiredStream, || format!("{path:?}"));
+                    losses.note(loss_causes::EXPIRED_STREAM.id, || format!("{path:?}"));
                 }
                 if let Some(visit) = &missed {
                     self.missed_visits.remove(visit);

@@ -16,7 +16,7 @@ use crate::meta::{MetaChange, MetaStore, keys};
 use crate::tree::handle::Tree;
 use crate::tree::streams::expiring::start_upkeep;
 use crate::tree::streams::{Append, Appended, StreamEpoch, read, write};
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 
 /// How long one round of retries may delay the other upkeep of streams.
 const RETRY_TIME: Duration = Duration::from_secs(30);
@@ -199,7 +199,7 @@ impl MissedVisits {
             }
         } else {
             let describe = || format!("those listed in the damaged metadata entry {key}");
-            tree.loss_notes().note(LossKind::ExpiredStream, describe);
+            tree.loss_notes().note(loss_causes::EXPIRED_STREAM.id, describe);
             self.mark_changed();
         }
         // The tree's last stream may be gone, in which case nothing else starts the rounds.
@@ -264,7 +264,7 @@ impl MissedVisits {
         // Look again, because a record of the deletion may have ended the visit just now.
         if self.get(path).is_some() && visit.may_have_kept(now_ms) {
             let describe = || format!("{path:?} (unless it was deleted on purpose)");
-            tree.loss_notes().note(LossKind::ExpiredStream, describe);
+            tree.loss_notes().note(loss_causes::EXPIRED_STREAM.id, describe);
         }
         self.remove(&visit);
     }
@@ -275,7 +275,7 @@ impl MissedVisits {
         let mut list = self.list.lock();
         if let Some(visit) = list.overflow.take_if(|visit| visit.end_ms() <= now_ms) {
             let describe = || format!("{:?} (too many renewals failed to check each stream)", visit.path);
-            tree.loss_notes().note(LossKind::ExpiredStream, describe);
+            tree.loss_notes().note(loss_causes::EXPIRED_STREAM.id, describe);
             self.mark_changed();
         }
     }
@@ -412,7 +412,7 @@ mod tests {
     }
 
     fn is_reported(tree: &Tree) -> bool {
-        tree.loss_notes().all().contains_key(&LossKind::ExpiredStream)
+        tree.loss_notes().all().contains_key(&loss_causes::EXPIRED_STREAM.id)
     }
 
     #[tokio::test(start_paused = true)]

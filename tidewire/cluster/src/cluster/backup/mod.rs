@@ -18,7 +18,7 @@ mod history;
 mod jobs;
 #[cfg(feature = "server")]
 mod list;
-mod old_seals;
+pub(super) mod old_seals;
 #[cfg(feature = "server")]
 mod ownership;
 #[cfg(feature = "server")]

@@ -6,7 +6,7 @@
 //!
 //! A sealed peer cannot readmit itself, so its answer only blocks writes until an operator resumes it or seals it again.
 //! A peer that cannot be reached only causes a notice, because that is the normal state of a sealed site. The notice is
-//! stored, and the same two commands end it.
+//! stored, and the same two commands end it, as does accepting it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,8 +21,10 @@ use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
 
+use crate::cluster::findings::{Accepting, FindingSource};
 use crate::cluster::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::losses;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The delay before the sealed sites are asked. In that time an embedding program adds its peers, and the reports of the
 /// other sites arrive, which may contain the readmission of a retired site.
@@ -152,28 +154,24 @@ impl UncheckedSeals {
         }
         Ok(())
     }
+}
 
-    pub(in crate::cluster) fn notices(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        let sites = self.sites.lock().clone();
-        if sites.is_empty() {
-            return Vec::new();
-        }
-        let describe = |site: &ClusterId| {
-            let description = format!(
-                "after a restore or a rejoin, this site could not ask the sealed or retired site {site} whether it has \
-                 later writes from this site"
-            );
-            let advice = format!(
-                "if {site} was readmitted after the backup, make sure that it is a peer and run `tidewire peers resume \
-                 {site}` here; otherwise run `tidewire peers seal {site}` here, which leaves a retirement in place"
-            );
-            let subject = ProblemSubject::site().peer(site);
-            HealthProblem::new(problem_kinds::LOSS_CHECK_UNAVAILABLE, subject, description)
-                .with_advice(advice)
-        };
+/// The notices about [`UncheckedSeals`].
+pub(in crate::cluster) struct SealNotices;
+
+impl FindingSource for SealNotices {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        let sites = cluster.unchecked_seals().sites.lock().clone();
         // An older release resumes a site without removing its entry.
-        let excluded = excluded_sites(cluster);
-        sites.intersection(&excluded).map(describe).collect()
+        let excluded = sites.iter().filter(|site| excluded_sites(cluster).contains(*site));
+        excluded.map(|site| losses::UNCHECKED_SEAL.problem(ProblemSubject::site().peer(site), &[])).collect()
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move {
+            let site = ClusterId::new(problem.subject.peer.as_deref().unwrap_or_default())?;
+            cluster.unchecked_seals().remove(cluster, &site).await.map(|()| true)
+        })
     }
 }
 

@@ -12,9 +12,7 @@ use super::list::BackupList;
 use super::reader::read_meta;
 use super::storage::BackupSource;
 use crate::cluster::handle::Cluster;
-use crate::status::problem_kinds::{
-    BATCH_INCOMPLETE, LOG_RECREATED, LOG_SHORTENED, LOG_WENT_BACK, METADATA_LOST, SEED_LACKED_KEYS,
-};
+use crate::status::causes;
 
 /// The key of the mark in the metadata.
 const MARK: &str = "backup/mark";
@@ -33,13 +31,15 @@ impl Cluster {
 
     /// Refuses to replace the backup at `location` while the site knows that it has lost data.
     pub(super) fn check_nothing_is_lost(&self, location: &str) -> Result<(), Error> {
-        let losses =
-            [LOG_SHORTENED, LOG_RECREATED, LOG_WENT_BACK, METADATA_LOST, BATCH_INCOMPLETE, SEED_LACKED_KEYS];
-        let loss = self.problems().into_iter().find(|problem| losses.iter().any(|kind| problem.is(*kind)));
+        // A cause that only a newer release knows may be such a loss too.
+        let protects = |cause: &str| causes::find(cause).is_none_or(|cause| cause.protects_backup);
+        let mut of_data = self.problems().into_iter().filter(|problem| problem.subject.sink.is_none());
+        let loss = of_data.find(|problem| problem.cause.as_deref().is_some_and(protects));
         let Some(loss) = loss else { return Ok(()) };
         let message = format!(
             "cannot replace the backup in {location}, because it may have data that this site has lost; back up \
-             under a new name, or first resolve this problem: {loss}"
+             under a new name, or first resolve the problem {} ({}), which `tidewire problems` describes",
+            loss.id, loss.kind
         );
         Err(Error::new(ErrorKind::Unavailable, message))
     }

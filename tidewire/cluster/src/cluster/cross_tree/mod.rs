@@ -9,4 +9,4 @@ mod lifecycle;
 mod status;
 
 pub(super) use last_batches::{LastBatches, parse_pair};
-pub(super) use status::long_partial_seed;
+pub(super) use status::{SplitBatches, long_partial_seed};

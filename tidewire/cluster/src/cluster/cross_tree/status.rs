@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tidewire_applier::RefusalCause;
-use tidewire_core::error::Error;
+use tidewire_core::health::Facts;
 use tidewire_core::id::{Hlc, OriginTag, TreeName};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
 
+use crate::cluster::findings::{Accepting, FindingSource, revision_of};
 use crate::cluster::handle::Cluster;
-use crate::status::{HealthProblem, HeldPartStatus, ProblemSubject, problem_kinds};
+use crate::status::causes::losses;
+use crate::status::{HealthProblem, HeldPartStatus, ProblemSubject};
 
 /// The batches of one origin that a tree has shown before `partner` had its parts.
 pub(in crate::cluster) struct LonePart {
@@ -31,16 +33,32 @@ impl LonePart {
         } else {
             format!("the writes of {site} no longer arrive")
         };
-        let description = format!(
-            "tree {name}: the last batches of {site} may be incomplete, because tree {} can lack its parts and {cause}",
-            self.partner
+        let (subject, revision) = (
+            ProblemSubject::of_tree(name).origin(site),
+            revision_of((self.partner.as_str(), self.up_to.get())),
         );
-        let advice = format!(
-            "check the last writes of {site} in the trees of those batches, and complete or undo them; then run \
-             `tidewire trees accept-loss {name}`"
-        );
-        let subject = ProblemSubject::of_tree(name).origin(site);
-        HealthProblem::new(problem_kinds::BATCH_INCOMPLETE, subject, description).with_advice(advice)
+        losses::SPLIT_BATCH.finding(subject, revision, &[("partner", &self.partner), ("reason", &cause)])
+    }
+}
+
+/// The batches that will stay incomplete, unless their origin is admitted again.
+pub(in crate::cluster) struct SplitBatches;
+
+impl FindingSource for SplitBatches {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        cluster.lone_parts().iter().filter(|part| part.is_missing).map(LonePart::problem).collect()
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move {
+            let seen = cluster.lone_parts().into_iter().find(|part| part.problem().id == problem.id);
+            let Some(LonePart { tree, origin, partner, up_to, .. }) = seen else { return Ok(false) };
+            tree.forget_lone_part(origin, partner.tag(), up_to);
+            tree.store_lone_parts()
+                .await
+                .inspect_err(|_| tree.note_lone_part(origin, partner.tag(), up_to))?;
+            Ok(true)
+        })
     }
 }
 
@@ -48,28 +66,11 @@ impl Cluster {
     /// Describes a batch that cannot be finished, and keeps its trees from accepting writes.
     pub(in crate::cluster) fn stuck_batch(&self) -> Option<HealthProblem> {
         let status = self.0.coordinator.status();
-        let (waited, cause) = status.stuck?;
-        let problem = |description: String| {
-            HealthProblem::new(problem_kinds::BATCH_STUCK, ProblemSubject::site(), description)
-                .lasting(waited)
-        };
-        if status.closed_trees.is_empty() {
-            return Some(problem(format!(
-                "batches across trees have been paused for {} s: {cause}",
-                waited.as_secs()
-            )));
-        }
-        let trees: Vec<&str> = status.closed_trees.iter().map(TreeName::as_str).collect();
-        let description = format!(
-            "a batch across the trees {} has been stuck for {} s, so they accept no writes and other batches wait: \
-             {cause}",
-            trees.join(", "),
-            waited.as_secs()
-        );
-        Some(
-            problem(description)
-                .with_advice("check the disk that holds data_dir, and the node retries automatically"),
-        )
+        let (waited, error) = status.stuck?;
+        let trees = status.closed_trees.iter().map(TreeName::as_str).collect::<Vec<_>>().join(", ");
+        let cause = if trees.is_empty() { &losses::BATCHES_PAUSED } else { &losses::BATCH_STUCK };
+        let facts: Facts<'_> = &[("trees", &trees), ("seconds", &waited.as_secs()), ("error", &error)];
+        Some(cause.problem(ProblemSubject::site(), facts).lasting(waited))
     }
 
     /// Returns the cause if `tree` is one of the trees of such a batch.
@@ -122,15 +123,7 @@ impl Cluster {
             let ahead = tree.seeded_ahead().filter(|_| tree.seed_wish().is_none())?;
             let origins: Vec<String> = ahead.iter().map(|(origin, _)| tree.origin_name(origin)).collect();
             let (name, origins) = (&tree.identity().tree, origins.join(", "));
-            let description = format!(
-                "tree {name}: reseeding, waiting for the rest of the batches that a snapshot may have brought in part"
-            );
-            let advice = format!(
-                "this ends once it and the other trees of its batches have caught up with the writes of {origins}; if \
-                 one of those sites is lost, run `tidewire peers retire SITE`"
-            );
-            let subject = ProblemSubject::of_tree(name);
-            Some(HealthProblem::new(problem_kinds::RESEEDING, subject, description).with_advice(advice))
+            Some(losses::AWAITING_BATCHES.problem(ProblemSubject::of_tree(name), &[("origins", &origins)]))
         };
         self.trees().iter().filter_map(describe).collect()
     }
@@ -162,30 +155,6 @@ impl Cluster {
             }
         }
         parts
-    }
-
-    /// Describes the batches that will stay incomplete, unless their origin is admitted again.
-    pub(in crate::cluster) fn split_batches(&self) -> Vec<HealthProblem> {
-        self.lone_parts().iter().filter(|part| part.is_missing).map(LonePart::problem).collect()
-    }
-
-    /// Stops reporting the incomplete batches of a tree. Returns the problems that this has ended.
-    pub(in crate::cluster) async fn accept_split_batches(
-        &self,
-        tree: &Tree,
-    ) -> Result<Vec<HealthProblem>, Error> {
-        let mut parts = self.lone_parts();
-        parts.retain(|part| part.is_missing && part.tree.identity().tree == tree.identity().tree);
-        for part in &parts {
-            tree.forget_lone_part(part.origin, part.partner.tag(), part.up_to);
-        }
-        if let Err(error) = tree.store_lone_parts().await {
-            for part in &parts {
-                tree.note_lone_part(part.origin, part.partner.tag(), part.up_to);
-            }
-            return Err(error);
-        }
-        Ok(parts.iter().map(LonePart::problem).collect())
     }
 
     /// Forgets the lone parts whose rest had arrived when a clean shutdown began, and is durable by now.
@@ -222,19 +191,10 @@ pub(in crate::cluster) fn long_partial_seed(tree: &Tree, waited: Duration) -> Op
         tree.partially_seeded()?.iter().map(|(origin, _)| tree.origin_name(origin)).collect();
     let partners: Vec<String> = tree.partners().into_iter().map(|partner| tree.tree_name(partner)).collect();
     let name = &tree.identity().tree;
-    let description = format!(
-        "tree {name} has been partially seeded for {} s, so it may show parts of batches without the rest",
-        waited.as_secs()
-    );
-    let advice = format!(
-        "this ends once it and its partner trees ({}) have caught up with the writes of {}, so check their links in \
-         `tidewire status`; if one of those sites is lost, retire it; if it no longer sends one of the trees, set \
-         write = false for that tree in its rights here; if it is sealed and a peer has more of its writes, reseed \
-         from that peer",
-        partners.join(", "),
-        origins.join(", ")
-    );
-    let problem =
-        HealthProblem::new(problem_kinds::PARTIALLY_SEEDED, ProblemSubject::of_tree(name), description);
-    Some(problem.with_advice(advice).lasting(waited))
+    let facts: Facts<'_> = &[
+        ("seconds", &waited.as_secs()),
+        ("partners", &partners.join(", ")),
+        ("origins", &origins.join(", ")),
+    ];
+    Some(losses::PARTIALLY_SEEDED.problem(ProblemSubject::of_tree(name), facts).lasting(waited))
 }

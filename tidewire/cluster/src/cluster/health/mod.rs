@@ -1,10 +1,12 @@
 //! Builds the [`Status`] of a cluster. Collects the problems of its components, and derives health and readiness from them.
 
+mod acceptance;
 #[cfg(feature = "server")]
 mod gaps;
 mod levels;
 mod losses;
 mod metrics;
+pub(super) mod notices;
 pub(super) mod stall_timers;
 pub(super) mod stalls;
 mod unchecked_sites;
@@ -170,16 +172,11 @@ impl Cluster {
             let mut problems = self.serving_problems(links, of_node);
             problems.extend(self.alarms());
             problems.extend(self.certificate_troubles());
-            problems.extend(self.0.directory.lost_metadata());
             problems.extend(self.damage_problems());
             problems.extend(self.unreadable_trees());
             problems.extend(self.trees().iter().filter_map(losses::panicked_observer));
             problems.extend(self.value_problems());
-            problems.extend(self.shortened_logs());
-            problems.extend(self.split_batches());
-            problems.extend(self.trees().iter().flat_map(losses::noted_losses));
-            problems.extend(self.trees().iter().filter_map(losses::dropped_writes));
-            problems.extend(self.unchecked_seals().notices(self));
+            problems.extend(acceptance::findings(self));
             problems.extend(unchecked_sites::unchecked_sites(&self.trees()));
             problems.extend(self.unapplied_interests());
             problems.extend(self.0.reload_problems.lock().clone());
@@ -207,6 +204,7 @@ impl Cluster {
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));
             // These come from the background loops of the site and of all its trees.
             problems.extend(self.0.tasks.problems());
+            self.0.notices.apply(&mut problems);
             problems
         };
         levels::without_consequences(self.0.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all))

@@ -75,6 +75,7 @@ impl Cluster {
             loop {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = site.upgrade().map(Cluster) else { return };
+                cluster.0.notices.forget_ended(cluster.0.meta.store().as_ref()).await;
                 let held = cluster.held_writes();
                 // The next round tries again. Until then, a restart only delays a warning.
                 let _best_effort = cluster.0.links.note_held_logs(&held).await;

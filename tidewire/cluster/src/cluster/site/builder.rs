@@ -376,6 +376,8 @@ impl ClusterBuilder {
             notice_timers: Mutex::default(),
             reload_problems: Mutex::default(),
             problem_starts: Default::default(),
+            notices: Default::default(),
+            rolled_back: Mutex::default(),
             redis: Mutex::default(),
             limits,
             tasks,

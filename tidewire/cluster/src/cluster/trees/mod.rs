@@ -17,7 +17,7 @@ mod readers;
 pub(super) mod registry;
 mod removal;
 mod reseed;
-mod rolled_back;
+pub(super) mod rolled_back;
 pub(super) mod stability;
 mod trace;
 pub(super) mod verification;

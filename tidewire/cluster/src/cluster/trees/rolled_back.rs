@@ -15,8 +15,10 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, LogView, Tree};
 use tokio::time::Instant;
 
+use crate::cluster::findings::{Accepting, FindingSource, revision_of, tree_of};
 use crate::cluster::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::causes::losses;
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// The pause between two steps of the search.
 const STEP_EVERY: Duration = Duration::from_secs(5);
@@ -24,6 +26,8 @@ const STEP_EVERY: Duration = Duration::from_secs(5);
 const STEP_EPOCHS: usize = 2_000;
 /// Items can seem rolled back while the records of a failover are still arriving.
 const REPORT_AFTER: Duration = Duration::from_secs(15);
+/// How many streams of one tree are reported at a time.
+const MAX_REPORTED: usize = 10;
 
 /// Returns the metadata key that holds the [`RolledBack::fingerprint`] of a stream's dismissed items.
 fn dismissed_key(tree: &TreeName, path: &str) -> String {
@@ -41,6 +45,48 @@ impl RolledBack {
     fn of(tree: &Tree, path: &str) -> Result<Option<Self>, Error> {
         let (items, total) = tree.stream(path).left_out_with_total(1)?;
         Ok(items.first().map(|first| Self { total, fingerprint: format!("{} {total}", first.position) }))
+    }
+
+    /// Like [`of`](Self::of), but leaves out the items that an operator has dismissed.
+    async fn undismissed(cluster: &Cluster, tree: &Tree, path: &str) -> Option<Self> {
+        let dismissed =
+            cluster.0.meta.store().get(&dismissed_key(&tree.identity().tree, path)).await.ok().flatten();
+        Self::of(tree, path).ok()?.filter(|items| dismissed.as_deref() != Some(items.fingerprint.as_bytes()))
+    }
+
+    fn problem(&self, tree: &Tree, path: &str) -> HealthProblem {
+        let items = format!("{} acknowledged item{}", self.total, if self.total == 1 { "" } else { "s" });
+        let (subject, quoted) =
+            (ProblemSubject::of_tree(&tree.identity().tree).stream(path), format!("{path:?}"));
+        let revision = revision_of(&self.fingerprint);
+        losses::ROLLED_BACK.finding(subject, revision, &[("items", &items), ("stream", &quoted)])
+    }
+
+    async fn dismiss(self, cluster: &Cluster, tree: &Tree, path: &str) -> Result<(), Error> {
+        let (subject, key) = (self.problem(tree, path).subject, dismissed_key(&tree.identity().tree, path));
+        cluster.0.meta.store().commit(vec![MetaChange::put(key, self.fingerprint)]).await?;
+        cluster.0.rolled_back.lock().retain(|problem| problem.subject != subject);
+        Ok(())
+    }
+}
+
+/// The streams that the latest step of the search has reported.
+pub(in crate::cluster) struct RolledBackItems;
+
+impl FindingSource for RolledBackItems {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        cluster.0.rolled_back.lock().clone()
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move {
+            let Some(tree) = tree_of(cluster, problem) else { return Ok(false) };
+            let path = problem.subject.stream.as_deref().unwrap_or_default();
+            let seen =
+                RolledBack::of(&tree, path)?.filter(|items| items.problem(&tree, path).id == problem.id);
+            let Some(seen) = seen else { return Ok(false) };
+            seen.dismiss(cluster, &tree, path).await.map(|()| true)
+        })
     }
 }
 
@@ -69,6 +115,20 @@ impl Search {
             self.found.entry(path).or_insert_with(Instant::now);
         }
     }
+
+    /// Describes the first streams that need an operator. Forgets the earlier ones that no longer do.
+    async fn problems(&mut self, cluster: &Cluster, tree: &Tree) -> Vec<HealthProblem> {
+        let mut problems = Vec::new();
+        let due = self.found.iter().filter(|(_, since)| since.elapsed() >= REPORT_AFTER);
+        for path in due.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
+            match RolledBack::undismissed(cluster, tree, &path).await {
+                Some(_) if problems.len() == MAX_REPORTED => break,
+                Some(items) => problems.push(items.problem(tree, &path)),
+                None => _ = self.found.remove(&path),
+            }
+        }
+        problems
+    }
 }
 
 impl Cluster {
@@ -79,45 +139,20 @@ impl Cluster {
             let mut searches = SmallMap::<TreeName, Search>::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 searches.retain(|name, _| cluster.find_tree(name.as_str()).is_some());
-                let mut problem = None;
+                let mut problems = Vec::new();
                 for tree in cluster.trees() {
                     let search = searches.entry(tree.identity().tree.clone()).or_default();
                     search.step(&tree);
-                    if problem.is_none() {
-                        problem = cluster.first_rolled_back(&tree, &mut search.found).await;
-                    }
+                    problems.extend(search.problems(&cluster, &tree).await);
                 }
-                match problem {
-                    Some(problem) => rounds.report(problem),
-                    None => rounds.succeeded(),
-                }
+                *cluster.0.rolled_back.lock() = problems;
             }
         });
     }
 
-    /// Describes the first stream in `found` that needs an operator. Removes the earlier ones that no longer do.
-    async fn first_rolled_back(
-        &self,
-        tree: &Tree,
-        found: &mut BTreeMap<String, Instant>,
-    ) -> Option<HealthProblem> {
-        let name = &tree.identity().tree;
-        let due = found.iter().filter(|(_, since)| since.elapsed() >= REPORT_AFTER);
-        for path in due.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
-            match self.undismissed_items(tree, &path).await {
-                Some(total) => return Some(problem_of(name, &path, total)),
-                None => _ = found.remove(&path),
-            }
-        }
-        None
-    }
-
     /// Returns the number of a stream's rolled-back items, unless there are none or an operator has dismissed them.
     pub(in crate::cluster) async fn undismissed_items(&self, tree: &Tree, path: &str) -> Option<usize> {
-        let dismissed =
-            self.0.meta.store().get(&dismissed_key(&tree.identity().tree, path)).await.ok().flatten();
-        let items = RolledBack::of(tree, path).ok().flatten()?;
-        (dismissed.as_deref() != Some(items.fingerprint.as_bytes())).then_some(items.total)
+        RolledBack::undismissed(self, tree, path).await.map(|items| items.total)
     }
 
     /// Stops reporting the items that are rolled back in a stream now. They stay listed, and can still be appended.
@@ -127,26 +162,6 @@ impl Cluster {
     pub async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
         let tree = self.tree_of_streams(tree)?;
         let Some(items) = RolledBack::of(&tree, path)? else { return Ok(()) };
-        let dismissal = MetaChange::put(dismissed_key(&tree.identity().tree, path), items.fingerprint);
-        Ok(self.0.meta.store().commit(vec![dismissal]).await?)
+        items.dismiss(self, &tree, path).await
     }
-}
-
-fn problem_of(tree: &TreeName, path: &str, total: usize) -> HealthProblem {
-    let items =
-        if total == 1 { "1 acknowledged item".to_owned() } else { format!("{total} acknowledged items") };
-    let description = format!(
-        "stream {path:?} of tree {tree} lacks {items} after a failover, a restore, or its creation on two sites"
-    );
-    let advice = format!(
-        "list them with `tidewire streams rolled-back {path:?} --tree {tree}`, then add --append to recover them, \
-         or --dismiss on each site to leave them out; after a site has returned, `tidewire peers resume SITE --complete` \
-         recovers those of all streams"
-    );
-    HealthProblem::new(
-        problem_kinds::STREAM_ROLLED_BACK,
-        ProblemSubject::of_tree(tree).stream(path),
-        description,
-    )
-    .with_advice(advice)
 }

@@ -3,6 +3,7 @@
 pub(crate) mod backups;
 pub(crate) mod delivery;
 pub(crate) mod links;
+pub(crate) mod losses;
 pub(crate) mod nodes;
 pub mod ports;
 pub(crate) mod retirements;
@@ -17,6 +18,8 @@ static MODULES: &[&[&Cause]] = &[
     site::ALL,
     backups::ALL,
     trees::ALL,
+    losses::ALL,
+    tidewire_core::tree::loss_causes::ALL,
     links::ALL,
     retirements::ALL,
     delivery::ALL,

@@ -59,7 +59,9 @@ pub(super) fn resume(workspace: &Workspace, facts: &Value) {
     site.start();
     assert_facts("site", &site.facts(), facts);
     await_reports(&site, &["orders"]);
-    site.run(&["trees", "accept-loss", "orders"]);
+    let status = site.get("/v1/status");
+    let loss = list(&status["problems"]).iter().find(|problem| problem["cause"] == "log.shortened");
+    site.run(&["problems", "accept", loss.and_then(|loss| loss["id"].as_str()).expect("an ID")]);
     site.stop();
     site.start();
     await_reports(&site, &[]);

@@ -16,7 +16,7 @@ use crate::record::Interest;
 use crate::tree::Tree;
 use crate::tree::replication::dropped_letters::still_survives;
 use crate::tree::store::State;
-use crate::tree::write::loss_notes::LossKind;
+use crate::tree::write::loss_causes;
 
 /// The most incomplete batches that a seed lists, so that the list still fits in one message.
 const MAX_LONE_PARTS: usize = 256;
@@ -82,7 +82,9 @@ impl Tree {
         let mut parts = self.lone_parts();
         parts.retain(|(origin, _, up_to)| *origin != self.0.identity.origin() || *up_to == Hlc::MAX);
         let version = Version { hlc: Hlc::ZERO, origin: self.0.identity.origin() };
-        if parts.len() > MAX_LONE_PARTS || self.loss_notes().all().contains_key(&LossKind::UnlistedBatches) {
+        if parts.len() > MAX_LONE_PARTS
+            || self.loss_notes().all().contains_key(&loss_causes::UNLISTED_BATCHES.id)
+        {
             list.insert(version, &[&STREAMS[..], UNLISTED].concat());
         }
         for (origin, tree, up_to) in parts.into_iter().take(MAX_LONE_PARTS) {
@@ -137,7 +139,7 @@ impl Tree {
         let parts: Vec<_> =
             list.writes().filter_map(|(version, key)| parse_lone_part(*version, key)).collect();
         if parts.len() > MAX_LONE_PARTS || has_flag(list, UNLISTED) {
-            self.loss_notes().note(LossKind::UnlistedBatches, || MAX_LONE_PARTS.to_string());
+            self.loss_notes().note(loss_causes::UNLISTED_BATCHES.id, || MAX_LONE_PARTS.to_string());
         }
         let parts = parts.into_iter().filter(is_new).take(MAX_LONE_PARTS).collect();
         list.retain(|entry| !matches!(entry, Dropped::Write(version, _) if version.hlc == Hlc::ZERO));

@@ -10,6 +10,7 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{MergedChange, Progress};
 use crate::dead_letters::DroppedWrites;
 use crate::error::Error;
+use crate::health::CauseId;
 use crate::id::{Hlc, Version};
 use crate::record::merged::{HiddenKey, Part, is_merged_key};
 use crate::sink::SinkHost;
@@ -24,7 +25,8 @@ use crate::tree::replication::seed::rules::{KeyStatus, MergeChoice, MergeRules};
 use crate::tree::replication::seed::survey::SeedSummary;
 use crate::tree::sagas::{compare_outcomes, is_saga_record};
 use crate::tree::store::RangeTombstones;
-use crate::tree::write::loss_notes::{LossKind, LossNotes};
+use crate::tree::write::loss_causes;
+use crate::tree::write::loss_notes::LossNotes;
 
 /// The most bytes of a key that a report shows.
 const SHOWN_KEY_BYTES: usize = 200;
@@ -59,17 +61,18 @@ impl DeleteHorizons {
     }
 
     /// Returns what happens to a value that the sender covers and lacks, or `None` if it may have been deleted.
-    fn loss(self, version: Version, expires: bool) -> Option<LossKind> {
+    fn loss(self, version: Version, expires: bool) -> Option<CauseId> {
         if version.hlc > self.reaped {
-            return Some(LossKind::KeptDespiteSeed);
+            return Some(loss_causes::KEPT_DESPITE_SEED.id);
         }
-        let kind = if self.is_chosen { LossKind::DeletedBySeed } else { LossKind::KeptDespiteSeed };
+        let kind =
+            if self.is_chosen { loss_causes::DELETED_BY_SEED.id } else { loss_causes::KEPT_DESPITE_SEED.id };
         (version.hlc > self.missing && !expires).then_some(kind)
     }
 
     /// Returns whether such a value stays.
     pub(in crate::tree::replication::seed) fn keeps(self, version: Version, expires: bool) -> bool {
-        self.loss(version, expires) == Some(LossKind::KeptDespiteSeed)
+        self.loss(version, expires) == Some(loss_causes::KEPT_DESPITE_SEED.id)
     }
 }
 
@@ -83,7 +86,7 @@ fn joined_key(stored: &Bytes) -> Bytes {
 pub(in crate::tree::replication::seed) struct SeedReview {
     tree: Tree,
     /// The number of lost or returned values, and the key of the first.
-    losses: SmallMap<LossKind, (u64, Bytes)>,
+    losses: SmallMap<CauseId, (u64, Bytes)>,
     recovered: DroppedWrites,
 }
 
@@ -117,7 +120,7 @@ impl SeedReview {
         }
         let was_live = here.is_some_and(|here| here.live);
         if new.live && !was_live && self.undoes_delete(rules, pair, new) {
-            self.count(LossKind::ReturnedKey, key);
+            self.count(loss_causes::RETURNED_KEY.id, key);
         }
         if !rules.covers(&rules.mine, key, new.version) {
             if is_stream_key(key)
@@ -191,7 +194,7 @@ impl SeedReview {
         }
     }
 
-    fn count(&mut self, kind: LossKind, key: &Bytes) {
+    fn count(&mut self, kind: CauseId, key: &Bytes) {
         self.losses.entry(kind).or_insert_with(|| (0, joined_key(key))).0 += 1;
     }
 

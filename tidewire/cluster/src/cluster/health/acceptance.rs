@@ -1,0 +1,91 @@
+//! Lists the possible losses of all components, and ends the reports that an operator has accepted.
+
+use tidewire_core::error::{Error, ErrorKind};
+
+use super::losses::{DroppedLetters, LostMetadata, NotedLosses};
+use crate::cluster::backup::old_seals::SealNotices;
+use crate::cluster::cross_tree::SplitBatches;
+use crate::cluster::findings::FindingSource;
+use crate::cluster::handle::Cluster;
+use crate::cluster::log_ends::ShortenedLogs;
+use crate::cluster::trees::rolled_back::RolledBackItems;
+use crate::status::{HealthProblem, ProblemSeverity};
+
+/// The sources of the losses that [`Cluster::accept_loss`] covers.
+const OF_TREES: &[&dyn FindingSource] =
+    &[&LostMetadata, &ShortenedLogs, &SplitBatches, &DroppedLetters, &NotedLosses];
+/// All other sources.
+const SOURCES: &[&dyn FindingSource] = &[&SealNotices, &RolledBackItems];
+
+/// Returns the open findings of a site.
+pub(super) fn findings(cluster: &Cluster) -> Vec<HealthProblem> {
+    OF_TREES.iter().chain(SOURCES).flat_map(|source| source.list(cluster)).collect()
+}
+
+/// The description stays out of the log, because it may name keys.
+fn logged(problem: HealthProblem) -> HealthProblem {
+    let HealthProblem { id, cause, subject, .. } = &problem;
+    tracing::info!(id, cause, tree = subject.tree, sink = subject.sink, "an operator has accepted a report");
+    problem
+}
+
+impl Cluster {
+    /// Ends the report of one possible loss, or acknowledges a notice, and returns it. `id` is that of one of the
+    /// [`problems`](Self::problems). This changes no data, and outlasts restarts.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if no problem has this ID, for example because the loss has occurred again since it was listed.
+    /// Returns `Conflict` if the problem has to be fixed instead, and `Unavailable` if the decision cannot be stored.
+    pub async fn accept_problem(&self, id: &str) -> Result<HealthProblem, Error> {
+        let find = |problems: Vec<HealthProblem>| problems.into_iter().find(|problem| problem.id == id);
+        let missing = || {
+            let message = format!(
+                "site {} has no problem with the ID {id:?}; it has ended, has occurred again under a new ID, or \
+                 belongs to another site; run `tidewire problems` for the current list",
+                self.id()
+            );
+            Error::new(ErrorKind::NotFound, message)
+        };
+        let problem = find(self.problems()).ok_or_else(missing)?;
+        for source in OF_TREES.iter().chain(SOURCES) {
+            if find(source.list(self)).is_some() {
+                return source.accept(self, &problem).await?.then(|| logged(problem)).ok_or_else(missing);
+            }
+        }
+        // A finding that has changed just now must not pass for a standing notice.
+        find(self.problems()).ok_or_else(missing)?;
+        if problem.severity > ProblemSeverity::Notice || problem.blocks_readiness {
+            let message =
+                format!("{id} cannot be accepted, because it lasts as long as its cause: {problem}");
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        self.0.notices.acknowledge(self.0.meta.store().as_ref(), id).await?;
+        Ok(logged(problem))
+    }
+
+    /// Accepts all reported losses of a tree's own data at once, and returns them. Without a tree, this covers all trees and
+    /// the site's metadata. Afterwards a backup may replace an earlier one that still has the data.
+    ///
+    /// The reports of sinks, sources and rolled-back items stay. [`accept_problem`](Self::accept_problem) ends any one report.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such tree, `Corrupt` if it is damaged, and `Unavailable` if the decision cannot
+    /// be stored.
+    pub async fn accept_loss(&self, tree: Option<&str>) -> Result<Vec<HealthProblem>, Error> {
+        if let Some(name) = tree {
+            self.0.check_intact(name)?;
+            let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
+            self.find_tree(name).ok_or_else(missing)?;
+        }
+        let mut accepted = Vec::new();
+        for source in OF_TREES {
+            for problem in source.list(self) {
+                let is_meant = tree.is_none() || problem.subject.tree.as_deref() == tree;
+                if is_meant && source.accept(self, &problem).await? {
+                    accepted.push(logged(problem));
+                }
+            }
+        }
+        Ok(accepted)
+    }
+}
