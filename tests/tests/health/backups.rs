@@ -67,3 +67,20 @@ fn a_mistyped_name_is_not_a_failed_backup() {
         assert_eq!((status.age_seconds, status.failures), (Some(60), 0));
     });
 }
+
+#[test]
+fn accepted_failures_stay_accepted_until_the_next_one() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.start_all().await;
+        fail(&world, "daily").await;
+        fail(&world, "daily").await;
+        let id = world.cluster(0).problems_like(BACKUPS_FAILING).remove(0).id;
+        world.cluster(0).accept_problem(&id).await.expect("accepted");
+        restart(&mut world).await;
+        assert_eq!(health(&world, 0).state, HealthState::Ok);
+        fail(&world, "daily").await;
+        world.cluster(0).accept_problem(&id).await.expect_err("the operator has not seen this failure");
+        assert!(world.cluster(0).has_problem(BACKUPS_FAILING));
+    });
+}

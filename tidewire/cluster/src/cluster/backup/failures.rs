@@ -63,12 +63,12 @@ impl BackupFailures {
         self.in_a_row += 1;
     }
 
-    /// Ends the problem with this ID until its backup fails again.
-    pub(super) fn accept(&mut self, id: &str) {
-        for at in 0..self.series.len() {
-            let is_meant = self.problem(at).is_some_and(|problem| problem.id == id);
-            self.series[at].is_accepted |= is_meant;
-        }
+    /// Ends the problem with this ID until its backup fails again. Returns `false` if there is none.
+    pub(super) fn accept(&mut self, id: &str) -> bool {
+        let is_meant = |at: &usize| self.problem(*at).is_some_and(|problem| problem.id == id);
+        let Some(at) = (0..self.series.len()).find(is_meant) else { return false };
+        self.series[at].is_accepted = true;
+        true
     }
 
     pub(super) fn problems(&self) -> Vec<HealthProblem> {

@@ -8,6 +8,7 @@ use tidewire_core::error::Error;
 use tidewire_core::meta::{MetaChange, keys};
 
 use super::failures::BackupFailures;
+use crate::cluster::findings::{Accepting, FindingSource};
 use crate::cluster::handle::Cluster;
 use crate::metrics::BackupSeries;
 use crate::status::{BackupStatus, HealthProblem};
@@ -40,6 +41,29 @@ impl BackupOutcomes {
             value.map_or_else(|| MetaChange::delete(key), |value| MetaChange::put(key, value))
         })
         .into()
+    }
+}
+
+/// The backups that keep failing.
+pub(in crate::cluster) struct FailingBackups;
+
+impl FindingSource for FailingBackups {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        cluster.0.backups.history.outcomes.lock().failures.problems()
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move {
+            let history = &cluster.0.backups.history;
+            let _storing = history.storing.lock().await;
+            let mut outcomes = history.outcomes.lock().clone();
+            if !outcomes.failures.accept(&problem.id) {
+                return Ok(false);
+            }
+            cluster.0.meta.store().commit(outcomes.changes()).await?;
+            *history.outcomes.lock() = outcomes;
+            Ok(true)
+        })
     }
 }
 
@@ -94,10 +118,6 @@ impl Cluster {
             tracing::warn!(%error, "cannot store the outcome of the backup");
         }
         result
-    }
-
-    pub(in crate::cluster) fn backup_problems(&self) -> Vec<HealthProblem> {
-        self.0.backups.history.outcomes.lock().failures.problems()
     }
 
     /// Returns `None` if the site has no place for backups, and has never made one.

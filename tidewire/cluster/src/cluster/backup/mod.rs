@@ -44,9 +44,9 @@ mod writer;
 
 pub(super) use catch_up::RestoreState;
 #[cfg(feature = "server")]
-pub(super) use jobs::BackupJobs;
-#[cfg(feature = "server")]
 pub use {
     directory_backup::DirectoryBackup, list::BackupList, reader::check, restore::restore,
     storage::BackupSource, store_backup::StoreBackup,
 };
+#[cfg(feature = "server")]
+pub(super) use {history::FailingBackups, jobs::BackupJobs};

@@ -15,7 +15,12 @@ use crate::status::{HealthProblem, ProblemSeverity};
 const OF_TREES: &[&dyn FindingSource] =
     &[&LostMetadata, &ShortenedLogs, &SplitBatches, &DroppedLetters, &NotedLosses];
 /// All other sources.
-const SOURCES: &[&dyn FindingSource] = &[&SealNotices, &RolledBackItems];
+const SOURCES: &[&dyn FindingSource] = &[
+    #[cfg(feature = "server")]
+    &crate::cluster::backup::FailingBackups,
+    &SealNotices,
+    &RolledBackItems,
+];
 
 /// Returns the open findings of a site.
 pub(super) fn findings(cluster: &Cluster) -> Vec<HealthProblem> {

@@ -197,8 +197,6 @@ impl Cluster {
             problems.extend(sources.iter().filter_map(paused_divergence));
             problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
-            #[cfg(feature = "server")]
-            problems.extend(self.backup_problems());
             problems.extend(self.comparison_problems());
             let redis = self.0.redis.lock().clone();
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));
