@@ -40,7 +40,7 @@ key_families! {
     /// TOML: the counts that all shutdowns have [abandoned](../operate/running.md#what-a-shutdown-abandoned) (`total`), and
     /// `stopped_ms` and `abandoned` of the `last` one if it abandoned anything.
     SHUTDOWNS = "shutdowns", Never, Omit, Reset;
-    /// The notices that an operator has acknowledged, as a protobuf `FindingRegister`.
+    /// The IDs of the notices that an operator has acknowledged, as a protobuf message that repeats the string field 1.
     NOTICES = "notices", Never, AfterLog, Reset;
 
     // Backups and restores
@@ -105,7 +105,7 @@ key_families! {
     SKIPPED_DELETES = "skipped_deletes/{tree}", Tree, AfterLog, Reset;
     /// The tree's possible losses, as a protobuf `FindingRegister`. [Earlier releases](#losses-as-text) stored text.
     LOSSES = "losses/{tree}", Tree, AfterLog, Report;
-    /// The end of the log when those losses were last accepted, in decimal. A replay reports only later losses.
+    /// The end of the log when release 0.4 last accepted those losses, in decimal. A replay reports only later losses.
     ACCEPTED_LOSSES = "accepted_losses/{tree}", Tree, AfterLog, Reset;
     /// The [reads that have not renewed their streams](#missed-visits).
     MISSED_VISITS = "missed_visits/{tree}", Tree, AfterLog, Report;

@@ -10,7 +10,7 @@ use crate::clock::HybridClock;
 use crate::error::Error;
 use crate::health::{CauseId, Finding, FindingRegister};
 use crate::id::{Lsn, TreeName};
-use crate::meta::{MetaChange, MetaStore};
+use crate::meta::{MetaChange, MetaStore, keys};
 use crate::small_map::SmallMap;
 
 /// Release 0.4 stored a line for each loss, with one of these names and the example.
@@ -208,9 +208,9 @@ impl LossNotes {
         tree: &TreeName,
         end: Lsn,
     ) -> Result<(), Error> {
-        let key = format!("losses/{tree}");
+        let key = keys::LOSSES.of(tree);
         // Release 0.4 accepted all losses below one position.
-        let accepted_key = format!("accepted_{key}");
+        let accepted_key = keys::ACCEPTED_LOSSES.of(tree);
         let accepted = meta.get(&accepted_key).await?.unwrap_or_default();
         let accepted = Lsn::new(String::from_utf8_lossy(&accepted).parse().unwrap_or(0));
         let (mut register, unreadable) = decode(&meta.get(&key).await?.unwrap_or_default());

@@ -16,7 +16,7 @@ use tidewire_core::causal::{OriginMarks, Watermark};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
@@ -28,20 +28,14 @@ use crate::cluster::findings::{Accepting, FindingSource, revision_of, tree_of};
 use crate::status::causes::losses;
 use crate::status::{HealthProblem, ProblemSubject};
 
-/// The prefix of the stored ends, which the name of the tree follows.
-pub(super) const LOG_END_PREFIX: &str = "log_end/";
 /// How often the ends of growing logs are stored.
 const STORE_EVERY: Duration = Duration::from_secs(1);
 /// The longest pause between attempts while the metadata store fails.
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
 
-fn log_end_key(tree: &str) -> String {
-    format!("{LOG_END_PREFIX}{tree}")
-}
-
 /// Returns the key of a tree's stored end, if that cannot be decoded.
 pub(super) async fn damaged_log_end(meta: &dyn MetaStore, tree: &TreeName) -> Result<Option<String>, Error> {
-    let key = log_end_key(tree.as_str());
+    let key = keys::LOG_END.of(tree);
     let stored = meta.get(&key).await?;
     Ok(stored.is_some_and(|bytes| LogEnd::decode(&bytes).is_none()).then_some(key))
 }
@@ -168,14 +162,14 @@ pub(super) struct LogEnds {
 
 impl LogEnds {
     fn put(&self, name: &TreeName, end: &LogEnd) -> MetaChange {
-        MetaChange::put(log_end_key(name.as_str()), self.last_batches.lock().encode_with(name, end.encode()))
+        MetaChange::put(keys::LOG_END.of(name), self.last_batches.lock().encode_with(name, end.encode()))
     }
 
     /// Forgets a tree that is no longer open, and returns the key of its stored end.
     pub(super) async fn forget(&self, tree: &TreeName) -> String {
         self.stored.lock().await.remove(tree);
         self.shortened.lock().remove(tree);
-        log_end_key(tree.as_str())
+        keys::LOG_END.of(tree)
     }
 
     pub(super) fn is_shortened(&self, tree: &TreeName) -> bool {
@@ -200,7 +194,7 @@ impl Cluster {
             Ok(true) | Err(_) => None,
         };
         let Some(manifest) = self.0.tasks.blocking(lone_manifest).await? else { return Ok(()) };
-        let stored = self.0.meta.store().get(&log_end_key(tree.as_str())).await?;
+        let stored = self.0.meta.store().get(&keys::LOG_END.of(tree)).await?;
         // An end that cannot be decoded also shows that a log has been open.
         let is_own = |end: LogEnd| end.cursor.incarnation == manifest.incarnation;
         let has_end = stored.is_some_and(|bytes| LogEnd::decode(&bytes).is_none_or(is_own));
@@ -224,7 +218,7 @@ impl Cluster {
         let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
         let found = LogEnd::at(opened, tree.identity().origin());
         ends.last_batches.lock().note_opened(name.tag(), found.newest_own());
-        let (meta, key) = (self.0.meta.store(), log_end_key(name.as_str()));
+        let (meta, key) = (self.0.meta.store(), keys::LOG_END.of(name));
         let bytes = meta.get(&key).await?.unwrap_or_default();
         ends.last_batches.lock().load(name.tag(), &bytes);
         // `discard_damaged_records` reports an end that cannot be decoded.

@@ -15,7 +15,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::{LogView, Tree};
@@ -29,8 +29,6 @@ use crate::status::{HealthProblem, ProblemSubject};
 /// The delay before the sealed sites are asked. In that time an embedding program adds its peers, and the reports of the
 /// other sites arrive, which may contain the readmission of a retired site.
 const CHECK_DELAY: Duration = Duration::from_secs(3);
-/// The prefix of the metadata keys of [`UncheckedSeals`].
-const UNCHECKED: &str = "unchecked_seals/";
 
 /// The sites that were sealed or retired when a restored site started.
 #[derive(Debug)]
@@ -117,7 +115,7 @@ impl OldSeals {
                     .0
                     .meta
                     .store()
-                    .commit(vec![MetaChange::put(format!("{UNCHECKED}{site}"), "1")])
+                    .commit(vec![MetaChange::put(keys::UNCHECKED_SEAL.of(site), "1")])
                     .await?;
                 unchecked.sites.lock().insert(site.clone());
             }
@@ -137,9 +135,10 @@ pub(in crate::cluster) struct UncheckedSeals {
 
 impl UncheckedSeals {
     pub(super) async fn load(&self, cluster: &Cluster) -> Result<(), Error> {
-        let stored = cluster.0.meta.store().list(UNCHECKED).await?;
-        let sites =
-            stored.into_iter().filter_map(|(key, _)| ClusterId::new(key.strip_prefix(UNCHECKED)?).ok());
+        let stored = cluster.0.meta.store().list(keys::UNCHECKED_SEAL.prefix()).await?;
+        let sites = stored
+            .into_iter()
+            .filter_map(|(key, _)| ClusterId::new(key.strip_prefix(keys::UNCHECKED_SEAL.prefix())?).ok());
         *self.sites.lock() = sites.collect();
         Ok(())
     }
@@ -149,7 +148,7 @@ impl UncheckedSeals {
         let _turn = self.turn.lock().await;
         let is_listed = self.sites.lock().contains(site);
         if is_listed {
-            cluster.0.meta.store().commit(vec![MetaChange::delete(format!("{UNCHECKED}{site}"))]).await?;
+            cluster.0.meta.store().commit(vec![MetaChange::delete(keys::UNCHECKED_SEAL.of(site))]).await?;
             self.sites.lock().remove(site);
         }
         Ok(())

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 
 use super::list::BackupList;
 use super::reader::read_meta;
@@ -15,7 +15,7 @@ use crate::cluster::handle::Cluster;
 use crate::status::causes;
 
 /// The key of the mark in the metadata.
-const MARK: &str = "backup/mark";
+const MARK: &str = keys::BACKUP_MARK.key();
 
 impl Cluster {
     /// Returns the mark of this data directory, and creates it for the first backup.

@@ -9,7 +9,7 @@ use crate::cluster::findings::FindingSource;
 use crate::cluster::handle::Cluster;
 use crate::cluster::log_ends::ShortenedLogs;
 use crate::cluster::trees::rolled_back::RolledBackItems;
-use crate::status::{HealthProblem, ProblemSeverity};
+use crate::status::{HealthProblem, ProblemSeverity, problem_kinds};
 
 /// The sources of the losses that [`Cluster::accept_loss`] covers.
 const OF_TREES: &[&dyn FindingSource] =
@@ -59,7 +59,10 @@ impl Cluster {
         }
         // A finding that has changed just now must not pass for a standing notice.
         find(self.problems()).ok_or_else(missing)?;
-        if problem.severity > ProblemSeverity::Notice || problem.blocks_readiness {
+        // Other sites keep reporting rival homes for a day, so this site can only acknowledge them.
+        let is_standing =
+            problem.severity == ProblemSeverity::Notice || problem.is(problem_kinds::RIVAL_HOMES);
+        if !is_standing || problem.blocks_readiness {
             let message =
                 format!("{id} cannot be accepted, because it lasts as long as its cause: {problem}");
             return Err(Error::new(ErrorKind::Conflict, message));

@@ -6,12 +6,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::Error;
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tokio::time::Instant;
 
 use crate::status::HealthProblem;
 
-const KEY: &str = "notices";
+const KEY: &str = keys::NOTICES.key();
 /// A notice that returns after this long is a new one. After a start, components need a while to find theirs again.
 const FORGET_AFTER: Duration = Duration::from_mins(5);
 

@@ -120,8 +120,11 @@ impl HomeKeeper {
                 < causes::RIVAL_HOMES.reported_for()
         {
             let facts: Facts<'_> = &[("loser", &last.loser), ("winner", &last.winner)];
-            problems
-                .push(causes::RIVAL_HOMES.problem(ProblemSubject::of_tree(tree), facts).since(last.found_ms));
+            problems.push(
+                causes::RIVAL_HOMES
+                    .finding(ProblemSubject::of_tree(tree), last.found_ms, facts)
+                    .since(last.found_ms),
+            );
         }
         problems
     }

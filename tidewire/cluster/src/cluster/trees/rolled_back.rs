@@ -10,7 +10,7 @@ use std::time::Duration;
 use tidewire_core::error::Error;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{SeedNumber, TreeName};
-use tidewire_core::meta::MetaChange;
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, LogView, Tree};
 use tokio::time::Instant;
@@ -31,7 +31,7 @@ const MAX_REPORTED: usize = 10;
 
 /// Returns the metadata key that holds the [`RolledBack::fingerprint`] of a stream's dismissed items.
 fn dismissed_key(tree: &TreeName, path: &str) -> String {
-    format!("rolled-back/{tree}/{path}")
+    keys::ROLLED_BACK.of_pair(tree, path)
 }
 
 /// The rolled-back items of one stream.
