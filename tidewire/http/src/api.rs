@@ -199,7 +199,7 @@ impl Api {
         let began = is_timed(&resource, query).then(Instant::now);
         let result = self.respond(resource, caller, parts, special, body).await;
         if let Some((began, latencies)) = began.zip(self.site.latencies()) {
-            latencies.http.record(began);
+            latencies.api.record(began);
         }
         let mut response = result?;
         if let Some(gaps) = gaps {

@@ -19,7 +19,7 @@ const BUCKETS: usize = 112;
 #[derive(Default)]
 pub struct RequestLatencies {
     /// The reads and writes of the HTTP API.
-    pub http: RecentDurations,
+    pub api: RecentDurations,
     /// The commands of the Redis port.
     pub redis: RecentDurations,
 }
@@ -27,7 +27,7 @@ pub struct RequestLatencies {
 impl RequestLatencies {
     /// Summarizes the protocols that have had requests.
     pub(crate) fn status(&self) -> BTreeMap<String, LatencyStatus> {
-        let protocols = [("http", &self.http), ("redis", &self.redis)].into_iter();
+        let protocols = [("http", &self.api), ("redis", &self.redis)].into_iter();
         protocols.filter_map(|(name, recent)| Some((name.to_owned(), recent.status()?))).collect()
     }
 }
