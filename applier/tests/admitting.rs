@@ -7,53 +7,14 @@ use async_trait::async_trait;
 use tidewire_applier::Settings;
 use tidewire_core::error::LinkError;
 use tidewire_core::transport::wire::{Frame, Hello};
-use tidewire_core::transport::{CuttableTransport, DialTarget, Link, LinkReceiver, Listener, Transport};
+use tidewire_core::transport::{CuttableTransport, Link, LinkReceiver, TappedTransport};
 
 use crate::rig::{Here, hello, origin, settle};
 
-/// A transport that counts the links that were let in.
-struct Counting {
-    inner: Arc<dyn Transport>,
-    admitted: Arc<AtomicUsize>,
-}
-
-struct CountingListener {
-    inner: Box<dyn Listener>,
-    admitted: Arc<AtomicUsize>,
-}
-
+/// Counts the links that were let in.
 struct CountingReceiver {
     inner: Box<dyn LinkReceiver>,
     admitted: Arc<AtomicUsize>,
-}
-
-#[async_trait]
-impl Transport for Counting {
-    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        self.inner.dial(target).await
-    }
-
-    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        let (inner, admitted) = (self.inner.listen().await?, self.admitted.clone());
-        Ok(Box::new(CountingListener { inner, admitted }))
-    }
-}
-
-#[async_trait]
-impl Listener for CountingListener {
-    async fn accept(&mut self) -> Result<Link, LinkError> {
-        let link = self.inner.accept().await?;
-        let receiver = CountingReceiver { inner: link.receiver, admitted: self.admitted.clone() };
-        Ok(Link { receiver: Box::new(receiver), ..link })
-    }
-
-    fn address(&self) -> String {
-        self.inner.address()
-    }
-
-    async fn close(&mut self) {
-        self.inner.close().await;
-    }
 }
 
 #[async_trait]
@@ -72,7 +33,11 @@ impl LinkReceiver for CountingReceiver {
 async fn a_caller_is_let_in_once_its_hello_has_passed_every_check_also_behind_a_wrapper() {
     let admitted = Arc::new(AtomicUsize::new(0));
     let here = Here::open_behind(Settings::default(), |inner| {
-        let counting = Counting { inner, admitted: admitted.clone() };
+        let admitted = admitted.clone();
+        let counting = TappedTransport::new(inner).on_accept(move |link| {
+            let receiver = CountingReceiver { inner: link.receiver, admitted: admitted.clone() };
+            Link { receiver: Box::new(receiver), ..link }
+        });
         Arc::new(CuttableTransport::new(Arc::new(counting)))
     })
     .await;

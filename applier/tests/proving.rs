@@ -8,7 +8,7 @@ use tidewire_applier::{ReceiveStatus, Settings};
 use tidewire_core::error::LinkError;
 use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::{
-    CertificateNames, DialTarget, Link, LinkReceiver, Listener, PeerIdentity, Transport,
+    CertificateNames, Link, LinkReceiver, PeerIdentity, TappedTransport, Transport,
 };
 
 use crate::rig::{Here, Last, name, origin, settle};
@@ -17,43 +17,14 @@ use crate::rig::{Here, Last, name, origin, settle};
 type Shown = Arc<Mutex<Option<PeerIdentity>>>;
 
 /// A transport whose callers have shown certificates.
-struct Proving(Arc<dyn Transport>, Shown);
-
-struct ProvingListener(Box<dyn Listener>, Shown);
+fn proving(inner: Arc<dyn Transport>, shown: Shown) -> TappedTransport {
+    TappedTransport::new(inner).proving_identity().on_accept(move |link| {
+        let shown = shown.lock().clone();
+        Link { receiver: Box::new(ProvingReceiver(link.receiver, shown)), ..link }
+    })
+}
 
 struct ProvingReceiver(Box<dyn LinkReceiver>, Option<PeerIdentity>);
-
-#[async_trait]
-impl Transport for Proving {
-    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        self.0.dial(target).await
-    }
-
-    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        Ok(Box::new(ProvingListener(self.0.listen().await?, self.1.clone())))
-    }
-}
-
-#[async_trait]
-impl Listener for ProvingListener {
-    async fn accept(&mut self) -> Result<Link, LinkError> {
-        let link = self.0.accept().await?;
-        let shown = self.1.lock().clone();
-        Ok(Link { receiver: Box::new(ProvingReceiver(link.receiver, shown)), ..link })
-    }
-
-    fn address(&self) -> String {
-        self.0.address()
-    }
-
-    fn proves_identity(&self) -> bool {
-        true
-    }
-
-    async fn close(&mut self) {
-        self.0.close().await;
-    }
-}
 
 #[async_trait]
 impl LinkReceiver for ProvingReceiver {
@@ -77,7 +48,7 @@ fn certificate(uri: &str) -> Option<PeerIdentity> {
 #[tokio::test(start_paused = true)]
 async fn an_unproven_name_changes_nothing() {
     let shown = Shown::default();
-    let here = Here::open_behind(Settings::default(), |inner| Arc::new(Proving(inner, shown.clone()))).await;
+    let here = Here::open_behind(Settings::default(), |inner| Arc::new(proving(inner, shown.clone()))).await;
     let mut x = origin("x");
     here.server.expect_certificate(&x.cluster, CertificateNames::of(&x.cluster, None, None), true);
     let own = certificate("tidewire://cluster/x");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use tidewire_applier::{Applier, ApplierMetrics, Server, ServerConfig, Settings};
-use tidewire_core::clock::{CeilingStore, HybridClock, WallClock};
+use tidewire_core::clock::{CeilingStore, HybridClock};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::MetaError;
 use tidewire_core::id::{BootId, Hlc};
@@ -16,6 +16,7 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::sink::RetrySignal;
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tidewire_core::transport::wire::{Frame, frame::Body};
 use tidewire_core::transport::{DialTarget, MemNetwork, Transport};
 use tidewire_core::tree::{Consistency, MergeMode, Tree, TreeConfig, TreeMetrics};
@@ -40,14 +41,6 @@ impl CeilingStore for Ceiling {
     }
 }
 
-struct Noon;
-
-impl WallClock for Noon {
-    fn now_millis(&self) -> u64 {
-        60_000
-    }
-}
-
 /// One run of the cluster `here` over a disk that outlives it.
 struct Run {
     tasks: Tasks,
@@ -60,7 +53,9 @@ impl Run {
         let tasks = Tasks::new(Threads::Inline);
         let (metrics, random) = (Metrics::default(), Random::from_seed(boot));
         let ceiling = Arc::new(Ceiling::default());
-        let clock = HybridClock::open(Arc::new(Noon), ceiling, Duration::from_secs(30)).await.unwrap();
+        let clock = HybridClock::open(Arc::new(TestClock::stopped(60_000)), ceiling, Duration::from_secs(30))
+            .await
+            .unwrap();
         let (dir, files) = (PathBuf::from("/trees/orders"), Arc::new(disk.clone()));
         let log = FileSource::new(files, &dir, Limits::tiny(), tasks.clone());
         let tree = Tree::open(TreeConfig {

@@ -7,43 +7,16 @@ use async_trait::async_trait;
 use tidewire_applier::Settings;
 use tidewire_core::error::LinkError;
 use tidewire_core::transport::wire::Frame;
-use tidewire_core::transport::{DialTarget, Link, LinkSender, Listener, Transport};
+use tidewire_core::transport::{Link, LinkSender, TappedTransport};
 use tokio::sync::Mutex;
 
 use crate::rig::{Here, origin, settle};
 
-/// A transport, listener or sender. The links that it accepts send nothing while the test holds the lock.
-struct Gated<T>(T, Arc<Mutex<()>>);
+/// A sender that sends nothing while the test holds the lock.
+struct Gated(Box<dyn LinkSender>, Arc<Mutex<()>>);
 
 #[async_trait]
-impl Transport for Gated<Arc<dyn Transport>> {
-    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        self.0.dial(target).await
-    }
-
-    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        Ok(Box::new(Gated(self.0.listen().await?, self.1.clone())))
-    }
-}
-
-#[async_trait]
-impl Listener for Gated<Box<dyn Listener>> {
-    async fn accept(&mut self) -> Result<Link, LinkError> {
-        let link = self.0.accept().await?;
-        Ok(Link { sender: Box::new(Gated(link.sender, self.1.clone())), ..link })
-    }
-
-    fn address(&self) -> String {
-        self.0.address()
-    }
-
-    async fn close(&mut self) {
-        self.0.close().await;
-    }
-}
-
-#[async_trait]
-impl LinkSender for Gated<Box<dyn LinkSender>> {
+impl LinkSender for Gated {
     async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
         drop(self.1.lock().await);
         self.0.send(frame).await
@@ -57,7 +30,12 @@ impl LinkSender for Gated<Box<dyn LinkSender>> {
 #[tokio::test(start_paused = true)]
 async fn a_page_that_is_applied_while_the_session_sends_is_acknowledged_at_once() {
     let gate = Arc::new(Mutex::new(()));
-    let here = Here::open_behind(Settings::default(), |inner| Arc::new(Gated(inner, gate.clone()))).await;
+    let here = Here::open_behind(Settings::default(), |inner| {
+        let gate = gate.clone();
+        let gated = move |link: Link| Link { sender: Box::new(Gated(link.sender, gate.clone())), ..link };
+        Arc::new(TappedTransport::new(inner).on_accept(gated))
+    })
+    .await;
     let mut x = origin("x");
     x.commit(&[&["a", "b"]]);
     let mut caller = here.call(&x).await;

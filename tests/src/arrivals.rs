@@ -11,9 +11,7 @@ use tidewire_cluster::plugin::async_trait;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, PartitionId};
 use tidewire_core::transport::wire::{Frame, Welcome, frame::Body};
-use tidewire_core::transport::{
-    DialTarget, Link, LinkReceiver, LinkSender, Listener, MemTransport, Transport,
-};
+use tidewire_core::transport::{Link, LinkReceiver, LinkSender, MemTransport, TappedTransport, Transport};
 use tokio::time::Instant;
 
 use crate::site::TREE;
@@ -45,7 +43,27 @@ pub(crate) struct Arrivals {
 impl Arrivals {
     /// Returns a transport that behaves like `inner` and records its incoming pages here.
     pub(crate) fn tap(&self, inner: MemTransport, cuts: CutTrees, is_unchecked: bool) -> impl Transport {
-        Tapped { inner, arrivals: self.clone(), cuts, is_unchecked }
+        let arrivals = self.clone();
+        TappedTransport::new(Arc::new(inner)).on_accept(move |link| {
+            let (hello, has_ended) = (Caller::default(), Arc::<AtomicBool>::default());
+            let sender = TappedSender {
+                inner: link.sender,
+                arrivals: arrivals.clone(),
+                hello: hello.clone(),
+                has_ended: has_ended.clone(),
+                is_unchecked,
+            };
+            let receiver = TappedReceiver {
+                inner: link.receiver,
+                arrivals: arrivals.clone(),
+                cuts: cuts.clone(),
+                hello,
+                has_ended,
+                is_broken: false,
+                is_unchecked,
+            };
+            Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link }
+        })
     }
 
     pub(crate) fn by_peer(&self) -> BTreeMap<String, PageEnds> {
@@ -120,61 +138,6 @@ impl Arrivals {
                 *self.drops.lock().entry(peer.clone()).or_default() += 1;
             }
         }
-    }
-}
-
-/// A transport or a listener whose accepted links are recorded.
-struct Tapped<T> {
-    inner: T,
-    arrivals: Arrivals,
-    cuts: CutTrees,
-    /// Whether the checksums of its links are removed.
-    is_unchecked: bool,
-}
-
-#[async_trait]
-impl Transport for Tapped<MemTransport> {
-    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        self.inner.dial(target).await
-    }
-
-    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        let inner = self.inner.listen().await?;
-        let (arrivals, cuts) = (self.arrivals.clone(), self.cuts.clone());
-        Ok(Box::new(Tapped { inner, arrivals, cuts, is_unchecked: self.is_unchecked }))
-    }
-}
-
-#[async_trait]
-impl Listener for Tapped<Box<dyn Listener>> {
-    async fn accept(&mut self) -> Result<Link, LinkError> {
-        let link = self.inner.accept().await?;
-        let (hello, has_ended) = (Caller::default(), Arc::<AtomicBool>::default());
-        let sender = TappedSender {
-            inner: link.sender,
-            arrivals: self.arrivals.clone(),
-            hello: hello.clone(),
-            has_ended: has_ended.clone(),
-            is_unchecked: self.is_unchecked,
-        };
-        let receiver = TappedReceiver {
-            inner: link.receiver,
-            arrivals: self.arrivals.clone(),
-            cuts: self.cuts.clone(),
-            hello,
-            has_ended,
-            is_broken: false,
-            is_unchecked: self.is_unchecked,
-        };
-        Ok(Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link })
-    }
-
-    fn address(&self) -> String {
-        self.inner.address()
-    }
-
-    async fn close(&mut self) {
-        self.inner.close().await;
     }
 }
 

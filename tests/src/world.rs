@@ -8,6 +8,7 @@ use tidewire_cluster::Peer;
 use tidewire_cluster::config::Table;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
+use tidewire_core::testing::eventually;
 use tidewire_core::transport::MemNetwork;
 use tokio::time::Instant;
 
@@ -369,6 +370,18 @@ impl World {
             }
         }
         text
+    }
+
+    /// Waits until `holds` returns true. After `patience`, it fails with `what`, the seed and the state of the sites.
+    pub async fn eventually(
+        &self,
+        patience: Duration,
+        interval: Duration,
+        what: &str,
+        holds: impl FnMut() -> bool,
+    ) {
+        let describe = || format!("seed {}: {what}; {}", self.seed, self.account());
+        eventually(patience, interval, holds, describe).await;
     }
 
     /// What every site says about itself, for a failing test.

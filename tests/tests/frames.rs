@@ -19,7 +19,9 @@ use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::transport::wire::{Frame, frame::Body};
-use tidewire_core::transport::{DialTarget, Link, LinkReceiver, LinkSender, Listener, MemNetwork, Transport};
+use tidewire_core::transport::{
+    DialTarget, Link, LinkReceiver, LinkSender, MemNetwork, TappedTransport, Transport,
+};
 use tidewire_tests::{SimClock, remove_checksum, virtual_time};
 use tokio::time::Instant;
 
@@ -29,26 +31,16 @@ const SECOND: Duration = Duration::from_secs(1);
 type Frames = Arc<Mutex<Vec<(bool, Vec<u8>)>>>;
 
 /// Notes what passes on the links that are dialled.
-struct Recorder {
-    inner: Box<dyn Transport>,
-    frames: Frames,
+fn recorder(inner: impl Transport, frames: Frames) -> TappedTransport {
+    TappedTransport::new(Arc::new(inner)).on_dial(move |link| Link {
+        sender: Box::new(Sending(link.sender, frames.clone())),
+        receiver: Box::new(Receiving(link.receiver, frames.clone())),
+        ..link
+    })
 }
 
 struct Sending(Box<dyn LinkSender>, Frames);
 struct Receiving(Box<dyn LinkReceiver>, Frames);
-
-#[async_trait]
-impl Transport for Recorder {
-    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        let Link { sender, receiver, remote } = self.inner.dial(target).await?;
-        let sender = Box::new(Sending(sender, self.frames.clone()));
-        Ok(Link { sender, receiver: Box::new(Receiving(receiver, self.frames.clone())), remote })
-    }
-
-    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        self.inner.listen().await
-    }
-}
 
 #[async_trait]
 impl LinkSender for Sending {
@@ -111,7 +103,7 @@ async fn record() -> Vec<(bool, Vec<u8>)> {
     let (network, frames) = (MemNetwork::new(&Random::from_seed(5)), Frames::default());
     let endpoint = |name: &str| network.endpoint(&ClusterId::new(name).expect("a name"));
     let b = cluster("b", endpoint("b")).await;
-    let a = cluster("a", Recorder { inner: Box::new(endpoint("a")), frames: frames.clone() }).await;
+    let a = cluster("a", recorder(endpoint("a"), frames.clone())).await;
     let (from, to) = (a.tree("t").await.expect("open"), b.tree("t").await.expect("open"));
     a.add_peer(Peer::new("b", "mem://b")).await.expect("a peer");
     tokio::time::sleep(SECOND).await;

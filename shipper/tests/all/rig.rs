@@ -1,11 +1,10 @@
 //! The test fixture: a log, a shipper with its pump, an in-memory network and a manual clock.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use tidewire_core::clock::WallClock;
 use tidewire_core::error::LinkError;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{BootId, ClusterId, Incarnation, TreeName};
@@ -13,8 +12,9 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::sink::{MemFeed, RetrySignal};
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tidewire_core::transport::wire::Frame;
-use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, MemNetwork, Transport};
+use tidewire_core::transport::{DialTarget, Link, LinkReceiver, MemNetwork, TappedTransport};
 use tidewire_core::tree::{Consistency, MergeMode, TreeIdentity};
 use tidewire_shipper::{Forward, Settings, ShipperConfig, ShipperHandle, ShipperMetrics, spawn};
 
@@ -37,19 +37,10 @@ pub(crate) fn me() -> TreeIdentity {
     }
 }
 
-#[derive(Default)]
-pub(crate) struct Hand(pub(crate) AtomicU64);
-
-impl WallClock for Hand {
-    fn now_millis(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
-}
-
 pub(crate) struct Rig {
     pub(crate) log: MemFeed,
     pub(crate) network: MemNetwork,
-    pub(crate) wall: Arc<Hand>,
+    pub(crate) wall: Arc<TestClock>,
     pub(crate) metrics: Metrics,
     pub(crate) tasks: Tasks,
     pub(crate) durable: Arc<Mutex<Vec<Cursor>>>,
@@ -59,23 +50,8 @@ pub(crate) struct Rig {
     pub(crate) outdated: Arc<AtomicBool>,
 }
 
-/// A transport whose links grow old on request.
-struct Aging(Arc<dyn Transport>, Arc<AtomicBool>);
-
+/// The receiver of a link that grows old on request.
 struct AgingReceiver(Box<dyn LinkReceiver>, Arc<AtomicBool>);
-
-#[async_trait]
-impl Transport for Aging {
-    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        let link = self.0.dial(target).await?;
-        let receiver = Box::new(AgingReceiver(link.receiver, self.1.clone()));
-        Ok(Link { sender: Box::new(LimitedSender(link.sender)), receiver, ..link })
-    }
-
-    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        self.0.listen().await
-    }
-}
 
 #[async_trait]
 impl LinkReceiver for AgingReceiver {
@@ -94,7 +70,7 @@ impl Rig {
         Self {
             log: MemFeed::new(me()),
             network: MemNetwork::new(&Random::from_seed(11)),
-            wall: Arc::default(),
+            wall: Arc::new(TestClock::stopped(0)),
             families: ShipperMetrics::new(&metrics),
             metrics,
             tasks: Tasks::new(Threads::Inline),
@@ -109,13 +85,19 @@ impl Rig {
     }
 
     pub(crate) fn ship_with(&self, settings: Settings) -> ShipperHandle {
+        let outdated = self.outdated.clone();
+        let transport =
+            TappedTransport::new(Arc::new(self.network.endpoint(&id("a")))).on_dial(move |link| {
+                let receiver = Box::new(AgingReceiver(link.receiver, outdated.clone()));
+                Link { sender: Box::new(LimitedSender(link.sender)), receiver, ..link }
+            });
         let config = ShipperConfig {
             peer: DialTarget { peer: id("b"), url: "mem://b".into() },
             forward: Forward::Never,
             hold: Arc::new(|_| {}),
             boot: BootId::new(3),
             known_clusters: Arc::new(|| vec![id("c"), id("b")]),
-            transport: Arc::new(Aging(Arc::new(self.network.endpoint(&id("a"))), self.outdated.clone())),
+            transport: Arc::new(transport),
             settings,
             wall: self.wall.clone(),
             metrics: self.families.clone(),

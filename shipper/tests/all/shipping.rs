@@ -335,11 +335,11 @@ async fn f51_lag_counts_entries_bytes_and_seconds_and_every_series_is_there_from
         assert!(text.contains(&line), "{line} in {text}");
     }
     // Records of the log in memory carry the clock of its second 1.
-    rig.wall.0.store(61_000, Ordering::Relaxed);
+    rig.wall.set(61_000);
     rig.put(5);
     let lag = shipper.status().lag;
     assert_eq!((lag.entries, lag.seconds), (5, 0), "before the first session, since it was seen");
-    rig.wall.0.store(63_000, Ordering::Relaxed);
+    rig.wall.set(63_000);
     assert_eq!(shipper.status().lag.seconds, 2);
     let mut conn = peer.accept(PLENTY).await;
     conn.until_records(5).await;

@@ -13,8 +13,9 @@ use std::time::Duration;
 use tidewire_cluster::retirement::{RetireOptions, RetirementState, RetirementSummary};
 use tidewire_cluster::{Cluster, ErrorKind, TreeHome};
 use tidewire_core::limits::Limits;
+use tidewire_core::testing::eventually;
 use tidewire_tests::{Site, World};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];
@@ -29,11 +30,7 @@ fn account(world: &World) -> String {
 }
 
 async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + 120 * SECOND;
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out until {what}; {}", account(world));
-        sleep(SECOND / 100).await;
-    }
+    eventually(120 * SECOND, SECOND / 100, holds, || format!("{what}; {}", account(world))).await;
 }
 
 /// Returns whether `home` accepts writes, and all other running sites name it.

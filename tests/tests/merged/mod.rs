@@ -23,7 +23,7 @@ use std::time::Duration;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_tests::{World, forgetful};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use edits::{Edit, text};
 
@@ -80,16 +80,7 @@ async fn demand_everywhere(world: &mut World, key: &str, expected: Option<&str>)
 }
 
 async fn wait_until(world: &World, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(
-            Instant::now() < deadline,
-            "seed {}: timed out until {what}: {}",
-            world.seed,
-            world.account()
-        );
-        sleep(SECOND / 4).await;
-    }
+    world.eventually(PATIENCE, SECOND / 4, what, holds).await;
 }
 
 /// Reseeds a site, and waits until it has imported the seed.

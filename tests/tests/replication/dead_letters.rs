@@ -20,12 +20,7 @@ fn world(seed: u64) -> World {
 }
 
 async fn until(what: &str, world: &World, mut holds: impl FnMut(&World) -> bool) {
-    let mut tries = 0;
-    while !holds(world) {
-        tries += 1;
-        assert!(tries < 1_200, "{what}: {}", world.account());
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+    world.eventually(Duration::from_secs(240), Duration::from_millis(200), what, || holds(world)).await;
 }
 
 fn has(world: &World, at: usize, key: &str) -> bool {

@@ -15,12 +15,7 @@ const LARGE: usize = 4 * 1024;
 const SECOND: Duration = Duration::from_secs(1);
 
 async fn until(what: &str, world: &World, mut holds: impl FnMut(&World) -> bool) {
-    let mut tries = 0;
-    while !holds(world) {
-        tries += 1;
-        assert!(tries < 1_200, "seed {}: {what}: {}", world.seed, world.account());
-        tokio::time::sleep(SECOND / 5).await;
-    }
+    world.eventually(240 * SECOND, SECOND / 5, what, || holds(world)).await;
 }
 
 fn has(world: &World, at: usize, key: &str) -> bool {

@@ -7,7 +7,7 @@ use tidewire_cluster::status::{Direction, HealthState, Lag, problem_kinds};
 use tidewire_core::limits::Limits;
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemFilter, ProblemQueries, Workload, World, seeds, virtual_time};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 const A: usize = 0;
@@ -49,16 +49,7 @@ pub(super) fn reseeds(world: &World, at: usize) -> u64 {
 }
 
 pub(super) async fn within(world: &World, seconds: u32, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + seconds * SECOND;
-    while !holds() {
-        assert!(
-            Instant::now() < deadline,
-            "seed {}: not within {seconds} s: {what}: {}",
-            world.seed,
-            world.account()
-        );
-        sleep(SECOND / 20).await;
-    }
+    world.eventually(seconds * SECOND, SECOND / 20, what, holds).await;
 }
 
 fn cut(world: &World, one: usize, other: usize) {

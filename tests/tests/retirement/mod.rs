@@ -20,8 +20,9 @@ use tidewire_cluster::retirement::{RetireOptions, RetirementReport, RetirementSt
 use tidewire_cluster::status::HealthState;
 use tidewire_cluster::{Cluster, ErrorKind};
 use tidewire_core::limits::Limits;
+use tidewire_core::testing::eventually;
 use tidewire_tests::World;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -61,11 +62,7 @@ fn account(world: &World) -> String {
 }
 
 async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + 90 * SECOND;
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out until {what}; {}", account(world));
-        sleep(SECOND / 4).await;
-    }
+    eventually(90 * SECOND, SECOND / 4, holds, || format!("{what}; {}", account(world))).await;
 }
 
 /// Starts a mesh whose links do not forward, and lets the sites meet.

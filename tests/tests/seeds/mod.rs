@@ -12,7 +12,7 @@ mod whole_batches;
 use std::time::Duration;
 
 use tidewire_tests::World;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
 const SENDER: usize = 0;
@@ -98,14 +98,5 @@ fn noise(world: &World, length: usize) -> Vec<u8> {
 }
 
 async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + 300 * SECOND;
-    while !holds() {
-        assert!(
-            Instant::now() < deadline,
-            "seed {}: timed out until {what}; {}",
-            world.seed,
-            world.account()
-        );
-        sleep(Duration::from_millis(10)).await;
-    }
+    world.eventually(300 * SECOND, Duration::from_millis(10), what, holds).await;
 }

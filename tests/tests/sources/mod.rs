@@ -14,6 +14,7 @@ use tidewire_cluster::plugin::{
 use tidewire_cluster::status::SourceStatus;
 use tidewire_cluster::{Bytes, Cluster, ClusterId, Limits, Tree};
 use tidewire_core::feed::FeedSource;
+use tidewire_core::testing::eventually;
 use tidewire_tests::World;
 use tokio::time::{Instant, sleep};
 
@@ -167,9 +168,5 @@ fn account(world: &World) -> String {
 }
 
 async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + 120 * SECOND;
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out until {what}; {}", account(world));
-        sleep(SECOND / 10).await;
-    }
+    eventually(120 * SECOND, SECOND / 10, holds, || format!("{what}; {}", account(world))).await;
 }

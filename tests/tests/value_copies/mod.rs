@@ -17,7 +17,6 @@ use tidewire_core::disk::{Disk, MemDisk, OpenMode, read_whole};
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_tests::World;
-use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -100,9 +99,5 @@ pub(crate) fn flip(disk: &MemDisk, dir: &str, number: u64) -> PathBuf {
 }
 
 async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out until {what}: {}", world.account());
-        sleep(SECOND / 50).await;
-    }
+    world.eventually(PATIENCE, SECOND / 50, what, holds).await;
 }

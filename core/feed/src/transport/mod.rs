@@ -38,6 +38,8 @@ mod seam;
 mod stream;
 #[cfg(any(test, feature = "test-util"))]
 mod suite;
+#[cfg(any(test, feature = "test-util"))]
+mod tapped;
 pub mod wire;
 
 pub use crate::limits::extend_timeout;
@@ -60,3 +62,6 @@ pub use seam::{DialTarget, Listener, Transport};
 pub use stream::StreamLinks;
 #[cfg(any(test, feature = "test-util"))]
 pub use suite::TransportSuite;
+#[cfg(any(test, feature = "test-util"))]
+#[doc(hidden)]
+pub use tapped::TappedTransport;

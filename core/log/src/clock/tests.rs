@@ -3,15 +3,7 @@
 use parking_lot::Mutex;
 
 use super::*;
-
-#[derive(Default)]
-struct Hand(AtomicU64);
-
-impl WallClock for Hand {
-    fn now_millis(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
-}
+use crate::testing::TestClock;
 
 #[derive(Default)]
 struct Kept(Mutex<(Hlc, u32)>);
@@ -29,18 +21,18 @@ impl CeilingStore for Kept {
     }
 }
 
-async fn open(wall: &Arc<Hand>, kept: &Arc<Kept>) -> HybridClock {
+async fn open(wall: &Arc<TestClock>, kept: &Arc<Kept>) -> HybridClock {
     HybridClock::open(wall.clone(), kept.clone(), Duration::from_secs(30)).await.expect("opens")
 }
 
 #[tokio::test]
 async fn f03_after_a_restart_with_the_wall_set_back_nothing_is_given_out_twice() {
-    let (wall, kept) = (Arc::new(Hand::default()), Arc::new(Kept::default()));
-    wall.0.store(1_000_000, Ordering::Relaxed);
+    let (wall, kept) = (Arc::new(TestClock::stopped(0)), Arc::new(Kept::default()));
+    wall.set(1_000_000);
     let clock = open(&wall, &kept).await;
     clock.ready().await.expect("ceiling");
     let before = (0..100).map(|_| clock.tick().expect("tick")).max().expect("some");
-    wall.0.store(10, Ordering::Relaxed);
+    wall.set(10);
     let clock = open(&wall, &kept).await;
     clock.ready().await.expect("ceiling");
     assert!(clock.tick().expect("tick") > before);
@@ -48,8 +40,8 @@ async fn f03_after_a_restart_with_the_wall_set_back_nothing_is_given_out_twice()
 
 #[tokio::test]
 async fn f56_a_thousand_kills_leave_the_clock_less_than_five_seconds_ahead() {
-    let (wall, kept) = (Arc::new(Hand::default()), Arc::new(Kept::default()));
-    wall.0.store(1_000_000, Ordering::Relaxed);
+    let (wall, kept) = (Arc::new(TestClock::stopped(0)), Arc::new(Kept::default()));
+    wall.set(1_000_000);
     for _ in 0..1_000 {
         let clock = open(&wall, &kept).await;
         for _ in 0..3 {
@@ -63,11 +55,11 @@ async fn f56_a_thousand_kills_leave_the_clock_less_than_five_seconds_ahead() {
 
 #[tokio::test]
 async fn an_idle_clock_stores_nothing_and_a_busy_one_once_a_second() {
-    let (wall, kept) = (Arc::new(Hand::default()), Arc::new(Kept::default()));
-    wall.0.store(1_000_000, Ordering::Relaxed);
+    let (wall, kept) = (Arc::new(TestClock::stopped(0)), Arc::new(Kept::default()));
+    wall.set(1_000_000);
     let clock = open(&wall, &kept).await;
     for _ in 0..10_000 {
-        wall.0.fetch_add(1, Ordering::Relaxed);
+        wall.set(wall.now_millis() + 1);
         clock.ready().await.expect("ceiling");
         let hlc = clock.tick().expect("tick");
         assert_eq!(hlc.millis(), wall.now_millis(), "a clock in use follows the wall");
@@ -78,24 +70,24 @@ async fn an_idle_clock_stores_nothing_and_a_busy_one_once_a_second() {
 
 #[tokio::test]
 async fn no_reading_above_the_ceiling_is_given_out() {
-    let (wall, kept) = (Arc::new(Hand::default()), Arc::new(Kept::default()));
-    wall.0.store(1_000, Ordering::Relaxed);
+    let (wall, kept) = (Arc::new(TestClock::stopped(0)), Arc::new(Kept::default()));
+    wall.set(1_000);
     let clock = open(&wall, &kept).await;
     assert!(clock.tick().is_err(), "nothing is stored yet");
     clock.ready().await.expect("ceiling");
-    wall.0.store(100_000, Ordering::Relaxed);
+    wall.set(100_000);
     let late = clock.tick().expect("falls back to counting below the ceiling");
     assert!(late <= clock.ceiling());
 }
 
 #[tokio::test]
 async fn a_wall_clock_read_before_others_ticked_gives_a_later_reading_all_the_same() {
-    let (wall, kept) = (Arc::new(Hand::default()), Arc::new(Kept::default()));
-    wall.0.store(1_000, Ordering::Relaxed);
+    let (wall, kept) = (Arc::new(TestClock::stopped(0)), Arc::new(Kept::default()));
+    wall.set(1_000);
     let clock = open(&wall, &kept).await;
     let early = clock.ready().await.expect("ceiling");
     assert_eq!(early, 1_000);
-    wall.0.store(1_007, Ordering::Relaxed);
+    wall.set(1_007);
     let other = clock.tick().expect("tick");
     let late = clock.tick_at(early).expect("tick");
     assert!(late > other, "{late:?} after {other:?}");
@@ -103,8 +95,8 @@ async fn a_wall_clock_read_before_others_ticked_gives_a_later_reading_all_the_sa
 
 #[tokio::test]
 async fn a_clean_stop_costs_no_lead() {
-    let (wall, kept) = (Arc::new(Hand::default()), Arc::new(Kept::default()));
-    wall.0.store(1_000, Ordering::Relaxed);
+    let (wall, kept) = (Arc::new(TestClock::stopped(0)), Arc::new(Kept::default()));
+    wall.set(1_000);
     let clock = open(&wall, &kept).await;
     clock.ready().await.expect("ceiling");
     let last = clock.tick().expect("tick");

@@ -1,10 +1,16 @@
-//! Utilities for randomized tests and simulation in this and other crates: seeds and run time, byte mutation, and
-//! decoders to fuzz.
+//! Utilities for randomized tests and simulation in this and other crates: seeds and run time, byte mutation,
+//! decoders to fuzz, a clock, and waiting for a condition.
 
+mod clock;
 mod decoder;
 mod mutation;
 mod seeds;
+mod waiting;
 
+#[doc(hidden)]
+pub use clock::TestClock;
 pub use decoder::Decoder;
 pub use mutation::mutate;
 pub use seeds::Seeds;
+#[doc(hidden)]
+pub use waiting::eventually;

@@ -16,6 +16,7 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::record::{Interest, Kind, MergeMode, Mutation};
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tidewire_core::tree::{
     ChangeView, Consistency, LogView, SourceKeys, SourceWrite, Tree, TreeConfig, TreeMetrics,
 };
@@ -29,22 +30,13 @@ use crate::{Source, SourceHandle, SourceHost, SourceReport, SourceSettings, Sour
 const DEADLINE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(5);
 
-/// A wall clock that follows Tokio's, so that it also works with paused time.
-struct RuntimeClock(u64, Instant);
-
-impl WallClock for RuntimeClock {
-    fn now_millis(&self) -> u64 {
-        self.0 + u64::try_from(self.1.elapsed().as_millis()).unwrap_or_default()
-    }
-}
-
 /// What a site keeps across a crash.
 struct RigSite {
     name: &'static str,
     limits: Limits,
     disk: MemDisk,
     meta: MemMeta,
-    wall: Arc<RuntimeClock>,
+    wall: Arc<TestClock>,
     random: Random,
 }
 
@@ -130,7 +122,7 @@ impl SourceRig {
     }
 
     pub(crate) async fn open(name: &'static str, limits: Limits, seed: u64) -> Self {
-        let wall = Arc::new(RuntimeClock(SystemClock.now_millis(), Instant::now()));
+        let wall = Arc::new(TestClock::running(SystemClock.now_millis()));
         let (disk, meta, random) = (MemDisk::new(), MemMeta::new(), Random::from_seed(seed));
         let site = RigSite { name, limits, disk, meta, wall, random };
         let (tasks, host) = site.open().await;

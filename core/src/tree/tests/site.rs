@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 
-use crate::clock::{CeilingStore, HybridClock, WallClock};
+use crate::clock::{CeilingStore, HybridClock};
 use crate::dead_letters::TreeLetters;
 use crate::disk::Disk;
 use crate::error::MetaError;
@@ -18,6 +18,7 @@ use crate::metrics::Metrics;
 use crate::random::Random;
 use crate::record::{Interest, MergeMode};
 use crate::tasks::{Tasks, Threads};
+use crate::testing::TestClock;
 use crate::tree::{Consistency, ReplayMonitor, Tree, TreeConfig, TreeMetrics};
 use crate::wal::file::FileSource;
 use crate::wal::{CommitRunner, FaultySource, LogSource, MemSource, WalFaults, WalMetrics};
@@ -34,14 +35,6 @@ impl CeilingStore for Ceiling {
     async fn store(&self, ceiling: Hlc) -> Result<(), MetaError> {
         *self.0.lock() = ceiling;
         Ok(())
-    }
-}
-
-struct Virtual(tokio::time::Instant);
-
-impl WallClock for Virtual {
-    fn now_millis(&self) -> u64 {
-        1_000_000 + u64::try_from(self.0.elapsed().as_millis()).expect("short tests")
     }
 }
 
@@ -88,7 +81,7 @@ impl Site {
     ) -> Result<Tree, crate::error::Error> {
         self.tasks.abort_and_join().await;
         self.tasks = Tasks::new(self.threads);
-        let wall = Arc::new(Virtual(tokio::time::Instant::now()));
+        let wall = Arc::new(TestClock::running(1_000_000));
         let clock = HybridClock::open(wall, Arc::new(self.ceiling.clone()), Duration::from_secs(30)).await?;
         let metrics = Metrics::default();
         let name = TreeName::new("t").expect("name");

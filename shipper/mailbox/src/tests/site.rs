@@ -20,12 +20,13 @@ use tidewire_core::reports::{PeerRole, ReportPolicy};
 use tidewire_core::sink::RetrySignal;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tidewire_core::transport::DialTarget;
 use tidewire_core::tree::{Batch, Consistency, LogView, MergeMode, Tree, TreeConfig, TreeMetrics};
 use tidewire_core::wal::file::FileSource;
 use tidewire_core::wal::{CommitRunner, WalMetrics};
 use tidewire_shipper::{Forward, ShipperConfig, ShipperMetrics};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::{
     Channel, LinkInlet, Mailbox, MailboxPeer, MailboxReceiver, MailboxSender, MailboxSettings, MemMailbox,
@@ -50,15 +51,6 @@ pub(super) fn bundles(mailbox: &MemMailbox) -> Vec<MessageId> {
 
 pub(super) async fn pass(seconds: u64) {
     sleep(Duration::from_secs(seconds)).await;
-}
-
-/// A wall clock that follows tokio's paused time.
-struct PausedClock(Instant, u64);
-
-impl WallClock for PausedClock {
-    fn now_millis(&self) -> u64 {
-        self.1 + self.0.elapsed().as_millis() as u64
-    }
 }
 
 #[derive(Clone)]
@@ -86,7 +78,7 @@ pub(super) struct Site {
 }
 
 pub(super) fn sites<const N: usize>(names: [&str; N], seed: u64) -> [Site; N] {
-    let (wall, random) = (Arc::new(PausedClock(Instant::now(), 1_800_000_000_000)), Random::from_seed(seed));
+    let (wall, random) = (Arc::new(TestClock::running(1_800_000_000_000)), Random::from_seed(seed));
     names.map(|site| Site {
         name: name(site),
         wall: wall.clone(),
@@ -135,10 +127,8 @@ impl Site {
 
     /// Sets the clock of the next runs forward or back.
     pub(super) fn shift_clock(&mut self, seconds: i64) {
-        self.wall = Arc::new(PausedClock(
-            Instant::now(),
-            self.wall.now_millis().saturating_add_signed(seconds * 1_000),
-        ));
+        self.wall =
+            Arc::new(TestClock::running(self.wall.now_millis().saturating_add_signed(seconds * 1_000)));
     }
 
     pub(super) fn backup(&self) -> (MemDisk, MemMeta) {

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use tidewire_cluster::Batch;
 use tidewire_cluster::status::{HealthState, problem_kinds};
+use tidewire_core::testing::eventually;
 use tidewire_tests::{ProblemQueries, World};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -65,9 +66,5 @@ fn account(world: &World) -> String {
 }
 
 async fn until(world: &World, what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + 120 * SECOND;
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out until {what}; {}", account(world));
-        sleep(SECOND / 10).await;
-    }
+    eventually(120 * SECOND, SECOND / 10, holds, || format!("{what}; {}", account(world))).await;
 }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::LinkError;
 use tidewire_core::random::Random;
 use tidewire_core::transport::wire::{Frame, frame::Body};
-use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, Transport};
+use tidewire_core::transport::{Link, LinkReceiver, TappedTransport, Transport};
 
 /// The number of kinds of frames in the protocol.
 const KINDS: usize = 17;
@@ -87,7 +87,9 @@ impl Damage {
 
     /// Returns a transport that damages the frames that it receives.
     pub(super) fn wrap(&self, inner: Arc<dyn Transport>) -> Arc<dyn Transport> {
-        Arc::new(Damaging { inner, damage: self.clone() })
+        let damage = self.clone();
+        let tap = move |link| damage.link(link);
+        Arc::new(TappedTransport::new(inner).on_dial(tap.clone()).on_accept(tap))
     }
 
     fn link(&self, link: Link) -> Link {
@@ -158,37 +160,6 @@ fn kind_of(body: &Body) -> &'static str {
         Body::AppendRequest(_) => "append request",
         Body::AppendAnswer(_) => "append answer",
         Body::Reports(_) => "reports",
-    }
-}
-
-struct Damaging<T> {
-    inner: T,
-    damage: Damage,
-}
-
-#[async_trait]
-impl Transport for Damaging<Arc<dyn Transport>> {
-    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
-        Ok(self.damage.link(self.inner.dial(target).await?))
-    }
-
-    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        Ok(Box::new(Damaging { inner: self.inner.listen().await?, damage: self.damage.clone() }))
-    }
-}
-
-#[async_trait]
-impl Listener for Damaging<Box<dyn Listener>> {
-    async fn accept(&mut self) -> Result<Link, LinkError> {
-        Ok(self.damage.link(self.inner.accept().await?))
-    }
-
-    fn address(&self) -> String {
-        self.inner.address()
-    }
-
-    async fn close(&mut self) {
-        self.inner.close().await;
     }
 }
 

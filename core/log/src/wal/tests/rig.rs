@@ -10,7 +10,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 
-use crate::clock::{CeilingStore, HybridClock, WallClock};
+use crate::clock::{CeilingStore, HybridClock};
 use crate::error::{Error, MetaError};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, TreeName};
 use crate::limits::Limits;
@@ -18,6 +18,7 @@ use crate::metrics::Metrics;
 use crate::random::Random;
 use crate::record::{Group, Mutation, RecordView};
 use crate::tasks::{Tasks, Threads};
+use crate::testing::TestClock;
 use crate::wal::{
     CommitRunner, Decider, DurableGroups, FaultyStorage, JobProgress, LogState, Lookup, MemStorage,
     OpenRound, WalFaults, WalMetrics, WalStorage, Writer, WriterConfig, WriterStart,
@@ -65,12 +66,6 @@ impl Decider for ClosureDecider {
 
 struct Fixed;
 
-impl WallClock for Fixed {
-    fn now_millis(&self) -> u64 {
-        1_000
-    }
-}
-
 #[async_trait]
 impl CeilingStore for Fixed {
     async fn load(&self) -> Result<Hlc, MetaError> {
@@ -95,7 +90,8 @@ pub(super) async fn writer_over(
     metrics: &Metrics,
 ) -> (Writer, Arc<Applied>, Arc<AtomicU64>) {
     let applied = Arc::new(Applied::default());
-    let clock = HybridClock::open(Arc::new(Fixed), Arc::new(Fixed), Duration::from_secs(30));
+    let clock =
+        HybridClock::open(Arc::new(TestClock::stopped(1_000)), Arc::new(Fixed), Duration::from_secs(30));
     let config = WriterConfig {
         tree: TreeName::new("t").expect("a name"),
         origin: cluster().tag(),

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tidewire_core::clock::{HybridClock, WallClock};
+use tidewire_core::clock::HybridClock;
 use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
 use tidewire_core::disk::{Disk, MemDisk, write_atomically};
 use tidewire_core::error::Error;
@@ -18,9 +17,9 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::record::{Interest, MergeMode};
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tidewire_core::tree::{Consistency, Tree, TreeConfig, TreeMetrics};
 use tidewire_core::wal::{CommitRunner, WalMetrics};
-use tokio::time::Instant;
 
 use crate::journaled::{Contents, Cut, Journaled, LocalDir, Metadata, Replay};
 use crate::protocol::{CheckpointRef, Descriptor, NodeInfo, Owner, Place, ProtocolConfig, Standby};
@@ -30,20 +29,6 @@ pub(super) const ROOT: &str = "/data";
 pub(super) const LEASE: Duration = Duration::from_secs(5);
 /// The time after which a log gives up a group. The journal's own deadline is later, so that tests reach this one.
 pub(super) const COMMIT_DEADLINE: Duration = Duration::from_secs(15);
-
-/// Tokio's time, with a number of milliseconds by which the steady clock is ahead.
-#[derive(Debug)]
-struct PausedClock(Instant, AtomicU64);
-
-impl WallClock for PausedClock {
-    fn now_millis(&self) -> u64 {
-        1_800_000_000_000 + u64::try_from(self.0.elapsed().as_millis()).unwrap()
-    }
-
-    fn steady_millis(&self) -> u64 {
-        self.now_millis() + self.1.load(Ordering::Relaxed)
-    }
-}
 
 /// A copy of a cut.
 #[derive(Clone, Default)]
@@ -81,7 +66,7 @@ pub(super) struct TestSite {
     pub(super) limits: Limits,
     id: ClusterId,
     checkpoints: Arc<Mutex<Vec<Checkpoint>>>,
-    wall: Arc<PausedClock>,
+    wall: Arc<TestClock>,
     random: Random,
 }
 
@@ -110,7 +95,7 @@ impl TestSite {
             },
             id: ClusterId::new(id).unwrap(),
             checkpoints: Arc::default(),
-            wall: Arc::new(PausedClock(Instant::now(), AtomicU64::new(0))),
+            wall: Arc::new(TestClock::running(1_800_000_000_000)),
             random: Random::from_seed(seed),
         };
         let place = site.place(Arc::new(site.store.clone()));
@@ -131,7 +116,7 @@ impl TestSite {
             url: "http://127.0.0.1:1".to_owned(),
             lease_ms: u64::try_from(LEASE.as_millis()).unwrap(),
         };
-        let lease_clock = Arc::new(PausedClock(self.wall.0, AtomicU64::new(0)));
+        let lease_clock = Arc::new(self.wall.fork());
         let (wall, random, deadline) = (lease_clock.clone(), self.random.fork(), COMMIT_DEADLINE * 4);
         let config = ProtocolConfig {
             node,
@@ -209,7 +194,7 @@ pub(super) struct TestNode {
     /// The entries that the takeover replayed.
     pub(super) replayed: Vec<Bytes>,
     clock: Arc<HybridClock>,
-    lease_clock: Arc<PausedClock>,
+    lease_clock: Arc<TestClock>,
     checkpoints: Arc<Mutex<Vec<Checkpoint>>>,
     id: ClusterId,
     random: Random,
@@ -290,7 +275,7 @@ impl TestNode {
     /// requests renews it.
     pub(super) fn expire_lease(&self) {
         self.faults.hold(RequestKind::Swap, "descriptor");
-        self.lease_clock.1.fetch_add(u64::try_from(LEASE.as_millis()).unwrap(), Ordering::Relaxed);
+        self.lease_clock.skip(LEASE);
     }
 
     pub(super) fn slots(&self) -> u64 {

@@ -16,10 +16,11 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::record::{Interest, MergeMode};
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tidewire_core::tree::{Consistency, Tree, TreeConfig, TreeMetrics};
 use tidewire_core::wal::file::FileSource;
 use tidewire_core::wal::{CommitRunner, LogSource, WalMetrics};
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::cutoff::Cutoff;
 use crate::node::{Node, NodeConfig, Ownership, SiteStores, TransferSummary, Tuning, export, init};
@@ -34,15 +35,6 @@ pub(super) fn path(relative: &str) -> PathBuf {
 
 pub(super) async fn sleep_seconds(seconds: u64) {
     tokio::time::sleep(Duration::from_secs(seconds)).await;
-}
-
-#[derive(Debug)]
-struct PausedClock(Instant);
-
-impl WallClock for PausedClock {
-    fn now_millis(&self) -> u64 {
-        1_800_000_000_000 + u64::try_from(self.0.elapsed().as_millis()).unwrap()
-    }
 }
 
 /// The stores `main`, `next` and `files`, and the settings of the machines that are started next.
@@ -71,7 +63,7 @@ impl TestSite {
                 disk_reserve_bytes: 10_000,
                 ..Tuning::default()
             },
-            wall: Arc::new(PausedClock(Instant::now())),
+            wall: Arc::new(TestClock::running(1_800_000_000_000)),
             random: Random::from_seed(1),
         }
     }

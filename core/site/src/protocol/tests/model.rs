@@ -18,7 +18,7 @@ use tidewire_core::testing::Seeds;
 use tokio::time::sleep;
 
 use super::model_network::{DelayedStore, Delays};
-use super::rig::{TestNode, TestSite, ms};
+use super::rig::{LEASE, TestNode, TestSite, ms};
 use crate::protocol::{CheckpointRef, Claim, EntryId, Folder, Owner, Place, ProtocolConfig, Standby};
 use crate::store::{FaultRates, Latency, Listing};
 
@@ -162,7 +162,7 @@ impl<'a> ModelNode<'a> {
                 return Ok(claim);
             }
             if self.world.ignores_leases && self.world.misbehaves(0.1) {
-                self.node.clock.skip_a_lease();
+                self.node.clock.skip(LEASE);
             }
         }
     }

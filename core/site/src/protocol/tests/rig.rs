@@ -1,16 +1,16 @@
 //! A site in memory, and nodes that each have their own clock and their own faults.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_core::clock::{HybridClock, WallClock};
+use tidewire_core::clock::HybridClock;
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tokio::time::{Instant, timeout};
 
 use crate::protocol::{
@@ -21,39 +21,10 @@ use crate::store::{FaultyStore, Latency, MemStore, NamedStore, Store, StoreFault
 pub(super) const LEASE: Duration = Duration::from_secs(5);
 pub(super) const DEADLINE: Duration = Duration::from_secs(15);
 /// A time in 2027, at which the wall clocks start.
-const START_MILLIS: u64 = 1_800_000_000_000;
+const START_MILLIS: i64 = 1_800_000_000_000;
 
 pub(super) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
-}
-
-/// A clock that follows Tokio's paused time, and whose two readings can be shifted.
-pub(super) struct TestClock {
-    origin: Instant,
-    wall_offset: AtomicI64,
-    steady_offset: AtomicU64,
-}
-
-impl TestClock {
-    pub(super) fn shift_wall(&self, millis: i64) {
-        self.wall_offset.fetch_add(millis, Ordering::Relaxed);
-    }
-
-    /// Makes a standby believe that a whole lease has passed.
-    pub(super) fn skip_a_lease(&self) {
-        self.steady_offset.fetch_add(LEASE.as_millis() as u64, Ordering::Relaxed);
-    }
-}
-
-impl WallClock for TestClock {
-    fn now_millis(&self) -> u64 {
-        let millis = START_MILLIS + self.origin.elapsed().as_millis() as u64;
-        millis.saturating_add_signed(self.wall_offset.load(Ordering::Relaxed))
-    }
-
-    fn steady_millis(&self) -> u64 {
-        self.origin.elapsed().as_millis() as u64 + self.steady_offset.load(Ordering::Relaxed)
-    }
 }
 
 /// Two stores, the first of which holds a new cluster.
@@ -88,11 +59,8 @@ impl TestSite {
     pub(super) fn node(&self, name: &str) -> TestNode {
         let faulty =
             self.stores.clone().map(|store| FaultyStore::new(Arc::new(store), self.random.next_u64()));
-        let clock = Arc::new(TestClock {
-            origin: self.origin,
-            wall_offset: AtomicI64::new(0),
-            steady_offset: AtomicU64::new(0),
-        });
+        let clock = Arc::new(TestClock::since(self.origin, 0));
+        clock.shift_wall(START_MILLIS);
         let node = NodeInfo {
             node: name.to_owned(),
             url: format!("http://{name}.test:7401"),
@@ -144,7 +112,7 @@ impl TestNode {
 
     /// Claims the cluster without waiting for the owner's lease.
     pub(super) async fn claim_early(&self) -> Claim {
-        self.claim_after(|| self.clock.skip_a_lease()).await
+        self.claim_after(|| self.clock.skip(LEASE)).await
     }
 
     async fn claim_after(&self, between_polls: impl Fn()) -> Claim {

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_core::clock::WallClock;
 use tidewire_core::disk::{Disk, MemDisk, OpenMode, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::testing::TestClock;
 use tidewire_core::transport::MemNetwork;
 use tidewire_core::wal::file::CopiedFile;
 use tidewire_site::store::{Fault, FaultyStore, MemStore, RequestKind, Store, StoreFaults};
@@ -221,19 +221,11 @@ async fn a_site_is_restored_from_a_store_and_an_empty_one_cannot_replace_its_bac
     assert_eq!(others, ["a/descriptor"]);
 }
 
-struct PausedClock(Instant);
-
-impl WallClock for PausedClock {
-    fn now_millis(&self) -> u64 {
-        1_800_000_000_000 + u64::try_from(self.0.elapsed().as_millis()).expect("a short test")
-    }
-}
-
 #[tokio::test(start_paused = true)]
 async fn the_age_of_the_last_backup_survives_a_failed_one_and_a_restart() {
     let (store, faults) = faulty(&MemStore::new(), 1);
     let (store, disk, meta) = (Arc::new(store), Arc::new(MemDisk::new()), Arc::new(MemMeta::new()));
-    let wall = Arc::new(PausedClock(Instant::now()));
+    let wall = Arc::new(TestClock::running(1_800_000_000_000));
     let open = async || {
         let endpoint = MemNetwork::new(&Random::from_seed(1)).endpoint(&ClusterId::new("a").expect("a name"));
         let builder = Cluster::builder(config(Path::new("/data"))).named_store("bucket", store.clone());

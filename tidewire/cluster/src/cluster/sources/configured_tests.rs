@@ -10,6 +10,7 @@ use tidewire_core::error::ErrorKind;
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
+use tidewire_core::testing::eventually;
 use tidewire_core::transport::MemNetwork;
 use tidewire_source::testing::MemoryUpstream;
 use tidewire_source::{Source, SourceContext, SourceError};
@@ -60,13 +61,8 @@ impl TestSite {
     }
 
     async fn wait_until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
-        for _ in 0..1_200 {
-            if holds(self) {
-                return;
-            }
-            sleep(Duration::from_millis(50)).await;
-        }
-        assert!(holds(self), "{what}: {:?}", self.cluster.status().sources);
+        let describe = || format!("{what}: {:?}", self.cluster.status().sources);
+        eventually(Duration::from_secs(60), Duration::from_millis(50), || holds(self), describe).await;
     }
 
     async fn wait_for_key(&self, key: &str) {

@@ -3,28 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_core::clock::WallClock;
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::LinkError;
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
+use tidewire_core::testing::{self, TestClock};
 use tidewire_core::transport::{DialTarget, Link, Listener, MemNetwork, MemTransport, Transport};
 use tidewire_site::store::{FaultyStore, MemStore, StoreFaults};
-use tokio::time::{Instant, sleep};
 
 use crate::config::{ClusterConfig, SiteSettings, TreeConfig};
 use crate::site::{InitOptions, SiteNode};
 use crate::{Cluster, ClusterBuilder};
-
-/// A wall clock that follows Tokio's paused time.
-struct PausedClock(Instant);
-
-impl WallClock for PausedClock {
-    fn now_millis(&self) -> u64 {
-        1_800_000_000_000 + self.0.elapsed().as_millis() as u64
-    }
-}
 
 /// Dials a peer by its id, because a configuration accepts only HTTP URLs.
 struct DialById(MemTransport);
@@ -49,7 +39,7 @@ pub(super) struct Rig {
     pub(super) second: MemStore,
     faulty: Arc<FaultyStore>,
     network: MemNetwork,
-    wall: Arc<PausedClock>,
+    wall: Arc<TestClock>,
     random: Random,
 }
 
@@ -71,7 +61,7 @@ impl Rig {
         let (first, random) = (MemStore::at("mem://first"), Random::from_seed(7));
         let faulty = Arc::new(FaultyStore::new(Arc::new(first.clone()), 7));
         let (second, network) = (MemStore::at("mem://second"), MemNetwork::new(&random));
-        let wall = Arc::new(PausedClock(Instant::now()));
+        let wall = Arc::new(TestClock::running(1_800_000_000_000));
         Self { first, faults: faulty.faults(), second, faulty, network, wall, random }
     }
 
@@ -113,14 +103,9 @@ pub(super) async fn within<T>(seconds: u64, future: impl Future<Output = T>) -> 
 }
 
 #[track_caller]
-pub(super) fn eventually(seconds: u64, mut holds: impl FnMut() -> bool) -> impl Future<Output = ()> {
-    let (caller, deadline) = (std::panic::Location::caller(), Instant::now() + Duration::from_secs(seconds));
-    async move {
-        while !holds() {
-            assert!(Instant::now() < deadline, "{caller}: not within {seconds} s");
-            sleep(Duration::from_millis(50)).await;
-        }
-    }
+pub(super) fn eventually(seconds: u64, holds: impl FnMut() -> bool) -> impl Future<Output = ()> {
+    let (caller, patience) = (std::panic::Location::caller(), Duration::from_secs(seconds));
+    testing::eventually(patience, Duration::from_millis(50), holds, move || caller.to_string())
 }
 
 pub(super) async fn put(cluster: &Cluster, key: &str) {
