@@ -151,17 +151,17 @@ fn log_lines(files: &Files, page: &str) -> Vec<String> {
     gone.map(|message| format!("{page}: nothing logs {message:?} any more")).collect()
 }
 
-/// The first text that is handed to each call of one of these functions.
-fn named_in_calls(text: &str, functions: &[&str]) -> BTreeSet<String> {
-    let calls = functions.iter().flat_map(|name| text.split(*name).skip(1));
-    calls
+/// The string literal that follows each occurrence of one of these prefixes.
+fn literals_after(text: &str, prefixes: &[&str]) -> BTreeSet<String> {
+    let rests = prefixes.iter().flat_map(|prefix| text.split(*prefix).skip(1));
+    rests
         .filter_map(|rest| Some(rest.trim_start().strip_prefix('"')?.split('"').next()?.to_owned()))
         .collect()
 }
 
 fn metrics(files: &Files) -> BTreeSet<String> {
     let sources = files.iter().filter(|(path, _)| path.ends_with(".rs") && path.contains("/src/"));
-    let names = sources.flat_map(|(_, text)| named_in_calls(text, &[".counters(", ".gauges(", ".seconds("]));
+    let names = sources.flat_map(|(_, text)| literals_after(text, &["Counter =", "Gauge =", "Histogram ="]));
     names.filter(|name| name.starts_with("tidewire_")).collect()
 }
 
@@ -222,7 +222,7 @@ mod tests {
         let files = project(&[
             (
                 "core/src/x.rs",
-                "m.counters(\n  \"tidewire_a\", \"\"); m.gauges(\"tidewire_b\")\nfn f01_f62_it_holds() {}",
+                "a: Counter = \"tidewire_a\", b: Gauge = \"tidewire_b\",\nfn f01_f62_it_holds() {}",
             ),
             (
                 "docs/reference/monitoring.md",
