@@ -34,7 +34,7 @@ pub(super) async fn serve(mut link: Link, request: wire::AppendRequest, server: 
     let caller = match authenticate(&request, &link, server) {
         Ok(caller) => caller,
         Err(refusal) => {
-            server.log_refusal("append", &link.remote, &refusal);
+            server.log_refusal("append refused", &link.remote, &refusal);
             return farewell(link.sender, link.receiver, vec![refused(&refusal)]).await;
         }
     };

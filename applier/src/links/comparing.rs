@@ -68,7 +68,7 @@ pub(super) async fn answer(mut link: Link, request: wire::DigestRequest, server:
     let question = match understand(&request, &link, server) {
         Ok(question) => question,
         Err(refusal) => {
-            server.log_refusal("comparison", &link.remote, &refusal);
+            server.log_refusal("comparison refused", &link.remote, &refusal);
             return farewell(link.sender, link.receiver, vec![refused(&refusal)]).await;
         }
     };

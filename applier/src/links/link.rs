@@ -80,7 +80,7 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
     let admission = match admitted {
         Ok(admission) => admission,
         Err(refusal) => {
-            server.log_refusal("link", &link.remote, &refusal);
+            server.log_refusal("link refused", &link.remote, &refusal);
             let frame = Frame::new(0, Body::Refusal(refusal.to_wire()));
             return farewell(link.sender, link.receiver, vec![frame]).await;
         }
@@ -110,7 +110,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let (origins, refused) = match entered {
         Ok(entered) => entered,
         Err(refusal) => {
-            server.log_refusal("link", &link.remote, &refusal);
+            server.log_refusal("link refused", &link.remote, &refusal);
             slot.refused(&refusal);
             let frame = Frame::new(0, Body::Refusal(refusal.to_wire()));
             return farewell(link.sender, link.receiver, vec![frame]).await;

@@ -288,11 +288,11 @@ impl Server {
 
 impl ServerInner {
     /// Logs the refusal of a link or request, unless its caller is only retrying.
-    pub(super) fn log_refusal(&self, what: &str, remote: &str, refusal: &Refusal) {
+    pub(super) fn log_refusal(&self, message: &str, remote: &str, refusal: &Refusal) {
         let mut recent = self.refusals.lock();
         recent.retain(|_, last| last.elapsed() < REFUSAL_MEMORY);
         if recent.remove(&refusal.detail).is_none() {
-            log_at!(warn_if(!refusal.kind.is_ordinary()), remote, %refusal, "{what} refused");
+            log_at!(warn_if(!refusal.kind.is_ordinary()), remote, %refusal, "{message}");
         }
         if recent.len() < MAX_REFUSALS {
             recent.insert(refusal.detail.clone(), Instant::now());

@@ -7,8 +7,6 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::Level;
 
-pub use crate::log_at;
-
 /// How long a retry may fail before it warns. Health reports stuck work after the same time.
 pub const WARN_AFTER: Duration = Duration::from_secs(30);
 
@@ -25,6 +23,7 @@ macro_rules! log_at {
         }
     }};
 }
+pub use log_at;
 
 /// Returns the level for [`log_at`] of an event that may be either ordinary or a fault.
 pub fn warn_if(is_fault: bool) -> Option<Level> {

@@ -7,6 +7,7 @@ mod levels;
 mod losses;
 mod metrics;
 pub(super) mod notices;
+mod outages;
 pub(super) mod stall_timers;
 pub(super) mod stalls;
 mod unchecked_sites;

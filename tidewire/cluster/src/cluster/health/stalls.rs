@@ -11,11 +11,11 @@ use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
+use super::outages::PeerOutages;
 use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::link_status::link_subject;
-use crate::cluster::peers::outages::PeerOutages;
 use crate::cluster::sinks::status::sink_letters_problem;
 use crate::record_text::records;
 use crate::status::{

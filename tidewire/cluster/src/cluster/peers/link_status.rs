@@ -1,6 +1,6 @@
 //! Reports the status of replication links, with one entry per peer, tree and direction.
 
-use tidewire_applier::{Held, ReceiveState, ReceiveStatus};
+use tidewire_applier::{Held, ReceiveState, ReceiveStatus, RefusalCause};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_shipper::{ShipError, ShipperStatus};
@@ -76,6 +76,23 @@ impl Links {
         self.add_mailbox_status(&mut all);
         all.sort_by(|a, b| (&a.id, &a.tree, a.direction as u8).cmp(&(&b.id, &b.tree, b.direction as u8)));
         all
+    }
+
+    /// Ends the backoff of links that were refused for a missing tree, if the peer now sends that tree. Its connection
+    /// usually does so, but not if it comes right after another one, because retry signals are rate limited.
+    pub(in crate::cluster) fn retry_created_trees(&self, links: &[PeerStatus]) {
+        let lacked_tree = |link: &&PeerStatus| {
+            matches!(link.reason.as_deref().and_then(RefusalCause::find), Some(RefusalCause::NoSuchTree(_)))
+        };
+        for refused in links.iter().filter(lacked_tree) {
+            let mut both = links.iter().filter(|link| link.id == refused.id && link.tree == refused.tree);
+            if both.any(|link| matches!(link.state, PeerState::Streaming | PeerState::CaughtUp))
+                && let Some(place) = ClusterId::new(&refused.id).ok().zip(TreeName::new(&refused.tree).ok())
+                && let Some(shipper) = self.state.lock().shippers.get(&place)
+            {
+                shipper.restart();
+            }
+        }
     }
 
     /// Returns a number that changes whenever the link makes progress, or `None` if the link no longer exists.

@@ -15,7 +15,6 @@ pub(super) mod links;
 pub(super) mod mailboxes;
 mod named_transport;
 mod other_urls;
-pub(super) mod outages;
 mod refused_logs;
 mod registry;
 mod reports;

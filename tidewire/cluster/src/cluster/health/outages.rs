@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
-use tidewire_applier::RefusalCause;
-use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::logging::{RetryLog, WARN_AFTER};
 use tidewire_core::small_map::SmallMap;
 use tracing::Level;
 
-use super::links::Links;
 use crate::status::{Direction, PeerState, PeerStatus};
 
 /// How long a peer may be unreachable without a warning while no writes wait for it.
@@ -16,11 +13,11 @@ const IDLE_GRACE: Duration = Duration::from_mins(5);
 
 /// The peers that had a failing link in the last sample.
 #[derive(Default)]
-pub(in crate::cluster) struct PeerOutages(SmallMap<String, RetryLog>);
+pub(super) struct PeerOutages(SmallMap<String, RetryLog>);
 
 impl PeerOutages {
     /// Takes a sample of all links. Each link has already logged its own first failure.
-    pub(in crate::cluster) fn observe(&mut self, links: &[PeerStatus]) {
+    pub(super) fn observe(&mut self, links: &[PeerStatus]) {
         self.0.retain(|peer, _| links.iter().any(|link| link.id == *peer && grace(link).is_some()));
         for link in links {
             let Some(grace) = grace(link) else { continue };
@@ -39,24 +36,5 @@ fn grace(link: &PeerStatus) -> Option<Duration> {
             Some(if link.lag.entries > 0 { WARN_AFTER } else { IDLE_GRACE })
         }
         _ => None,
-    }
-}
-
-impl Links {
-    /// Ends the backoff of links that were refused for a missing tree, if the peer now sends that tree. Its connection
-    /// usually does so, but not if it comes right after another one, because retry signals are rate limited.
-    pub(in crate::cluster) fn retry_created_trees(&self, links: &[PeerStatus]) {
-        let lacked_tree = |link: &&PeerStatus| {
-            matches!(link.reason.as_deref().and_then(RefusalCause::find), Some(RefusalCause::NoSuchTree(_)))
-        };
-        for refused in links.iter().filter(lacked_tree) {
-            let mut both = links.iter().filter(|link| link.id == refused.id && link.tree == refused.tree);
-            if both.any(|link| matches!(link.state, PeerState::Streaming | PeerState::CaughtUp))
-                && let Some(place) = ClusterId::new(&refused.id).ok().zip(TreeName::new(&refused.tree).ok())
-                && let Some(shipper) = self.state.lock().shippers.get(&place)
-            {
-                shipper.restart();
-            }
-        }
     }
 }
