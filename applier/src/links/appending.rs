@@ -95,8 +95,9 @@ impl AppendInbox<'_> {
         }
         let accepted = match self.permitted_tree() {
             Ok(tree) => {
-                let assembler =
-                    self.assembler.get_or_insert_with(|| AppendAssembler::new(tree.max_append_bytes()));
+                let assembler = self
+                    .assembler
+                    .get_or_insert_with(|| AppendAssembler::new(tree.stream_admin().max_append_bytes()));
                 assembler.push(message).transpose()?.map(|request| (tree, request))
             }
             Err(refused) => Err(refused),
@@ -147,7 +148,7 @@ pub(super) fn authenticate(
 
 async fn append(tree: &Tree, request: wire::AppendRequest) -> Result<wire::AppendAnswer, Error> {
     if !request.consumer_call.is_empty() {
-        let consumer_reply = Box::pin(tree.serve_consumer_call(request.consumer_call)).await;
+        let consumer_reply = Box::pin(tree.consumer_admin().serve_consumer_call(request.consumer_call)).await;
         return Ok(wire::AppendAnswer { outcome: "done".to_owned(), consumer_reply, ..Default::default() });
     }
     let (epoch, sequence) = (request.producer_epoch, request.producer_sequence);

@@ -179,11 +179,11 @@ async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<R
     let waiting = Frame::new(0, pending(sums));
     let work = async {
         if sums && is_older {
-            tree.range_sums_without_renewed(terms).await.map(|sums| digests(&sums))
+            tree.comparisons().range_sums_without_renewed(terms).await.map(|sums| digests(&sums))
         } else if sums {
-            tree.range_sums(terms).await.map(|sums| digests(&sums))
+            tree.comparisons().range_sums(terms).await.map(|sums| digests(&sums))
         } else if !keys.is_empty() {
-            let listing = tree.list_keys(terms, keys).await?;
+            let listing = tree.comparisons().list_keys(terms, keys).await?;
             if is_older && listing.has_unreadable_values() {
                 // The caller would store them as empty values.
                 let message = "some of the requested values are damaged on this site; repair it first";
@@ -191,9 +191,9 @@ async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<R
             }
             Ok(entries(&listing))
         } else {
-            tree.list_ranges(terms, ranges).await.map(|mut listing| {
+            tree.comparisons().list_ranges(terms, ranges).await.map(|mut listing| {
                 if !is_older {
-                    tree.mark_refusals(&mut listing);
+                    tree.comparisons().mark_refusals(&mut listing);
                 }
                 entries(&listing)
             })

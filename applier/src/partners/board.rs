@@ -86,12 +86,12 @@ impl PartnerTrees {
         let (members, new) = (self.members(), tree.map(TreeName::tag));
         let is_new = |member: &Member| new.is_none_or(|new| new == member.tag);
         for one in members.values() {
-            for tag in one.tree.partners() {
+            for tag in one.tree.partners().trees() {
                 if let Some(partner) = members.get(&tag)
                     && (is_new(one) || is_new(partner))
                 {
                     let received = one.last_parts.lock().clone();
-                    one.tree.meet_partner(&partner.tree, &received).await?;
+                    one.tree.partners().meet_partner(&partner.tree, &received).await?;
                 }
             }
             if one.tree.partially_seeded().is_some() {

@@ -140,7 +140,7 @@ impl PartHolder {
         let named: BTreeSet<TreeTag> = awaited.iter().map(|(_, partner)| *partner).collect();
         let mut watched = named.clone();
         if partially_seeded.is_some() {
-            watched.append(&mut self.own.tree.partners());
+            watched.append(&mut self.own.tree.partners().trees());
         }
         self.own.last_parts.lock().join(&gate.last_parts());
         self.partners = self.board.watch(&self.own, watched.clone());
@@ -148,9 +148,9 @@ impl PartHolder {
             watched.iter().copied().filter(|tree| !self.partners.contains_key(tree)).collect();
         // A damaged partner misses no part, except those that a seed has brought.
         absent.retain(|tree| partially_seeded.is_some() || self.board.damaged_tree(*tree).is_none());
-        self.own.tree.note_partners(&named).await?;
+        self.own.tree.partners().note_partners(&named).await?;
         if !absent.is_empty() {
-            self.own.tree.note_absent_partners(&absent).await?;
+            self.own.tree.partners().note_absent_partners(&absent).await?;
             // A partner that is created after this point finds the note.
             self.partners = self.board.watch(&self.own, watched);
         }
@@ -171,14 +171,14 @@ impl PartHolder {
             }
         }
         self.offer(gate, in_flight, limit);
-        self.own.tree.store_lone_parts().await
+        self.own.tree.partners().store_lone_parts().await
     }
 
     /// Stops waiting for a served partner in the groups for which it has come far enough, or never will.
     fn release(&self, gate: &mut Gate, origin: OriginTag, tag: TreeTag) {
         let Some(partner) = self.partners.get(&tag) else { return };
         // A seal does not count as progress, because the partner may still be fetching the sealed site's last writes.
-        let reached = partner.tree.applied_up_to(origin);
+        let reached = partner.tree.partners().applied_up_to(origin);
         // If this tree has stopped taking the origin's writes as well, a peer was removed or a site was sealed or barred.
         // The held parts are then dropped, or wait for another peer.
         let is_excluded = !partner.takes_writes_of(origin) && self.own.takes_writes_of(origin);
@@ -192,7 +192,7 @@ impl PartHolder {
         let patience = self.own.applier.settings().apply_after;
         if let Some(up_to) = partner.applier.exhausted_up_to(origin, self.own.tag) {
             // The driver of the retirement may have seen a later frontier than the one above.
-            gate.release(origin, tag, partner.tree.applied_up_to(origin));
+            gate.release(origin, tag, partner.tree.partners().applied_up_to(origin));
             let cause = "the origin is retired, and no remaining site has the other part";
             self.release_alone(gate, origin, partner, up_to, cause);
         }
@@ -206,7 +206,7 @@ impl PartHolder {
     /// Lets the parts up to an HLC pass although `partner` lacks its own, and notes, logs and counts that.
     fn release_alone(&self, gate: &mut Gate, origin: OriginTag, partner: &Member, up_to: Hlc, cause: &str) {
         if let Some(last) = gate.last_awaited(origin, partner.tag, up_to) {
-            self.own.tree.note_lone_part(origin, partner.tag, last);
+            self.own.tree.partners().note_lone_part(origin, partner.tag, last);
         }
         let records = gate.release(origin, partner.tag, up_to);
         if records > 0 {
@@ -228,7 +228,7 @@ impl PartHolder {
                 continue;
             }
             for partner in held.partners.iter().filter_map(|(tag, _)| self.partners.get(tag)) {
-                let reached = partner.tree.applied_up_to(origin);
+                let reached = partner.tree.partners().applied_up_to(origin);
                 if self.waits.get(&(origin, partner.tag)).is_none_or(|wait| wait.reached != reached) {
                     self.waits.insert((origin, partner.tag), Wait { reached, since: now, circle: None });
                 }
@@ -254,7 +254,7 @@ impl PartHolder {
             else {
                 continue;
             };
-            if wait.reached != partner.tree.applied_up_to(origin) {
+            if wait.reached != partner.tree.partners().applied_up_to(origin) {
                 continue;
             }
             if now - wait.since >= partner.applier.relay_after() {
@@ -266,7 +266,7 @@ impl PartHolder {
             if wait.circle.take_if(|(_, since)| now - *since >= CIRCLE_PATIENCE).is_some() {
                 let last = gate.last_parts().get(origin);
                 let up_to: VersionVector = [(origin, last)].into_iter().collect();
-                self.own.tree.mark_partially_seeded(&up_to).await?;
+                self.own.tree.partners().mark_partially_seeded(&up_to).await?;
                 self.partially_seeded_since.get_or_insert(now);
                 self.circle_breaks.insert((origin, tag), last);
             }
@@ -279,8 +279,8 @@ impl PartHolder {
     async fn check_partially_seeded(&mut self, up_to: Option<VersionVector>, may_request: bool) {
         let Some(up_to) = up_to else { return };
         let waited = self.partially_seeded_since.map_or(Duration::ZERO, |since| since.elapsed());
-        let seeded = self.own.tree.seeded_ahead().unwrap_or_default();
-        let witnesses = self.own.tree.seed_witnesses();
+        let seeded = self.own.tree.partners().seeded_ahead().unwrap_or_default();
+        let witnesses = self.own.tree.partners().seed_witnesses();
         let (mut is_whole, mut has_seeded_batches) = (true, true);
         for member in self.partners.values().chain([&self.own]) {
             let mut awaited = member.origins_below(&seeded);
@@ -298,13 +298,13 @@ impl PartHolder {
         self.note_abandoned_parts(&seeded, &witnesses, is_whole);
         // If the change cannot be stored, the mark stays and the next check tries again.
         if is_whole
-            && self.own.tree.store_lone_parts().await.is_ok()
-            && self.own.tree.end_partially_seeded(&up_to).await.is_ok()
+            && self.own.tree.partners().store_lone_parts().await.is_ok()
+            && self.own.tree.partners().end_partially_seeded(&up_to).await.is_ok()
         {
             self.expected_parts.clear();
             self.partially_seeded_since = self.own.tree.partially_seeded().map(|_| Instant::now());
         } else if has_seeded_batches && !seeded.is_empty() {
-            let _kept = self.own.tree.end_seeded_ahead(&seeded).await;
+            let _kept = self.own.tree.partners().end_seeded_ahead(&seeded).await;
         }
     }
 
@@ -324,7 +324,7 @@ impl PartHolder {
                     && (self.expected_parts.contains(&(origin, member.tag))
                         || !self.own.takes_writes_of(origin))
                 {
-                    self.own.tree.note_lone_part(origin, member.tag, seeded.get(origin));
+                    self.own.tree.partners().note_lone_part(origin, member.tag, seeded.get(origin));
                 }
             }
         }

@@ -58,7 +58,7 @@ impl Member {
     pub(super) fn origins_below(&self, up_to: &VersionVector) -> Vec<OriginTag> {
         let (own, is_incomplete) = (self.applier.identity().origin(), self.tree.is_incomplete());
         let lags = |(origin, hlc): &(OriginTag, Hlc)| {
-            is_incomplete || *origin == own || self.tree.applied_up_to(*origin) < *hlc
+            is_incomplete || *origin == own || self.tree.partners().applied_up_to(*origin) < *hlc
         };
         up_to.iter().filter(lags).map(|(origin, _)| origin).collect()
     }

@@ -76,7 +76,7 @@ impl SourceHost {
 
     pub(crate) fn ownership(&self, name: &str, configured: Option<&ClusterId>) -> Result<Ownership, Error> {
         let (keys, mut records) = (SourceKeys::new(name), SmallMap::new());
-        for site in self.tree().writing_sites() {
+        for site in self.tree().source_access().writing_sites() {
             let Some(stored) = self.tree().get(keys.record(&site)) else { continue };
             let record = SiteRecord::decode(stored.value).ok_or_else(|| {
                 let message = format!("cannot read the position that {site} has stored; upgrade this site");
@@ -109,10 +109,10 @@ impl SourceHost {
     /// Returns whether every node that could run a source is newer than release 0.3, or `None` while that is unknown.
     pub(crate) fn are_successors_upgraded(&self, name: &str, has_owner: bool) -> Option<bool> {
         let tree = self.tree();
-        let mut answers = vec![tree.is_site_upgraded(self.here())];
+        let mut answers = vec![tree.upgrades().is_site_upgraded(self.here())];
         if has_owner {
             let standbys = self.heard().into_iter().filter(|(_, source, _)| source == name);
-            answers.extend(standbys.map(|(site, _, _)| tree.is_site_upgraded(&site)));
+            answers.extend(standbys.map(|(site, _, _)| tree.upgrades().is_site_upgraded(&site)));
             // A site that has not reported yet may have the source too.
             let reports = tree.reports();
             let silent = reports.sites().into_iter().filter(|other| other.report.is_none());
@@ -165,7 +165,7 @@ impl SourceHost {
 
     /// Returns a future that completes when the records or reports may have changed after this call.
     pub(crate) fn next_change(&self) -> impl Future<Output = ()> + Send + use<> {
-        let (applied, reports) = (self.tree().next_applied(), self.tree().reports().follow());
+        let (applied, reports) = (self.tree().source_access().next_applied(), self.tree().reports().follow());
         async move {
             tokio::select! { biased;
                 () = applied => {}
@@ -202,7 +202,7 @@ impl SourceHost {
             ..SourceWrite::default()
         };
         let key = SourceKeys::new(name).record(self.here());
-        let (_, error) = self.tree().write_for_source(&key, vec![Arc::new(write)]).await;
+        let (_, error) = self.tree().source_access().write_for_source(&key, vec![Arc::new(write)]).await;
         error.map_or(Ok(()), Err)
     }
 }

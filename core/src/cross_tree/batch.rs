@@ -170,13 +170,13 @@ impl Coordinator {
     ) -> Result<CommittedBatch, Error> {
         for tree in &written {
             if !tree.has_cross_tree_feature() {
-                Box::pin(tree.enable_cross_tree()).await.map_err(|error| in_tree(tree, error))?;
+                Box::pin(tree.upgrades().enable_cross_tree()).await.map_err(|error| in_tree(tree, error))?;
             }
         }
         if written.len() > 1 {
             let tags: BTreeSet<TreeTag> = written.iter().map(|tree| tree.identity().tree.tag()).collect();
             for tree in &written {
-                tree.note_partners(&tags).await.map_err(|error| in_tree(tree, error))?;
+                tree.partners().note_partners(&tags).await.map_err(|error| in_tree(tree, error))?;
             }
         }
         for tree in parts.iter().map(|part| part.tree.clone()).collect::<Vec<_>>() {
@@ -199,7 +199,9 @@ impl Coordinator {
                     return Ok(committed(&work, hlc, outcomes));
                 }
                 Outcome::NeedsFeature(tree, feature) => {
-                    Box::pin(tree.enable_feature(feature)).await.map_err(|error| in_tree(&tree, error))?;
+                    Box::pin(tree.upgrades().enable_feature(feature))
+                        .await
+                        .map_err(|error| in_tree(&tree, error))?;
                 }
                 Outcome::NoClock(_) if tries > 0 => tries -= 1,
                 Outcome::NoClock(error) => return Err(error),
@@ -240,7 +242,7 @@ fn committed(work: &Work, hlc: Hlc, outcomes: Vec<PartOutcome>) -> CommittedBatc
     for (tree, PartOutcome { has_records, answers }) in work.trees().into_iter().zip(outcomes) {
         let own = has_records.then(|| Version { hlc, origin: tree.identity().origin() });
         // Without a record, other sites would have nothing to confirm, and a token nothing to wait for.
-        let version = own.unwrap_or_else(|| tree.last_local_version());
+        let version = own.unwrap_or_else(|| tree.stability().last_local_version());
         trees.insert(tree.identity().tree.clone(), Committed { version, appended: Vec::new(), answers });
         written = written.or(own);
     }

@@ -186,7 +186,7 @@ fn report_skipped(tree: &Tree, versions: &[Version]) {
     for version in versions {
         // Peers send their writes again. This site's own frontier rises whether or not it gets its parts back.
         let up_to = if version.origin == identity.origin() { Hlc::MAX } else { version.hlc };
-        tree.note_lone_part(version.origin, identity.tree.tag(), up_to);
+        tree.partners().note_lone_part(version.origin, identity.tree.tag(), up_to);
     }
     if !versions.is_empty() {
         tracing::error!(

@@ -110,7 +110,7 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
         snapshots,
         consumers: GcReport::consumers_of(&retention, &after, bytes_after),
         holder: retention.holder,
-        stable: tree.stability(),
+        stable: tree.stability().by_origin(),
         inputs: GcInputs {
             wal_retention,
             aged_before: aged,

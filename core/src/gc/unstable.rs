@@ -9,7 +9,7 @@ impl Retention {
     /// is then called `site NAME`. Returns the position at which the log may be trimmed.
     #[doc(hidden)]
     pub fn keep_unstable(&mut self, tree: &Tree, aged: Lsn) -> Lsn {
-        let Some((first, site)) = tree.first_unstable() else { return self.keep };
+        let Some((first, site)) = tree.stability().first_unstable() else { return self.keep };
         let (from, holder) = if aged > first {
             (aged, Holder::Age)
         } else {

@@ -17,10 +17,10 @@ use super::metrics::TreeGauges;
 use super::replication::features::Features;
 use super::replication::members::Members;
 use super::replication::older_copy::RunFile;
-use super::replication::partners::Partners;
+use super::replication::partners::PartnerState;
 use super::replication::seed::{RecoveredRows, SeedBook};
 use super::replication::sink_host::SinkReports;
-use super::replication::verify::Comparisons;
+use super::replication::verify::ComparisonState;
 use super::snapshot::Snapshots;
 use super::store::Graves;
 use super::streams::Streams;
@@ -93,13 +93,13 @@ pub(super) struct TreeInner {
     pub(super) seeds: Arc<SeedBook>,
     pub(super) runs: RunFile,
     pub(super) features: Features,
-    pub(super) partners: Partners,
+    pub(super) partners: PartnerState,
     /// `None` until the members have been declared.
     pub(super) members: Mutex<Option<Members>>,
     pub(super) reports: Arc<ReportBoard>,
     /// For each origin, the last time at which all its writes were found to be stable.
     pub(super) stable_at: Mutex<VersionVector>,
-    pub(super) comparisons: Comparisons,
+    pub(super) comparisons: ComparisonState,
     pub(super) reaper: Reaper,
     pub(super) evictor: Evictor,
     pub(super) sink_reports: SinkReports,

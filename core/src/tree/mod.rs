@@ -10,6 +10,12 @@
 //! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`, `typed`. From `merged` on, they
 //! may name [`Tree`]. `tests/tidy` checks the order.
 //!
+//! # Parts
+//!
+//! [`Tree`] has the methods that programs call. Replication and the needs of a site are in parts, such as `tree.seeds()`,
+//! `tree.comparisons()` and `tree.partners()`. A part is a `Copy` view that borrows the state that it works on, and reaches
+//! the rest through its tree. Its methods take `self`, so their futures borrow only the tree. Parts are not exported.
+//!
 //! # Boxed futures
 //!
 //! The body of an `async fn` is compiled again in every crate that awaits it. Large operations therefore await a private

@@ -172,15 +172,27 @@ impl Pipeline for SourcePipeline {
     }
 }
 
+/// The part of a tree that serves the runtime of a source.
+#[derive(Clone, Copy)]
+pub struct SourceAccess<'a> {
+    tree: &'a Tree,
+}
+
 impl Tree {
+    #[doc(hidden)]
+    pub fn source_access(&self) -> SourceAccess<'_> {
+        SourceAccess { tree: self }
+    }
+}
+
+impl SourceAccess<'_> {
     /// Commits the writes of a source in order, each atomically with the record under `record_key`. They usually share
     /// one sync. Returns the versions of the first writes that were committed, and the error that stopped the rest.
     ///
     /// Each write expects the record of the one before it, so none is committed after one that failed, and none is
     /// committed twice if it is submitted again.
-    #[doc(hidden)]
     pub async fn write_for_source(
-        &self,
+        self,
         record_key: &Bytes,
         mut writes: Vec<Arc<SourceWrite>>,
     ) -> (Vec<Version>, Option<Error>) {
@@ -188,14 +200,14 @@ impl Tree {
             return (Vec::new(), Some(error));
         }
         let refused = (writes.iter().enumerate())
-            .find_map(|(index, write)| Some((index, self.check_write(&write.changes).err()?)));
+            .find_map(|(index, write)| Some((index, self.tree.check_write(&write.changes).err()?)));
         writes.truncate(refused.as_ref().map_or(writes.len(), |(index, _)| *index));
         let mut versions = Vec::with_capacity(writes.len());
         if !writes.is_empty() {
             let keys = KeysRead { known: vec![record_key.clone()], any: false };
             let bypasses_overlay = writes.iter().all(|write| write.changes.can_bypass_overlay());
             let pipeline = SourcePipeline { record_key: record_key.clone(), writes, bypasses_overlay };
-            for outcome in self.run_in_background(pipeline, &keys).await.outcomes {
+            for outcome in self.tree.run_in_background(pipeline, &keys).await.outcomes {
                 match outcome {
                     Ok(version) => versions.push(version.expect("each step writes the record")),
                     Err(error) => return (versions, Some(error)),
@@ -209,55 +221,54 @@ impl Tree {
     ///
     /// # Errors
     /// Returns `Refused` if this site holds only some keys, and `Unavailable` if the source has to wait.
-    #[doc(hidden)]
-    pub fn check_source_writable(&self) -> Result<(), Error> {
-        let (tree, unavailable) = (&self.0.identity.tree, |why| Err(Error::new(ErrorKind::Unavailable, why)));
-        if !self.0.interest.read().is_all() {
+    pub fn check_source_writable(self) -> Result<(), Error> {
+        let (tree, unavailable) =
+            (&self.tree.0.identity.tree, |why| Err(Error::new(ErrorKind::Unavailable, why)));
+        if !self.tree.0.interest.read().is_all() {
             let message = format!(
                 "this site holds only some keys of tree {tree}, so it cannot store the position of a source; run the \
                  source on a site without `interest`"
             );
             return Err(Error::new(ErrorKind::Refused, message));
         }
-        self.check_writable()?;
-        if self.0.streams.has_met_older_peer() {
+        self.tree.check_writable()?;
+        if self.tree.0.streams.has_met_older_peer() {
             return unavailable(format!(
                 "a peer of tree {tree} is too old to hide the position of a source; upgrade it"
             ));
         }
-        if self.0.seeds.is_joining() || self.awaits_keys() || self.0.streams.is_incomplete() {
+        if self.tree.0.seeds.is_joining()
+            || self.tree.stability().awaits_keys()
+            || self.tree.0.streams.is_incomplete()
+        {
             return unavailable(format!("tree {tree} is still catching up with its peers"));
         }
         Ok(())
     }
 
     /// Returns the free space on the tree's disk, if it is known.
-    #[doc(hidden)]
-    pub async fn free_disk_bytes(&self) -> Option<u64> {
-        let snapshots = self.0.snapshots.clone();
-        self.0.tasks.blocking(move || snapshots.available()).await.ok()?
+    pub async fn free_disk_bytes(self) -> Option<u64> {
+        let snapshots = self.tree.0.snapshots.clone();
+        self.tree.0.tasks.blocking(move || snapshots.available()).await.ok()?
     }
 
     /// Returns this site and every site that has ever written to the tree, including sealed ones.
-    #[doc(hidden)]
-    pub fn writing_sites(&self) -> Vec<ClusterId> {
-        let own = &self.0.identity.cluster;
-        let known = self.0.known.get();
+    pub fn writing_sites(self) -> Vec<ClusterId> {
+        let own = &self.tree.0.identity.cluster;
+        let known = self.tree.0.known.get();
         let others = known.origins.values().map(|(site, _)| site).filter(|site| *site != own);
         others.chain([own]).cloned().collect()
     }
 
     /// Returns a future that completes when writes of any site are applied after this call.
-    #[doc(hidden)]
-    pub fn next_applied(&self) -> BoxFuture<'static, ()> {
-        let follower = self.0.applied.moved.follow();
+    pub fn next_applied(self) -> BoxFuture<'static, ()> {
+        let follower = self.tree.0.applied.moved.follow();
         Box::pin(async move { follower.changed().await })
     }
 
     /// Extends a time to wait for other sites by the longest round trip to one of them.
-    #[doc(hidden)]
-    pub fn timeout_for_sites(&self, timeout: Duration) -> Duration {
-        let sites = self.0.reports.sites();
-        sites.iter().map(|other| self.timeout_for(other.site.as_str(), timeout)).max().unwrap_or(timeout)
+    pub fn timeout_for_sites(self, timeout: Duration) -> Duration {
+        let sites = self.tree.0.reports.sites();
+        sites.iter().map(|other| self.tree.timeout_for(other.site.as_str(), timeout)).max().unwrap_or(timeout)
     }
 }

@@ -158,8 +158,11 @@ async fn a_merge_by_version_replicates_and_spares_pending_writes() -> Result<(),
     let shop = sites["eu"].tree("shop").await?;
     let version = sites["eu"].tree("old").await?.put("a", "old").await?;
     let writes = ["a", "b", "c"].map(|key| (Operation::Set(key.into(), "old".into()), None, version));
-    let (.., written) =
-        tokio::try_join!(shop.put("b", "new"), shop.delete("c"), shop.import_if_newer(writes.to_vec()))?;
+    let (.., written) = tokio::try_join!(
+        shop.put("b", "new"),
+        shop.delete("c"),
+        shop.transfers().import_if_newer(writes.to_vec())
+    )?;
     assert_eq!(written, 1);
     sites.settle().await?;
     let rows = sites["us"].tree("shop").await?.scan(b"", None, 10);

@@ -204,7 +204,7 @@ fn stream_readers_stop_at_a_damaged_item_and_the_stream_can_still_be_trimmed() {
     scenario(async |site, tree| {
         let options = StreamOptions { keys: Some(KeySource::new("k/")), ..StreamOptions::default() };
         tree.stream("keys").create(options, Append::default()).await.unwrap();
-        let export = || tree.export_streams()?.next_page();
+        let export = || tree.transfers().export_streams()?.next_page();
         assert!(format!("{:?}", export().unwrap()).contains("value of two"));
         for (path, names) in [("s", ["one", "two", "three"]), ("keys", KEYS)] {
             let stream = tree.stream(path);

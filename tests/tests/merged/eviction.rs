@@ -87,7 +87,7 @@ fn expired_keys_are_evicted_before_older_ones() {
             }
             sleep(2 * SECOND).await;
         }
-        assert!(tree.evicted_keys() > 0 && tree.live_bytes() <= BUDGET);
+        assert!(tree.eviction().evicted_keys() > 0 && tree.live_bytes() <= BUDGET);
         assert_eq!(tree.scan(b"old", None, 100).len(), 22);
     });
 }
@@ -121,14 +121,14 @@ fn only_the_home_evicts_and_only_by_its_own_budget() {
         let mut world = started(world).await;
         sleep(10 * SECOND).await;
         overfill(&world.tree(0)).await;
-        assert_eq!(world.tree(0).evicted_keys(), 0);
+        assert_eq!(world.tree(0).eviction().evicted_keys(), 0);
         assert!(
             world.cluster(1).problems().iter().any(|problem| problem.is(problem_kinds::EVICTION_BLOCKED))
         );
         world.sites[0].configure(|tree| tree.evict_above = Some(ByteSize::new(BUDGET)));
         world.sites[0].reload().await.expect("reloaded");
         sleep(10 * SECOND).await;
-        assert!(world.tree(1).live_bytes() <= BUDGET && world.tree(1).evicted_keys() == 0);
+        assert!(world.tree(1).live_bytes() <= BUDGET && world.tree(1).eviction().evicted_keys() == 0);
         assert_eq!(world.cluster(1).detailed_status().evicting_sites["t"], [("a".to_owned(), BUDGET)].into());
     });
 }
@@ -142,7 +142,7 @@ fn a_sink_on_any_site_needs_consent() {
         world.cluster(1).add_sink("t", "out", destination.stateful_sink()).await.expect("added");
         sleep(5 * SECOND).await;
         overfill(&world.tree(0)).await;
-        assert_eq!(world.tree(0).evicted_keys(), 0);
+        assert_eq!(world.tree(0).eviction().evicted_keys(), 0);
         assert!(obstacle(&world).is_some_and(|why| why.contains("on b, the tree has a sink")));
 
         world.sites[0].configure(|tree| tree.evict_from_sinks = Some(true));
@@ -191,7 +191,7 @@ fn a_sink_that_cannot_be_announced_to_an_evicting_site_is_reported_until_it_is()
         sleep(10 * SECOND).await;
         assert_eq!(obstacle(&world), None);
         overfill(&world.tree(1)).await;
-        assert_eq!(world.tree(1).evicted_keys(), 0);
+        assert_eq!(world.tree(1).eviction().evicted_keys(), 0);
     });
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn write(client: Client, ledger: Arc<Mutex<Ledger>>, random: Ra
         if random.chance(0.5)
             && tree.wait_for_replicas(version, 2, SECOND).await.is_ok_and(|sites| sites >= 2)
         {
-            let (sites, mut ledger) = (tree.sites_with(version), ledger.lock());
+            let (sites, mut ledger) = (tree.stability().sites_with(version), ledger.lock());
             assert!(sites.len() >= 2, "only {sites:?} count for a write that has two replicas");
             if let Some(write) = ledger.writes.iter_mut().rfind(|write| write.version == version) {
                 write.counted = sites;

@@ -125,9 +125,9 @@ impl Run {
     pub(super) async fn dump_and_load(&self, at: usize) -> Option<()> {
         let source = self.world.tree_named(at, SECOND_TREE);
         // An export fails while the tree imports a seed.
-        let streams = source.export_streams().ok()?.next_page().ok()?;
+        let streams = source.transfers().export_streams().ok()?.next_page().ok()?;
         assert!(streams.is_empty(), "a tree without streams exports {streams:?}");
-        let (mut export, mut elements) = (source.export_collections(), Vec::new());
+        let (mut export, mut elements) = (source.transfers().export_collections(), Vec::new());
         while let Some(page) = Some(export.next_page().ok()?).filter(|page| !page.is_empty()) {
             elements.extend(page);
         }
@@ -141,7 +141,7 @@ impl Run {
             assert!(key.starts_with(b"eu/pair") || key.starts_with(b"us/pair"), "{key:?} is in a dump");
             target.put(key.clone(), value.clone()).await.expect("loaded");
         }
-        target.import_collections(elements).await.expect("loaded");
+        target.transfers().import_collections(elements).await.expect("loaded");
         assert_eq!(values(&target), dumped, "a loaded tree differs from its dump");
         assert_eq!(target.open_saga_count(), 0, "a saga was loaded");
         world.sites[0].crash().await;

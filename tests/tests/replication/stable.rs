@@ -217,7 +217,7 @@ fn a_site_counts_only_for_keys_that_it_holds() {
                     let own =
                         run.writes.iter().filter(|write| write.version.origin == tree.identity().origin());
                     for write in own {
-                        let sites = tree.sites_with(write.version).into_iter();
+                        let sites = tree.stability().sites_with(write.version).into_iter();
                         promised.extend(sites.map(|site| (site.to_string(), write.key.clone())));
                     }
                 }

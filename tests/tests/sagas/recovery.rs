@@ -86,7 +86,12 @@ fn an_open_saga_holds_no_log_and_arrives_in_a_seed() {
             let mut world = mesh(seed, 2, &Limits { wal_retention: 2 * SECOND, ..forgetful() }).await;
             world.tree(0).increment("sold", 0).await.expect("written");
             for tree in ["t", "stock"] {
-                world.tree_named(0, tree).enable_cross_tree().await.expect("the peer has answered");
+                world
+                    .tree_named(0, tree)
+                    .upgrades()
+                    .enable_cross_tree()
+                    .await
+                    .expect("the peer has answered");
             }
             world.isolate(1);
             let prepared = prepare(&world.cluster(0), "order", "t", HOUR).await.expect("prepared").info();

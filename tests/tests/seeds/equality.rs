@@ -58,7 +58,7 @@ async fn compare(seed: u64) {
             world.sites[RECEIVER].crash().await;
             world.start(RECEIVER).await;
         }
-        let token = world.tree(RECEIVER).partial_seed().expect("a part is stored").point.token;
+        let token = world.tree(RECEIVER).seeds().partial_seed().expect("a part is stored").point.token;
         reader = world.tree(SENDER).resume_seed(&all, &token).await.unwrap().expect("it resumes");
         staging = world.tree(RECEIVER).stage_from(&sender, &token).await.unwrap();
         assert_eq!((reader.position(), reader.resumed_bytes()), (whole.position(), staging.bytes()));

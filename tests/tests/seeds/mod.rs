@@ -89,7 +89,7 @@ fn slow_down(world: &World, window: usize) {
 
 /// Returns the number of bytes of a seed that the receiver has stored.
 fn staged(world: &World) -> u64 {
-    world.tree(RECEIVER).partial_seed().map_or(0, |seed| seed.point.bytes)
+    world.tree(RECEIVER).seeds().partial_seed().map_or(0, |seed| seed.point.bytes)
 }
 
 /// Returns bytes that do not compress.

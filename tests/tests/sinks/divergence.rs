@@ -306,7 +306,7 @@ fn dropped_deletes_that_are_inherited_through_a_seed_are_corrected_after_a_takeo
                     world.tree(1).drop_letter(letter.dot()).await.expect("dropped");
                 }
             }
-            assert!(!world.tree(1).unaccepted_drops().is_empty(), "health reports dropped deletes");
+            assert!(!world.tree(1).letters().unaccepted_drops().is_empty(), "health reports dropped deletes");
             cluster(&world, 2).reseed("b", None).await.expect("requested");
             world.network.heal(world.sites[1].id(), world.sites[2].id());
             seconds(60).await;

@@ -158,7 +158,9 @@ fn the_position_is_hidden_from_users_and_from_a_site_with_a_narrower_interest() 
         let tree = world.tree(0);
         tree.delete_range(vec![0], vec![255; 20]).await.expect("deleted");
         assert_eq!((values(&tree).len(), status(world, 0).position.as_deref()), (0, Some("0/5")));
-        assert!(tree.export_streams().expect("an export").next_page().expect("a page").is_empty());
+        assert!(
+            tree.transfers().export_streams().expect("an export").next_page().expect("a page").is_empty()
+        );
 
         // A site that drops the position is no replica of it.
         world.network.cut(world.sites[0].id(), world.sites[1].id());

@@ -279,7 +279,7 @@ fn a_batch_that_a_restored_copy_completes_does_not_hide_the_later_writes_from_a_
         world.isolate(1);
         let copy = copy_during_batch(&world, 0).await;
         world.tree(0).put("after", "1").await.expect("written");
-        let after = world.tree(0).last_local_version();
+        let after = world.tree(0).stability().last_local_version();
         sleep(Duration::from_secs(2)).await;
 
         world.sites[0].crash().await;

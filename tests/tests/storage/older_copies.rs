@@ -256,7 +256,7 @@ fn a_run_history_that_could_not_be_stored_is_stored_after_the_next_trim() {
         let stored = || read_whole(world.sites[0].disk(), path).expect("readable");
         let (tree, before) = (world.tree(0), stored());
         world.sites[0].faults.fail_all(DiskOperation::Rename);
-        tree.record_start().await.expect("the tree continues");
+        tree.history().record_start().await.expect("the tree continues");
         assert_eq!(stored(), before);
         world.sites[0].faults.heal();
         tree.trim(tree.bounds().first).await.expect("trimmed");

@@ -166,7 +166,7 @@ fn a_lagging_peer_of_a_restored_site_still_gets_the_writes_that_the_backup_lacks
             let backup = world.sites[0].backup();
             world.isolate(1);
             put(&world, 0, "after").await;
-            let after = world.sites[0].tree().expect("it runs").last_local_version();
+            let after = world.sites[0].tree().expect("it runs").stability().last_local_version();
             sleep(2 * SECOND).await;
             assert!(has(&world, 2, "after") && !has(&world, 1, "after"));
 

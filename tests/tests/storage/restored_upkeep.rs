@@ -51,7 +51,7 @@ async fn last_write_after_start(world: &World, files: &(MemDisk, MemMeta)) -> Ve
         .simulated(Duration::from_millis(3));
     let cluster = builder.open().await.expect("starts");
     sleep(Duration::from_secs(5)).await;
-    let last = cluster.tree("t").await.expect("open").last_local_version();
+    let last = cluster.tree("t").await.expect("open").stability().last_local_version();
     cluster.abort().await;
     last
 }
@@ -79,7 +79,7 @@ fn a_restored_site_removes_no_obsolete_checkpoint_while_its_tree_opens() {
         }
         stream.delete().await.expect("deleted");
         sleep(Duration::from_secs(5)).await;
-        let (last, mut needs_upkeep) = (tree.last_local_version(), false);
+        let (last, mut needs_upkeep) = (tree.stability().last_local_version(), false);
         for disk in copies.try_iter().collect::<Vec<_>>() {
             let files = (disk, site.backup().1);
             needs_upkeep |= last_write_after_start(&world, &files).await > last;

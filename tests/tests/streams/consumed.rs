@@ -246,7 +246,7 @@ fn a_load_trims_nothing_before_all_its_consumers_are_there() {
         drain(&source.tree(0), "c", 6).await;
         drain(&source.tree(0), "slow", 1).await;
         for record in dump(&source.tree(0)) {
-            target.tree(0).import_streams(&[record]).await.expect("loaded");
+            target.tree(0).transfers().import_streams(&[record]).await.expect("loaded");
             sleep(20 * SECOND).await;
         }
         sleep(2 * LONG).await;

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(super) fn dump(tree: &Tree) -> Vec<ExportedRecord> {
-    let mut export = tree.export_streams().expect("an export");
+    let mut export = tree.transfers().export_streams().expect("an export");
     let pages =
         std::iter::from_fn(|| Some(export.next_page().expect("a page")).filter(|page| !page.is_empty()));
     pages.flatten().collect()
@@ -76,7 +76,7 @@ async fn load_among_faults(world: &mut World, records: &[ExportedRecord]) -> u32
             let patience =
                 if is_disturbed { Duration::from_millis(world.random.below(12)) } else { 10 * SECOND };
             let result = match world.sites[0].tree() {
-                Some(tree) => timeout(patience, tree.import_streams(batch)).await.ok(),
+                Some(tree) => timeout(patience, tree.transfers().import_streams(batch)).await.ok(),
                 None => None,
             };
             if is_disturbed && world.sites[0].is_up() && world.random.chance(0.5) {
@@ -119,7 +119,11 @@ fn a_load_that_is_resumed_after_any_fault_gives_every_site_what_was_dumped() {
             target.recover().await;
             for at in 0..3 {
                 assert_eq!(contents(&target.tree(at)), expected, "seed {seed}: site {at}");
-                assert_eq!(target.tree(at).half_loaded_streams(Duration::ZERO), [""; 0], "seed {seed}");
+                assert_eq!(
+                    target.tree(at).stream_admin().half_loaded_streams(Duration::ZERO),
+                    [""; 0],
+                    "seed {seed}"
+                );
             }
             // A disk failure may still be under repair.
             sleep(5 * SECOND).await;
@@ -143,14 +147,14 @@ fn a_half_loaded_stream_is_reported_until_it_is_complete_even_after_a_restart() 
         let partly_loaded =
             ProblemFilter::of(problem_kinds::STREAM_PARTLY_LOADED, ProblemSubject::site().stream("s"));
 
-        target.tree(0).import_streams(&records[..2]).await.expect("imported");
+        target.tree(0).transfers().import_streams(&records[..2]).await.expect("imported");
         assert_eq!(target.cluster(0).problems(), []);
         sleep(35 * SECOND).await;
         target.cluster(0).demand_problem(partly_loaded.clone(), &[]);
         target.kill_and_start(0).await;
         sleep(61 * SECOND).await;
         target.cluster(0).demand_problem(partly_loaded.clone(), &[]);
-        target.tree(0).import_streams(&records[2..]).await.expect("imported");
+        target.tree(0).transfers().import_streams(&records[2..]).await.expect("imported");
         assert_eq!(target.cluster(0).problems(), []);
     });
 }

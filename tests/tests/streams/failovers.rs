@@ -228,10 +228,10 @@ fn a_fork_of_the_former_home_starts_after_the_items_that_the_heir_removed() {
 
 /// Copies the streams of one tree into another, as `dump` and `load` do.
 async fn copy_streams(from: &Tree, to: &Tree) {
-    let mut export = from.export_streams().expect("readable");
+    let mut export = from.transfers().export_streams().expect("readable");
     let pages = std::iter::repeat_with(|| export.next_page().expect("exported"));
     let records: Vec<_> = pages.take_while(|page| !page.is_empty()).flatten().collect();
-    to.import_streams(&records).await.expect("imported");
+    to.transfers().import_streams(&records).await.expect("imported");
 }
 
 #[test]

@@ -121,11 +121,11 @@ fn positions_need_no_home_and_survive_a_move_a_failover_and_a_dump() {
             target.tree(0).put(key, value).await.expect("loaded");
         }
         for _ in 0..2 {
-            target.tree(0).import_streams(&dump(&tree)).await.expect("loaded");
+            target.tree(0).transfers().import_streams(&dump(&tree)).await.expect("loaded");
         }
         target.recover().await;
         assert_eq!(stream_items(&target.tree(2), "s"), items);
-        assert_eq!(target.tree(0).half_loaded_streams(Duration::ZERO), [""; 0]);
+        assert_eq!(target.tree(0).stream_admin().half_loaded_streams(Duration::ZERO), [""; 0]);
         put(&target.tree(0), [9]).await;
         assert_eq!(drain(&target.tree(0), "c", 99).await, [8, 9]);
     });

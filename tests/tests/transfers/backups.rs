@@ -159,7 +159,8 @@ impl Run {
         for (partner, _) in written {
             let copies = self.copies_on_peers(origin, *partner);
             let held = copies.iter().map(|copy| newest_write(copy, origin)).max().unwrap_or_default();
-            let closed = copies.iter().map(|copy| copy.applied_up_to(origin)).max().unwrap_or_default();
+            let closed =
+                copies.iter().map(|copy| copy.partners().applied_up_to(origin)).max().unwrap_or_default();
             for &(tree, written) in written.iter().filter(|(tree, _)| tree != partner) {
                 let kept = self.backups.latest[at].as_ref().expect("the site has a backup").kept[&tree];
                 let evidence =
@@ -180,8 +181,11 @@ impl Run {
                 let seed = ChangeView::seeded(&copy).get();
                 // The mark of a new seed may have come and gone since the last call.
                 let is_reseeded = *evidence.seeds.entry(copy.identity().origin()).or_insert(seed) != seed;
-                let parts =
-                    copy.lone_parts().into_iter().filter(|part| (part.0, part.1) == (origin, partner));
+                let parts = copy
+                    .partners()
+                    .lone_parts()
+                    .into_iter()
+                    .filter(|part| (part.0, part.1) == (origin, partner));
                 evidence.ahead = parts
                     .map(|part| part.2)
                     .filter(|up_to| *up_to != Hlc::MAX)
@@ -203,11 +207,11 @@ impl Run {
             let reader = self.reader(at);
             for tree in reader.trees() {
                 let tag = tree.identity().tree.tag();
-                for (origin, partner, up_to) in tree.lone_parts() {
+                for (origin, partner, up_to) in tree.partners().lone_parts() {
                     let evidence = self.backups.evidence.get(&(origin, tag, partner));
                     if up_to == Hlc::MAX && evidence.is_some_and(BatchEvidence::is_inconclusive) {
-                        tree.forget_lone_part(origin, partner, up_to);
-                        tree.store_lone_parts().await.expect("stored");
+                        tree.partners().forget_lone_part(origin, partner, up_to);
+                        tree.partners().store_lone_parts().await.expect("stored");
                     }
                 }
             }

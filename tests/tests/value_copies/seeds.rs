@@ -95,7 +95,8 @@ fn a_seed_resumes_after_crashes_with_any_mix_of_settings() {
             world.cluster(1).reseed("a", None).await.unwrap();
             world.network.heal_all();
             for (at, bytes) in [(0, 60_000), (1, 150_000)] {
-                let is_stored = || world.tree(1).partial_seed().is_some_and(|seed| seed.point.bytes > bytes);
+                let is_stored =
+                    || world.tree(1).seeds().partial_seed().is_some_and(|seed| seed.point.bytes > bytes);
                 until(&world, "a part is stored", is_stored).await;
                 world.sites[at].crash().await;
                 world.start(at).await;

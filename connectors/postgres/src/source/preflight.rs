@@ -137,7 +137,7 @@ pub(super) async fn estimate(
     };
     let (source, memory_mib, disk_mib) = (ctx.name(), memory.div_ceil(1 << 20), disk.div_ceil(1 << 20));
     tracing::info!(source, rows = all_rows, memory_mib, disk_mib, "estimated the size of the copy");
-    let free_disk = ctx.tree().free_disk_bytes().await.unwrap_or(u64::MAX);
+    let free_disk = ctx.tree().source_access().free_disk_bytes().await.unwrap_or(u64::MAX);
     let needs =
         [("memory", memory, limits.memory.room_with(0), remedy), ("disk", disk, free_disk, "add disk space")];
     let lacking = needs.into_iter().filter(|(_, needed, free, _)| needed > free);

@@ -64,7 +64,8 @@ impl Confirmations {
     fn advance(&self) -> bool {
         let (host, wanted) = (&self.shared.host, self.shared.min_replicas());
         let is_replicated = |stored: &mut StoredPosition| {
-            !host.holding().get() && (wanted <= 1 || host.tree().sites_with(stored.version).len() >= wanted)
+            !host.holding().get()
+                && (wanted <= 1 || host.tree().stability().sites_with(stored.version).len() >= wanted)
         };
         let mut unconfirmed = self.unconfirmed.lock();
         if let Some(newest) = std::iter::from_fn(|| unconfirmed.pop_front_if(is_replicated)).last() {

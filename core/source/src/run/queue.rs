@@ -265,7 +265,8 @@ impl BatchQueue {
                 self.filled.notified().await;
                 continue;
             }
-            let (versions, error) = self.tree().write_for_source(&self.record_key, writes).await;
+            let (versions, error) =
+                self.tree().source_access().write_for_source(&self.record_key, writes).await;
             if let Some(last) = versions.last() {
                 self.remove_stored(versions.len(), *last);
             }

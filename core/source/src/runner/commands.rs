@@ -114,7 +114,7 @@ impl Supervisor {
             let message = format!("{owner} owns the source; reset it there, or take it over first");
             return Err(Error::new(ErrorKind::Conflict, message));
         };
-        self.shared.host.tree().check_source_writable()?;
+        self.shared.host.tree().source_access().check_source_writable()?;
         timeout(RESET_TIMEOUT, self.shared.source.reset()).await.map_err(|_| {
             Error::new(
                 ErrorKind::Unavailable,

@@ -36,7 +36,7 @@ impl SourceShared {
     pub(crate) fn min_replicas(&self) -> usize {
         self.settings.min_replicas.unwrap_or_else(|| {
             let has_owner = self.status.lock().has_owner;
-            if has_owner { self.host.tree().possible_sites().len().min(2) } else { 1 }
+            if has_owner { self.host.tree().stability().possible_sites().len().min(2) } else { 1 }
         })
     }
 

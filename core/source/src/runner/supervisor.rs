@@ -143,7 +143,7 @@ impl Supervisor {
         if self.is_paused {
             return Ok(Step::Wait(SourceState::Paused, None, None));
         }
-        self.shared.host.tree().check_source_writable()?;
+        self.shared.host.tree().source_access().check_source_writable()?;
         if let Some(until) = self.hearing_deadline(ownership) {
             let reason = "checking whether another site has taken the source over".to_owned();
             return Ok(Step::Wait(SourceState::Starting, Some(reason), Some(until)));
@@ -186,7 +186,7 @@ impl Supervisor {
     fn stand_by(&mut self, ownership: &Ownership) -> Step {
         self.takeover.end();
         self.forget_failures();
-        let can_write = self.shared.host.tree().check_source_writable().is_ok();
+        let can_write = self.shared.host.tree().source_access().check_source_writable().is_ok();
         let unreleased = ownership.own_record().filter(|own| !own.is_released);
         let until = unreleased.map(|_| Instant::now() + POLL);
         match unreleased {
@@ -204,7 +204,8 @@ impl Supervisor {
     /// Returns the time until which this site still waits to hear from the others after its start.
     pub(super) fn hearing_deadline(&mut self, ownership: &Ownership) -> Option<Instant> {
         let host = &self.shared.host;
-        let deadline = self.uninformed_since? + host.tree().timeout_for_sites(HEARING_PATIENCE);
+        let deadline =
+            self.uninformed_since? + host.tree().source_access().timeout_for_sites(HEARING_PATIENCE);
         if ownership.owner().is_none() || host.has_heard_from_all() || Instant::now() >= deadline {
             self.uninformed_since = None;
         }
@@ -283,7 +284,7 @@ impl SourceShared {
             let may_run =
                 |now: Ownership| now.is_active() && now.own_epoch() == epoch && now.late_site().is_none();
             if !self.observe_ownership().is_ok_and(may_run)
-                || self.host.tree().check_source_writable().is_err()
+                || self.host.tree().source_access().check_source_writable().is_err()
             {
                 return;
             }

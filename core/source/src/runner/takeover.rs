@@ -23,8 +23,10 @@ impl SourceShared {
         let batches = ownership.records.values().map(|record| record.batches).fold(0, u64::wrapping_add);
         let since = wait.observe(batches);
         let (tree, mut running) = (self.host.tree(), ownership.unreleased_sites());
-        let waits =
-            |patience| Some(since + tree.timeout_for_sites(patience)).filter(|until| Instant::now() < *until);
+        let waits = |patience| {
+            Some(since + tree.source_access().timeout_for_sites(patience))
+                .filter(|until| Instant::now() < *until)
+        };
         // No more writes arrive from a site that has written before and is no longer a member, because it is sealed.
         if let Some(members) = tree.members() {
             running.retain(|site| members.contains_key(&site.tag()) || !ownership.records.contains_key(site));

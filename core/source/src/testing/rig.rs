@@ -268,7 +268,7 @@ impl SourceRig {
         self.site.disk = MemDisk::new();
         self.reopen().await;
         let record_key = SourceKeys::new(Self::SOURCE).record(self.host.here());
-        let (_, error) = self.tree().write_for_source(&record_key, writes.to_vec()).await;
+        let (_, error) = self.tree().source_access().write_for_source(&record_key, writes.to_vec()).await;
         assert!(error.is_none(), "cannot rebuild the tree: {error:?}");
     }
 

@@ -54,7 +54,11 @@ impl Tree {
             self.commit_strictly(batch).await
         } else if batch.conditions.is_empty() {
             self.check_open_for_writes()?;
-            Ok(Committed { version: self.last_local_version(), appended: Vec::new(), answers: Vec::new() })
+            Ok(Committed {
+                version: self.stability().last_local_version(),
+                appended: Vec::new(),
+                answers: Vec::new(),
+            })
         } else {
             self.commit_with(batch, None).await
         }
@@ -212,7 +216,7 @@ impl Tree {
         });
         let written = written.await?;
         // Without a record, other sites would have nothing to confirm, and a token nothing to wait for.
-        Ok((written.version.unwrap_or_else(|| self.last_local_version()), written.value))
+        Ok((written.version.unwrap_or_else(|| self.stability().last_local_version()), written.value))
     }
 }
 

@@ -86,7 +86,7 @@ async fn the_last_of_many_consumers_is_counted() {
     }
     tree.consumer("c1099").pause("why").await.expect("paused");
     assert_eq!(tree.paused_consumers(), [("c1099".to_owned(), "why".to_owned())]);
-    tree.show_consumers();
+    tree.consumer_admin().show_consumers();
     let gauges = &tree.0.consumers.gauges;
     assert_eq!((gauges.paused.get(), gauges.pending.get()), (1, 1_100));
 }
@@ -137,7 +137,8 @@ async fn a_trim_examines_only_the_current_consumers_of_its_stream() {
     assert_eq!(readers(), ["c", "c001"]);
 
     // Seeds and repairs bypass the log. This record is also unreadable, so it may concern any stream.
-    let (key, version) = (keys::ConsumerKeys::new("seeded", None).record, tree.last_local_version());
+    let (key, version) =
+        (keys::ConsumerKeys::new("seeded", None).record, tree.stability().last_local_version());
     tree.0.applied.write().overwrite(&NewEntry::new(&key, Some(b"\xff"), None, version, Lsn::ZERO));
     assert_eq!(readers(), ["c", "c001", "seeded"]);
 }

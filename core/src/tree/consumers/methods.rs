@@ -1,4 +1,4 @@
-//! The methods of [`Tree`] for consumers. Each hands its work to the part that owns it.
+//! The methods of [`Tree`] for consumers, and [`ConsumerAdmin`]. Each hands its work to the part that owns it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +18,23 @@ use super::upkeep::resume_upkeep;
 use super::webhooks::WebhookService;
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
+use crate::tree::consumers::Consumers;
 use crate::tree::handle::Tree;
 use crate::tree::streams::{Stream, StreamInfo, StreamPosition};
 
+/// The part of a tree that lets its site run and inspect all its consumers.
+#[derive(Clone, Copy)]
+pub struct ConsumerAdmin<'a> {
+    tree: &'a Tree,
+    consumers: &'a Arc<Consumers>,
+}
+
 impl Tree {
+    #[doc(hidden)]
+    pub fn consumer_admin(&self) -> ConsumerAdmin<'_> {
+        ConsumerAdmin { tree: self, consumers: &self.0.consumers }
+    }
+
     /// Returns a handle to the consumer with this name. The consumer does not have to exist.
     pub fn consumer(&self, name: impl Into<String>) -> Consumer {
         Consumer::new(self, name.into().into())
@@ -105,13 +118,6 @@ impl Tree {
         Handling::start(self.consumer(name), source, handler).await
     }
 
-    /// Stops every handler after its current item, and abandons those that are still busy after `budget`. No handler
-    /// can start afterwards.
-    #[doc(hidden)]
-    pub async fn stop_handlers(&self, budget: Duration) {
-        self.0.consumers.handlers.stop(budget).await;
-    }
-
     /// Lists up to `limit` consumers that have pending items but no worker, and whose home is this site. Paused
     /// consumers and those that wait for a retry are left out.
     pub fn consumers_without_worker(&self, limit: usize) -> Vec<ConsumerInfo> {
@@ -123,24 +129,7 @@ impl Tree {
     /// # Errors
     /// Returns `Conflict` if a consumer was written by a newer version of Tidewire.
     pub fn consumers_with_home(&self, home: &str) -> Result<Vec<String>, Error> {
-        self.select_consumers(|its_home, _| its_home == home)
-    }
-
-    /// Returns the names of the consumers for whose home and source `is_wanted` returns true, in name order.
-    ///
-    /// # Errors
-    /// Fails like [`consumers_with_home`](Self::consumers_with_home).
-    #[doc(hidden)]
-    pub fn select_consumers(&self, is_wanted: impl Fn(&str, &Source) -> bool) -> Result<Vec<String>, Error> {
-        let mut names = Vec::new();
-        for consumer in Consumer::all(self) {
-            if let Some((record, _)) = consumer.stored_record()?
-                && is_wanted(&record.home, &record.options().source)
-            {
-                names.push(consumer.name().to_owned());
-            }
-        }
-        Ok(names)
+        self.consumer_admin().select_consumers(|its_home, _| its_home == home)
     }
 
     /// [Takes over](Consumer::take_over) every consumer whose home is the site `home`, and returns their names.
@@ -160,115 +149,6 @@ impl Tree {
         Ok(names)
     }
 
-    /// Checks that a peer runs a version that can receive consumers from this site.
-    ///
-    /// # Errors
-    /// Fails if the peer runs an older version, or has not been reached since this node started.
-    #[doc(hidden)]
-    pub fn check_consumer_support(&self, peer: &str) -> Result<(), Error> {
-        self.replica(peer)?.check_consumer_support()
-    }
-
-    /// Checks that a peer can become the home of the consumer `name`, which retries forever.
-    ///
-    /// # Errors
-    /// Returns `Refused` if the peer is known to run a version that would drop that option.
-    #[doc(hidden)]
-    pub fn check_retry_support(&self, peer: &str, name: &str) -> Result<(), Error> {
-        if self.replica(peer).is_ok_and(|replica| replica.drops_consumer_options()) {
-            let message = format!(
-                "consumer {name:?} retries forever or is a webhook, and {peer} runs an older version that supports \
-                 neither; upgrade {peer}"
-            );
-            return Err(Error::new(ErrorKind::Refused, message));
-        }
-        Ok(())
-    }
-
-    /// Lists the name and the home of up to `limit` consumers whose home runs a version that ignores their options.
-    #[doc(hidden)]
-    pub fn consumers_with_outdated_home(&self, limit: usize) -> Vec<(String, String)> {
-        let with_home =
-            |consumer: Consumer| consumer.outdated_home().map(|home| (consumer.name().to_owned(), home));
-        Consumer::active(self).filter_map(with_home).take(limit).collect()
-    }
-
-    /// Starts to send the webhooks whose home is this site.
-    #[doc(hidden)]
-    pub fn serve_webhooks(&self, service: Arc<WebhookService>) {
-        *self.0.consumers.webhooks.lock() = Some(service);
-        self.0.consumers.wake_all();
-    }
-
-    /// Returns the stream items that a traced key stands for: its items in key streams, or the item `PATH/POSITION`.
-    #[doc(hidden)]
-    pub fn items_of_key(&self, key: &[u8]) -> Vec<(String, StreamPosition)> {
-        let numbered = self.0.streams.items_of_key(key).into_iter().filter_map(|(path, number)| {
-            let position = self.stream(&*path).position_of(number).ok()??;
-            Some((path, position))
-        });
-        let named = || {
-            let (path, position) = std::str::from_utf8(key).ok()?.rsplit_once('/')?;
-            let position = position.parse().ok()?;
-            self.stream(path).has_position(position).ok()?.then(|| (path.to_owned(), position))
-        };
-        numbered.chain(named()).filter(|(_, position)| position.number > 0).collect()
-    }
-
-    /// Returns the consumers that are not known to be idle.
-    #[doc(hidden)]
-    pub fn active_consumers(&self) -> Vec<Consumer> {
-        Consumer::active(self).collect()
-    }
-
-    /// Lists up to `limit` consumers of this site that retry forever and need attention. Each has its name, its stuck
-    /// streams, and the reason why its webhook fails.
-    #[doc(hidden)]
-    pub fn stuck_consumers(&self, limit: usize) -> Vec<(String, Vec<StuckStream>, Option<String>)> {
-        let stuck = Consumer::active(self).filter_map(|consumer| {
-            consumer.stored_record().ok()?.filter(|(record, _)| record.retries_forever)?;
-            let (record, _) = consumer.own_record().ok()?;
-            let (mut streams, webhook) = (consumer.stuck_streams(&record), consumer.webhook_problem(&record));
-            streams.retain(StuckStream::needs_attention);
-            (!streams.is_empty() || webhook.is_some()).then(|| (consumer.name().to_owned(), streams, webhook))
-        });
-        stuck.take(limit).collect()
-    }
-
-    /// Runs a call that a peer has forwarded for one of this site's consumers, and returns the encoded reply. The
-    /// caller must have checked that the peer may write to the tree.
-    #[doc(hidden)]
-    pub async fn serve_consumer_call(&self, call: Bytes) -> Bytes {
-        serve_call(self, call).await
-    }
-
-    /// Updates the gauges of the consumers whose home is this site.
-    #[doc(hidden)]
-    pub fn show_consumers(&self) {
-        if ConsumerCatalog::of(self).may_have_any() {
-            self.0.consumers.gauges.update(Consumer::active(self));
-        }
-    }
-
-    /// Returns the name, the waiting time and the state of each consumer whose workers have completed no pending item
-    /// for `after`. Call it every few seconds, because it also notices when a worker has nothing to do.
-    #[doc(hidden)]
-    pub fn stalled_consumers(&self, after: Duration) -> Vec<(String, Duration, ConsumerState)> {
-        self.0.consumers.stalled(after, |name| self.consumer(name))
-    }
-
-    /// Returns the name, the time since the first failure and the error of each consumer whose background work, such as
-    /// announcing a lease, has been failing for `after`, or whose workers could not get its items from the home for
-    /// that long.
-    ///
-    /// Call it every few seconds. It also starts the background task on a site that received its first consumer from a
-    /// peer, so that the task is running when a consumer moves here.
-    #[doc(hidden)]
-    pub fn failing_consumers(&self, after: Duration) -> Vec<(String, Duration, String)> {
-        resume_upkeep(self);
-        self.0.consumers.failing_for(after, |name| self.consumer(name))
-    }
-
     /// Returns the position of each consumer of a stream, and when it was written.
     pub(in crate::tree) fn stored_progress(&self, path: &str) -> Result<Vec<(StreamPosition, u64)>, Error> {
         stored_progress(self, path)
@@ -282,5 +162,127 @@ impl Tree {
         info: &StreamInfo,
     ) -> Result<(u64, VersionVector), Error> {
         first_needed_item(Consumer::possible_readers(self, stream.path()), stream, info)
+    }
+}
+
+impl ConsumerAdmin<'_> {
+    /// Stops every handler after its current item, and abandons those that are still busy after `budget`. No handler
+    /// can start afterwards.
+    pub async fn stop_handlers(self, budget: Duration) {
+        self.consumers.handlers.stop(budget).await;
+    }
+
+    /// Returns the names of the consumers for whose home and source `is_wanted` returns true, in name order.
+    ///
+    /// # Errors
+    /// Fails like [`consumers_with_home`](Tree::consumers_with_home).
+    pub fn select_consumers(self, is_wanted: impl Fn(&str, &Source) -> bool) -> Result<Vec<String>, Error> {
+        let mut names = Vec::new();
+        for consumer in Consumer::all(self.tree) {
+            if let Some((record, _)) = consumer.stored_record()?
+                && is_wanted(&record.home, &record.options().source)
+            {
+                names.push(consumer.name().to_owned());
+            }
+        }
+        Ok(names)
+    }
+
+    /// Checks that a peer runs a version that can receive consumers from this site.
+    ///
+    /// # Errors
+    /// Fails if the peer runs an older version, or has not been reached since this node started.
+    pub fn check_consumer_support(self, peer: &str) -> Result<(), Error> {
+        self.tree.comparisons().replica(peer)?.check_consumer_support()
+    }
+
+    /// Checks that a peer can become the home of the consumer `name`, which retries forever.
+    ///
+    /// # Errors
+    /// Returns `Refused` if the peer is known to run a version that would drop that option.
+    pub fn check_retry_support(self, peer: &str, name: &str) -> Result<(), Error> {
+        if self.tree.comparisons().replica(peer).is_ok_and(|replica| replica.drops_consumer_options()) {
+            let message = format!(
+                "consumer {name:?} retries forever or is a webhook, and {peer} runs an older version that supports \
+                 neither; upgrade {peer}"
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        Ok(())
+    }
+
+    /// Lists the name and the home of up to `limit` consumers whose home runs a version that ignores their options.
+    pub fn consumers_with_outdated_home(self, limit: usize) -> Vec<(String, String)> {
+        let with_home =
+            |consumer: Consumer| consumer.outdated_home().map(|home| (consumer.name().to_owned(), home));
+        Consumer::active(self.tree).filter_map(with_home).take(limit).collect()
+    }
+
+    /// Starts to send the webhooks whose home is this site.
+    pub fn serve_webhooks(self, service: Arc<WebhookService>) {
+        *self.consumers.webhooks.lock() = Some(service);
+        self.consumers.wake_all();
+    }
+
+    /// Returns the stream items that a traced key stands for: its items in key streams, or the item `PATH/POSITION`.
+    pub fn items_of_key(self, key: &[u8]) -> Vec<(String, StreamPosition)> {
+        let numbered = self.tree.0.streams.items_of_key(key).into_iter().filter_map(|(path, number)| {
+            let position = self.tree.stream(&*path).position_of(number).ok()??;
+            Some((path, position))
+        });
+        let named = || {
+            let (path, position) = std::str::from_utf8(key).ok()?.rsplit_once('/')?;
+            let position = position.parse().ok()?;
+            self.tree.stream(path).has_position(position).ok()?.then(|| (path.to_owned(), position))
+        };
+        numbered.chain(named()).filter(|(_, position)| position.number > 0).collect()
+    }
+
+    /// Returns the consumers that are not known to be idle.
+    pub fn active_consumers(self) -> Vec<Consumer> {
+        Consumer::active(self.tree).collect()
+    }
+
+    /// Lists up to `limit` consumers of this site that retry forever and need attention. Each has its name, its stuck
+    /// streams, and the reason why its webhook fails.
+    pub fn stuck_consumers(self, limit: usize) -> Vec<(String, Vec<StuckStream>, Option<String>)> {
+        let stuck = Consumer::active(self.tree).filter_map(|consumer| {
+            consumer.stored_record().ok()?.filter(|(record, _)| record.retries_forever)?;
+            let (record, _) = consumer.own_record().ok()?;
+            let (mut streams, webhook) = (consumer.stuck_streams(&record), consumer.webhook_problem(&record));
+            streams.retain(StuckStream::needs_attention);
+            (!streams.is_empty() || webhook.is_some()).then(|| (consumer.name().to_owned(), streams, webhook))
+        });
+        stuck.take(limit).collect()
+    }
+
+    /// Runs a call that a peer has forwarded for one of this site's consumers, and returns the encoded reply. The
+    /// caller must have checked that the peer may write to the tree.
+    pub async fn serve_consumer_call(self, call: Bytes) -> Bytes {
+        serve_call(self.tree, call).await
+    }
+
+    /// Updates the gauges of the consumers whose home is this site.
+    pub fn show_consumers(self) {
+        if ConsumerCatalog::of(self.tree).may_have_any() {
+            self.consumers.gauges.update(Consumer::active(self.tree));
+        }
+    }
+
+    /// Returns the name, the waiting time and the state of each consumer whose workers have completed no pending item
+    /// for `after`. Call it every few seconds, because it also notices when a worker has nothing to do.
+    pub fn stalled_consumers(self, after: Duration) -> Vec<(String, Duration, ConsumerState)> {
+        self.consumers.stalled(after, |name| self.tree.consumer(name))
+    }
+
+    /// Returns the name, the time since the first failure and the error of each consumer whose background work, such as
+    /// announcing a lease, has been failing for `after`, or whose workers could not get its items from the home for
+    /// that long.
+    ///
+    /// Call it every few seconds. It also starts the background task on a site that received its first consumer from a
+    /// peer, so that the task is running when a consumer moves here.
+    pub fn failing_consumers(self, after: Duration) -> Vec<(String, Duration, String)> {
+        resume_upkeep(self.tree);
+        self.consumers.failing_for(after, |name| self.tree.consumer(name))
     }
 }

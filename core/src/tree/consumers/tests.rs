@@ -189,13 +189,13 @@ async fn a_former_holder_writes_nothing_and_epochs_are_never_given_again() {
     effects.require("effect", Condition::Absent);
     let refused = consumer.settle(second.epoch, at(&next), &Outcome::Ack, effects, true).await;
     assert_eq!(refused.expect_err("its own condition").detail(), Some(ErrorDetail::ConditionFailed));
-    tree.show_consumers();
+    tree.consumer_admin().show_consumers();
     let gauges = &tree.0.consumers.gauges;
     assert_eq!((gauges.acknowledged.get(), gauges.takeovers.get(), gauges.failed.get()), (1, 1, 0));
     assert_eq!((gauges.pending.get(), gauges.paused.get()), (1, 0));
     assert!(gauges.lag.get() > 0, "{gauges:?}");
     consumer.remove().await.expect("removed");
-    tree.show_consumers();
+    tree.consumer_admin().show_consumers();
     assert_eq!((gauges.pending.get(), gauges.lag.get()), (0, 0));
     assert_eq!(consumer.info().expect("readable"), None);
     let consumer = tree.consumer("c");
@@ -343,7 +343,7 @@ async fn what_waits_for_a_consumer_is_shown_after_a_restart_before_anybody_claim
     site.tasks.abort_and_join().await;
     let tree = site.open(Arc::new(disk.crash(7))).await.expect("opens");
     tokio::time::sleep(Duration::from_secs(6)).await;
-    tree.show_consumers();
+    tree.consumer_admin().show_consumers();
     let gauges = &tree.0.consumers.gauges;
     assert_eq!(gauges.pending.get(), 2);
     assert!(gauges.lag.get() >= 5, "{gauges:?}");

@@ -103,7 +103,7 @@ impl TreeBackup {
     /// # Errors
     /// Returns `Unavailable` if the tree was seeded or its interest changed.
     pub fn check_not_seeded(&self) -> Result<(), Error> {
-        self.tree.check_era(&self.era)
+        self.tree.comparisons().check_era(&self.era)
     }
 }
 
@@ -153,7 +153,7 @@ impl Tree {
     #[inline(never)]
     fn begin_backup_boxed(&self) -> BoxFuture<'_, Result<TreeBackup, Error>> {
         Box::pin(async move {
-            let era = self.era()?;
+            let era = self.comparisons().era()?;
             let behind = self.last_snapshot().map(|last| self.0.storage.bytes_after(last.covered));
             // The last snapshot may name a damaged file whose values have been repaired or moved since.
             if behind.is_none_or(|bytes| bytes > self.0.limits.snapshot_stop_bytes)

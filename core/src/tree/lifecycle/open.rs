@@ -31,11 +31,11 @@ use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
 use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
-use crate::tree::replication::partners::Partners;
+use crate::tree::replication::partners::PartnerState;
 use crate::tree::replication::seed::{RecoveredRows, SeedBook, SeedRecord};
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
-use crate::tree::replication::verify::Comparisons;
+use crate::tree::replication::verify::ComparisonState;
 use crate::tree::snapshot::keep_snapshots;
 use crate::tree::store::Graves;
 use crate::tree::streams::{self, StreamGauges, Streams};
@@ -303,10 +303,10 @@ impl Tree {
             merging,
             runs: RunFile::default(),
             features: Features::new(),
-            partners: Partners::default(),
+            partners: PartnerState::default(),
             members: Mutex::default(),
             stable_at: Mutex::default(),
-            comparisons: Comparisons::default(),
+            comparisons: ComparisonState::default(),
             reaper: Reaper::default(),
             evictor: Evictor::default(),
             sink_reports: SinkReports::default(),
@@ -329,7 +329,7 @@ impl Tree {
         super::index_upkeep::start(&self);
         streams::resume_upkeep(&self);
         consumers::resume_upkeep(&self);
-        self.tend_staged_seed();
+        self.seeds().tend_staged_seed();
         self
     }
 

@@ -98,13 +98,13 @@ impl Tree {
                 return Err(Error::new(ErrorKind::Refused, said));
             }
             if self.bounds_after_trim(before).first > self.bounds().first {
-                self.record_first_write().await?;
+                self.history().record_first_write().await?;
             }
             let gone = self.bounds().trimmed_records;
             self.0.storage.trim(before).await?;
             let bounds = self.bounds();
             self.0.gauges.trimmed.inc_by(bounds.trimmed_records - gone);
-            self.retry_run_history().await?;
+            self.history().retry_run_history().await?;
             Ok(bounds)
         })
     }

@@ -324,7 +324,7 @@ impl Tree {
                     }
                 }
                 (Ok(()), Some(Pause::NeedsFeature(feature))) => {
-                    run.outcomes.extend(self.enable_feature(feature).await.err().map(Err))
+                    run.outcomes.extend(self.upgrades().enable_feature(feature).await.err().map(Err))
                 }
                 (Ok(()), Some(Pause::SkipsDelete(hlc))) => match self.allow_skipped_deletes(hlc).await {
                     Ok(()) => run.may_skip_deletes = true,

@@ -36,26 +36,38 @@ pub struct LastWrite {
     pub value_type: Option<ValueType>,
 }
 
+/// The part of a tree that finds the last write to a key, and the readers that have passed it.
+#[derive(Clone, Copy)]
+pub struct WriteTracer<'a> {
+    tree: &'a Tree,
+}
+
 impl Tree {
+    #[doc(hidden)]
+    pub fn tracer(&self) -> WriteTracer<'_> {
+        WriteTracer { tree: self }
+    }
+}
+
+impl WriteTracer<'_> {
     /// Returns the last write or delete of a key, or `None` if it was never written or its tombstone has been removed.
     ///
     /// # Errors
     /// Returns `Invalid` for an internal key of a stream or consumer. Also fails if the log cannot be read.
-    #[doc(hidden)]
-    pub async fn last_write(&self, key: &[u8]) -> Result<Option<LastWrite>, Error> {
+    pub async fn last_write(self, key: &[u8]) -> Result<Option<LastWrite>, Error> {
         if is_stream_key(key) {
             return Err(Error::new(ErrorKind::Invalid, "this key is reserved for streams and consumers"));
         }
         let find = || self.last_merged_write(key).or_else(|| self.last_write_in_state(key));
-        let found = self.read_between_merges(|| std::future::ready(Ok(find()))).await?;
+        let found = self.tree.read_between_merges(|| std::future::ready(Ok(find()))).await?;
         let Some((write, lsn)) = found else { return Ok(None) };
         self.locate_in_log(key, write, lsn).await.map(Some)
     }
 
     /// Completes `write`, which the state has at `lsn`, from its record in the log.
-    async fn locate_in_log(&self, key: &[u8], write: LastWrite, lsn: Lsn) -> Result<LastWrite, Error> {
+    async fn locate_in_log(self, key: &[u8], write: LastWrite, lsn: Lsn) -> Result<LastWrite, Error> {
         let record = self.record_at(lsn).await?.filter(|record| self.is_source(record, key, &write));
-        let is_logged = record.is_some() || lsn > Lsn::ZERO || self.0.seeds.joined() == SeedNumber::ZERO;
+        let is_logged = record.is_some() || lsn > Lsn::ZERO || self.tree.0.seeds.joined() == SeedNumber::ZERO;
         Ok(LastWrite {
             kind: record.as_ref().filter(|_| !write.is_merged).map_or(write.kind, |record| record.kind),
             lsn: is_logged.then_some(lsn),
@@ -68,8 +80,7 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the log cannot be read.
-    #[doc(hidden)]
-    pub async fn last_item_write(&self, name: &[u8]) -> Result<Option<(bytes::Bytes, LastWrite)>, Error> {
+    pub async fn last_item_write(self, name: &[u8]) -> Result<Option<(bytes::Bytes, LastWrite)>, Error> {
         let Some((path, position)) = parse_item_name(name) else { return Ok(None) };
         let key = of_item(path, position.epoch, position.number);
         let Some((write, lsn)) = self.last_write_in_state(&key) else { return Ok(None) };
@@ -82,9 +93,9 @@ impl Tree {
     /// Returns whether the state got `write` from `record`. Entries that are not in the log share its first position,
     /// and can even have the version of the record there: a replayed dead letter does, and so does a tombstone that a
     /// seed has left in place of a value.
-    fn is_source(&self, record: &Change, key: &[u8], write: &LastWrite) -> bool {
+    fn is_source(self, record: &Change, key: &[u8], write: &LastWrite) -> bool {
         let lsn = record.lsn;
-        let without_effect = self.0.applied.read().superseded_records().within(lsn..lsn.next());
+        let without_effect = self.tree.0.applied.read().superseded_records().within(lsn..lsn.next());
         let has_key = match &record.end_key {
             Some(end) => record.key[..] <= *key && *key < end[..],
             None => visible_key(&record.key)[..] == *key,
@@ -95,8 +106,8 @@ impl Tree {
             && (lsn > Lsn::ZERO || !without_effect.contains(lsn))
     }
 
-    fn last_merged_write(&self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
-        let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
+    fn last_merged_write(self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
+        let (now, state) = (self.tree.0.clock.shown_millis(), self.tree.0.applied.read());
         let merged = state.merged_key(state.merged_id(KeyTag::of(key), key)?)?;
         let (version, lsn) = state.find(key).map_or((merged.version, merged.lsn()), |plain| {
             (merged.version.max(plain.version), merged.lsn().max(plain.lsn))
@@ -120,8 +131,8 @@ impl Tree {
         Some((write, lsn))
     }
 
-    fn last_write_in_state(&self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
-        let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
+    fn last_write_in_state(self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
+        let (now, state) = (self.tree.0.clock.shown_millis(), self.tree.0.applied.read());
         let (version, lsn) = state.latest_write(key)?;
         let live = state.find(key).filter(|entry| entry.version == version && entry.is_live());
         let is_range = state.range_tombstones().covering(key).is_some_and(|cut| cut.version == version);
@@ -144,12 +155,13 @@ impl Tree {
         Some((write, lsn))
     }
 
-    async fn record_at(&self, lsn: Lsn) -> Result<Option<Change>, Error> {
-        if lsn >= self.0.storage.bounds().next {
+    async fn record_at(self, lsn: Lsn) -> Result<Option<Change>, Error> {
+        if lsn >= self.tree.0.storage.bounds().next {
             return Ok(None);
         }
-        let Some(batch) = self.read_batch(lsn, 1).await? else { return Ok(None) };
-        let (batch, known_log, mut changes) = (batch.slice(lsn, lsn.next()), self.0.known.get(), Vec::new());
+        let Some(batch) = self.tree.read_batch(lsn, 1).await? else { return Ok(None) };
+        let (batch, known_log, mut changes) =
+            (batch.slice(lsn, lsn.next()), self.tree.0.known.get(), Vec::new());
         for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
             let incarnation =
                 known_log.incarnation_of(framed.block.origin()).unwrap_or(known_log.incarnation);
@@ -159,16 +171,14 @@ impl Tree {
     }
 
     /// Returns whether a sink has passed a write, given its position and the last seed whose rows it has delivered.
-    #[doc(hidden)]
-    pub fn has_passed(&self, cursor: Cursor, seed: SeedNumber, write: &LastWrite) -> bool {
-        cursor.incarnation == self.0.identity.incarnation
-            && write.lsn.map_or(seed >= self.0.seeds.joined(), |lsn| lsn < cursor.lsn)
+    pub fn has_passed(self, cursor: Cursor, seed: SeedNumber, write: &LastWrite) -> bool {
+        cursor.incarnation == self.tree.0.identity.incarnation
+            && write.lsn.map_or(seed >= self.tree.0.seeds.joined(), |lsn| lsn < cursor.lsn)
     }
 
     /// Returns whether a named reader has acknowledged `write`, the last write of `key`.
-    #[doc(hidden)]
-    pub fn reader_has_passed(&self, name: &ReaderName, key: &[u8], write: &LastWrite) -> bool {
-        let stored = self.readers().ok().and_then(|readers| readers.position(name));
+    pub fn reader_has_passed(self, name: &ReaderName, key: &[u8], write: &LastWrite) -> bool {
+        let stored = self.tree.readers().ok().and_then(|readers| readers.position(name));
         let Some(ReadPosition { cursor, seed, rows }) = stored.and_then(|text| text.parse().ok()) else {
             return false;
         };

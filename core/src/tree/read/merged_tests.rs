@@ -240,13 +240,13 @@ async fn readers_and_observers_end_with_the_contents_of_the_tree() {
         let live: Contents = rows.into_iter().filter_map(|row| Some((row.key, row.value?))).collect();
         assert_eq!(live, contents, "seed {seed}: the rows");
 
-        let ((_other, loaded), mut export) = (open("b", seed).await, tree.export_collections());
+        let ((_other, loaded), mut export) = (open("b", seed).await, tree.transfers().export_collections());
         let records: Vec<_> = std::iter::repeat_with(|| export.next_page().expect("readable"))
             .take_while(|page| !page.is_empty())
             .flatten()
             .collect();
         for _ in 0..2 {
-            loaded.import_collections(records.clone()).await.expect("imported");
+            loaded.transfers().import_collections(records.clone()).await.expect("imported");
         }
         let mut elements = contents;
         elements.retain(|key, _| {
@@ -283,13 +283,13 @@ async fn the_last_write_of_a_merged_value_is_that_of_any_element() {
     let (_site, tree) = open("a", 1).await;
     tree.add("tags", ["red"]).await.expect("written");
     let version = tree.add("tags", ["new"]).await.expect("written").version;
-    let write = tree.last_write(b"tags").await.expect("readable").expect("known");
+    let write = tree.tracer().last_write(b"tags").await.expect("readable").expect("known");
     assert_eq!(
         (Some(write.version), write.kind, write.value_type),
         (version, Kind::Set, Some(ValueType::Set))
     );
     assert!(write.dot.is_some() && write.lsn == Some(Lsn::new(1)), "{write:?}");
     let version = tree.remove("tags", ["red", "new"]).await.expect("written").version;
-    let write = tree.last_write(b"tags").await.expect("readable").expect("known");
+    let write = tree.tracer().last_write(b"tags").await.expect("readable").expect("known");
     assert_eq!((Some(write.version), write.kind, write.value_type), (version, Kind::Delete, None));
 }

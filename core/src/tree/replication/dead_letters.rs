@@ -3,18 +3,22 @@
 //! A dead letter is durable before its block is appended, so recovery after a crash skips the same records.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::contribution_pairs::unknown_versions;
-use crate::contract::{Parking, Progress};
+use crate::contract::{Parking, Progress, TreeIdentity};
 use crate::dead_letters::{Letter, Stretch, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Lsn, OriginTag, PartitionId, Version};
+use crate::limits::Limits;
 use crate::logging::redacted;
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Kind, RecordView};
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
+use crate::tree::replication::seed::SeedBook;
 use crate::tree::store::State;
+use crate::tree::write::applied_state::AppliedState;
 
 impl State {
     /// Returns the progress that other sites may rely on, which ends before the first dead letter.
@@ -55,7 +59,28 @@ impl State {
     }
 }
 
+/// The part of a tree that parks, replays and drops dead letters.
+#[derive(Clone, Copy)]
+pub struct Letters<'a> {
+    pub(super) tree: &'a Tree,
+    pub(super) identity: &'a TreeIdentity,
+    pub(super) limits: &'a Limits,
+    pub(super) applied: &'a Arc<AppliedState>,
+    pub(super) seeds: &'a Arc<SeedBook>,
+}
+
 impl Tree {
+    #[doc(hidden)]
+    pub fn letters(&self) -> Letters<'_> {
+        Letters {
+            tree: self,
+            identity: &self.0.identity,
+            limits: &self.0.limits,
+            applied: &self.0.applied,
+            seeds: &self.0.seeds,
+        }
+    }
+
     /// Returns the dead letters that have not been replayed or dropped, sorted by origin, partition and offset.
     pub fn dead_letters(&self) -> Vec<Letter> {
         self.0.letters.as_ref().map(|letters| letters.waiting()).unwrap_or_default()
@@ -67,18 +92,20 @@ impl Tree {
     pub fn parked_from(&self) -> Option<Lsn> {
         self.0.applied.read().parked().lowest_lsn()
     }
+}
 
-    pub(super) async fn park_letters(&self, letters: Vec<Letter>) -> Result<(), Error> {
-        let own = self.letters()?;
+impl<'a> Letters<'a> {
+    pub(super) async fn park_letters(self, letters: Vec<Letter>) -> Result<(), Error> {
+        let own = self.store()?;
         let _one = own.turn.lock().await;
-        let (lsn, now) = (self.0.applied.shown().next_lsn, self.0.clock.wall_millis());
+        let (lsn, now) = (self.applied.shown().next_lsn, self.tree.0.clock.wall_millis());
         let letters: Vec<Letter> =
             letters.into_iter().map(|letter| Letter { lsn, first_seen_ms: now, ..letter }).collect();
         for letter in &letters {
             let Dot { partition, offset, .. } = letter.dot();
             tracing::warn!(
-                tree = %self.0.identity.tree,
-                origin = self.origin_name(letter.origin),
+                tree = %self.identity.tree,
+                origin = self.tree.origin_name(letter.origin),
                 %partition,
                 %offset,
                 hlc = %letter.hlc,
@@ -88,66 +115,66 @@ impl Tree {
             );
             self.log_incomplete_batches(letter);
         }
-        self.end_instances_removed_by(&letters);
+        self.tree.end_instances_removed_by(&letters);
         own.park(letters).await?;
-        self.0.applied.write().set_parked(own.parked());
+        self.applied.write().set_parked(own.parked());
         Ok(())
     }
 
     /// Names the batches across trees that lack a record on this site because of a dead letter. Their other records are
     /// applied, as those of a batch in one tree are.
-    pub(super) fn log_incomplete_batches(&self, letter: &Letter) {
+    pub(super) fn log_incomplete_batches(self, letter: &Letter) {
         let batches: BTreeMap<_, _> =
             letter.parsed().filter_map(|record| Some((record.hlc, record.trees()?))).collect();
         for (hlc, trees) in batches {
             tracing::warn!(
-                tree = %self.0.identity.tree,
-                version = format!("{hlc}@{}", self.origin_name(letter.origin)),
-                trees = self.tree_list(trees),
+                tree = %self.identity.tree,
+                version = format!("{hlc}@{}", self.tree.origin_name(letter.origin)),
+                trees = self.tree.tree_list(trees),
                 "a batch across trees is incomplete on this site, because one of its records is a dead letter"
             );
         }
     }
 
-    pub(super) fn cannot_park(&self, letters: &[Letter]) -> Option<Error> {
-        match self.0.letters.as_deref().filter(|own| own.bytes().1 > 0) {
+    pub(super) fn cannot_park(self, letters: &[Letter]) -> Option<Error> {
+        match self.tree.0.letters.as_deref().filter(|own| own.bytes().1 > 0) {
             None if letters.is_empty() => None,
             None => Some(Error::new(ErrorKind::Refused, "this tree does not store dead letters")),
             Some(own) => own.refuse(letters),
         }
     }
 
-    pub(super) fn parking(&self) -> Option<Parking> {
-        let letters = self.0.letters.as_ref()?;
+    pub(super) fn parking(self) -> Option<Parking> {
+        let letters = self.tree.0.letters.as_ref()?;
         let (bytes, most_bytes) = letters.bytes();
-        let counts: BTreeMap<_, _> = self.0.applied.read().parked().counts().collect();
+        let counts: BTreeMap<_, _> = self.applied.read().parked().counts().collect();
         (most_bytes > 0).then_some(Parking { bytes, most_bytes, counts })
     }
 
     /// Removes replayed and dropped dead letters once snapshots contain their outcome.
-    pub(crate) async fn forget_letters(&self) {
-        let Some(letters) = &self.0.letters else { return };
+    pub(crate) async fn forget_letters(self) {
+        let Some(letters) = &self.tree.0.letters else { return };
         let _one = letters.turn.lock().await;
-        if let Err(error) = letters.forget(self.checkpoint()).await {
+        if let Err(error) = letters.forget(self.tree.checkpoint()).await {
             tracing::warn!(
-                tree = %self.0.identity.tree,
+                tree = %self.identity.tree,
                 %error,
                 "cannot remove replayed or dropped dead letters; retrying after the next snapshot"
             );
             return;
         }
         let parked = letters.parked();
-        self.0.applied.write().set_parked(parked);
+        self.applied.write().set_parked(parked);
     }
 
-    pub(super) fn letters(&self) -> Result<&TreeLetters, Error> {
+    pub(super) fn store(self) -> Result<&'a TreeLetters, Error> {
         let nowhere = || Error::new(ErrorKind::Refused, "this tree does not store dead letters");
-        self.0.letters.as_deref().ok_or_else(nowhere)
+        self.tree.0.letters.as_deref().ok_or_else(nowhere)
     }
 
-    pub(super) fn waiting_letter(&self, letters: &TreeLetters, dot: Dot) -> Result<Letter, Error> {
+    pub(super) fn waiting_letter(self, letters: &TreeLetters, dot: Dot) -> Result<Letter, Error> {
         letters.waiting().into_iter().find(|letter| letter.dot() == dot).ok_or_else(|| {
-            let (tree, origin) = (&self.0.identity.tree, self.origin_name(dot.origin));
+            let (tree, origin) = (&self.identity.tree, self.tree.origin_name(dot.origin));
             let said = format!(
                 "tree {tree} has no dead letter {origin}/{}/{}; see `tidewire dead-letters list`",
                 dot.partition, dot.offset

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use tokio::time::{Instant, sleep_until};
 
-use super::features::CONNECT_GRACE;
+use super::features::{CONNECT_GRACE, Upgrades};
 use crate::contract::Feature;
 use crate::id::ClusterId;
 use crate::latest::{Follower, Latest};
@@ -67,22 +67,22 @@ impl Tree {
         }
         self.0.merging.older_sites.lock().clone()
     }
+}
 
+impl Upgrades<'_> {
     /// Returns whether all nodes of a site are newer than release 0.3, which is the last one without this feature.
     /// Returns `None` if another site has not reported, or if this site is unsure of one of its own nodes.
-    #[doc(hidden)]
-    pub fn is_site_upgraded(&self, site: &ClusterId) -> Option<bool> {
-        if *site == self.0.identity.cluster {
-            return (!self.0.features.has_older_node(Feature::Deadlines)).then_some(true);
+    pub fn is_site_upgraded(self, site: &ClusterId) -> Option<bool> {
+        if *site == self.identity.cluster {
+            return (!self.features.has_older_node(Feature::Deadlines)).then_some(true);
         }
-        let report = self.0.reports.site(site)?.report?;
+        let report = self.reports.site(site)?.report?;
         Some(report.attachment::<SupportReport>(ATTACHMENT).is_some_and(|support| support.is_supported))
     }
 
     /// Returns the other sites that are known to run release 0.3 or earlier.
-    #[doc(hidden)]
-    pub fn sites_of_older_releases(&self) -> Vec<ClusterId> {
-        let board = &self.0.reports;
+    pub fn sites_of_older_releases(self) -> Vec<ClusterId> {
+        let board = self.reports;
         let older = board.sites().into_iter().filter(|view| {
             let support =
                 view.report.as_ref().map(|report| report.attachment(ATTACHMENT).unwrap_or_default());
@@ -92,31 +92,30 @@ impl Tree {
     }
 
     /// Returns whether the reports show that every site supports a feature.
-    pub(super) fn is_agreed(&self, feature: Feature) -> bool {
+    pub(super) fn is_agreed(self, feature: Feature) -> bool {
         match feature {
             // A write needs it only if they did when it was decided.
             Feature::Deadlines => true,
-            Feature::Merge => self.0.merging.may_merge_deadlines.load(Ordering::Acquire),
+            Feature::Merge => self.tree.0.merging.may_merge_deadlines.load(Ordering::Acquire),
             _ => false,
         }
     }
 
     /// Announces this site's support and follows that of the others, until the tree has the feature. If the site has
     /// several nodes, `of_nodes` follows the features that all of them support.
-    #[doc(hidden)]
-    pub async fn follow_deadline_support(&self, of_nodes: Option<Follower<Vec<Feature>>>) {
+    pub async fn follow_deadline_support(self, of_nodes: Option<Follower<Vec<Feature>>>) {
         let alone = Latest::new(vec![Feature::Deadlines]);
         let (mut of_nodes, mut reports) =
-            (of_nodes.unwrap_or_else(|| alone.follow()), self.0.reports.follow_reports());
+            (of_nodes.unwrap_or_else(|| alone.follow()), self.reports.follow_reports());
         // A site may have been downgraded since the last run, so it gets the chance to report first.
         let recalls_from = Instant::now() + CONNECT_GRACE;
-        while !self.has_feature(Feature::Deadlines) {
+        while !self.tree.has_feature(Feature::Deadlines) {
             reports.mark_seen();
             let (is_supported, recalls) =
                 (of_nodes.get_and_mark_seen().contains(&Feature::Deadlines), Instant::now() >= recalls_from);
             // The peers are unknown until the members are declared.
-            if self.0.members.lock().is_some() {
-                let has_sites = !self.0.reports.sites().is_empty();
+            if self.tree.0.members.lock().is_some() {
+                let has_sites = !self.reports.sites().is_empty();
                 self.conclude(
                     &SupportReport {
                         is_supported,
@@ -135,11 +134,11 @@ impl Tree {
         self.conclude(&SupportReport { is_supported: true, ..SupportReport::default() }, true);
     }
 
-    fn awaited_sites(&self, recalls: bool) -> Vec<AwaitedSite> {
-        let (board, features) = (&self.0.reports, &self.0.features);
+    fn awaited_sites(self, recalls: bool) -> Vec<AwaitedSite> {
+        let (board, features) = (self.reports, self.features);
         // A peer behind a one-way mailbox receives the tree, although it never reports.
         let mut sites: SmallMap<_, _> =
-            self.0.streams.receivers().into_iter().map(|site| (site, None)).collect();
+            self.tree.0.streams.receivers().into_iter().map(|site| (site, None)).collect();
         sites.extend(board.sites().into_iter().map(|view| (view.site, view.report)));
         let (known, mut awaited) = (sites.keys().map(ClusterId::as_str).collect(), Vec::new());
         let remembered = self.follow_peer_support().peek();
@@ -152,7 +151,7 @@ impl Tree {
             let is_heard = heard.is_some();
             let recalled = SupportReport { is_supported: recalls && was_clear, ..SupportReport::default() };
             let obstacles =
-                heard.unwrap_or(recalled).obstacles(site.as_str(), self.0.identity.cluster.as_str(), &known);
+                heard.unwrap_or(recalled).obstacles(site.as_str(), self.identity.cluster.as_str(), &known);
             if is_heard && obstacles.is_empty() != was_clear {
                 features.note_support(site, REMEMBERED, !was_clear);
             }
@@ -164,16 +163,16 @@ impl Tree {
     }
 
     /// Makes this site's report known to its transactions, its status and the other sites.
-    fn conclude(&self, report: &SupportReport, has_sites: bool) {
-        let own = (!report.is_supported).then(|| self.0.identity.cluster.to_string());
+    fn conclude(self, report: &SupportReport, has_sites: bool) {
+        let own = (!report.is_supported).then(|| self.identity.cluster.to_string());
         let older: Vec<_> =
             own.into_iter().chain(report.awaited.iter().map(|site| site.name.clone())).collect();
         // A lone tree must not agree in advance, or a write could use the feature just after an older peer was added.
-        self.0.merging.may_merge_deadlines.store(has_sites && older.is_empty(), Ordering::Release);
-        *self.0.merging.older_sites.lock() = older;
-        if self.0.reports.attach(ATTACHMENT, report).is_err() {
+        self.tree.0.merging.may_merge_deadlines.store(has_sites && older.is_empty(), Ordering::Release);
+        *self.tree.0.merging.older_sites.lock() = older;
+        if self.reports.attach(ATTACHMENT, report).is_err() {
             // Without an attachment, the other sites wait for this one. Removing one cannot fail.
-            _ = self.0.reports.attach(ATTACHMENT, &SupportReport::default());
+            _ = self.reports.attach(ATTACHMENT, &SupportReport::default());
         }
     }
 }

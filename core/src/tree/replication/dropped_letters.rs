@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use super::contribution_pairs::{has_newer_value, pairs};
-use super::dead_letters::check_letter;
+use super::dead_letters::{Letters, check_letter};
 use crate::contract::stream_keys::is_stream_key;
 use crate::dead_letters::{Dropped, DroppedWrites, Fate, Letter, TreeLetters};
 use crate::error::Error;
@@ -107,25 +107,26 @@ impl Tree {
     /// # Errors
     /// Returns `NotFound` if there is no dead letter with this ID. Also fails if the outcome cannot be stored.
     pub async fn drop_letter(&self, dot: Dot) -> Result<(), Error> {
-        self.drop_letter_boxed(dot, false).await
+        self.letters().drop_letter_boxed(dot, false).await
     }
+}
 
+impl<'a> Letters<'a> {
     /// Drops a stale dead letter whose values a comparison has shown to be obsolete, so that health omits them.
     ///
     /// # Errors
-    /// Fails like [`drop_letter`](Self::drop_letter).
-    #[doc(hidden)]
-    pub async fn drop_compared_letter(&self, dot: Dot) -> Result<(), Error> {
+    /// Fails like [`drop_letter`](Tree::drop_letter).
+    pub async fn drop_compared_letter(self, dot: Dot) -> Result<(), Error> {
         self.drop_letter_boxed(dot, true).await
     }
 
     #[inline(never)]
-    fn drop_letter_boxed(&self, dot: Dot, is_compared: bool) -> BoxFuture<'_, Result<(), Error>> {
+    fn drop_letter_boxed(self, dot: Dot, is_compared: bool) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let letters = self.letters()?;
+            let letters = self.store()?;
             let _one = letters.turn.lock().await;
             let letter = self.waiting_letter(letters, dot)?;
-            self.tell_sinks_of_drop(&letter).await?;
+            self.tree.tell_sinks_of_drop(&letter).await?;
             let (given_up, stale) = self.given_up_with(&letter).await;
             // An accepted span must not hide a write that is dropped later.
             let may_hide = |entry: Dropped<'_>| matches!(entry, Dropped::Until(last) if last.origin == letter.origin && last.hlc >= letter.hlc);
@@ -133,19 +134,19 @@ impl Tree {
             letters.dropped_stale().change(|list| list.join(&stale, |_| !is_compared)).await?;
             letters.dropped().change(|list| list.join(&given_up, |_| true)).await?;
             let note_deletes = |list: &mut DroppedWrites| {
-                let state = self.0.applied.read();
+                let state = self.applied.read();
                 list.retain(|delete| still_survives(&state, delete));
-                if check_letter(&letter, usize::MAX, self.0.identity.partitions).is_ok() {
+                if check_letter(&letter, usize::MAX, self.identity.partitions).is_ok() {
                     list.join(&surviving_keys(&state, &letter), |_| true);
                 }
             };
             letters.dropped_deletes().change(note_deletes).await?;
-            let end = self.0.applied.shown().next_lsn;
+            let end = self.applied.shown().next_lsn;
             letters.settle(dot, Fate::Dropped(end)).await?;
-            self.0.applied.write().set_parked(letters.parked());
-            self.0.applied.moved.modify(|(_, count)| *count += 1);
+            self.applied.write().set_parked(letters.parked());
+            self.applied.moved.modify(|(_, count)| *count += 1);
             tracing::info!(
-                tree = %self.0.identity.tree,
+                tree = %self.identity.tree,
                 origin = %letter.origin,
                 partition = %dot.partition,
                 offset = %dot.offset,
@@ -158,13 +159,13 @@ impl Tree {
 
     /// Returns the writes that the state will lack once a dead letter is dropped. Stale writes come second: tombstones
     /// of their age have been removed, so their keys count as deleted.
-    async fn given_up_with(&self, letter: &Letter) -> (DroppedWrites, DroppedWrites) {
+    async fn given_up_with(self, letter: &Letter) -> (DroppedWrites, DroppedWrites) {
         let (mut given_up, mut stale_writes) = (DroppedWrites::default(), DroppedWrites::default());
-        if check_letter(letter, usize::MAX, self.0.identity.partitions).is_err() {
+        if check_letter(letter, usize::MAX, self.identity.partitions).is_err() {
             given_up.insert_span(letter.origin, letter.hlc, self.last_beside(letter).await);
             return (given_up, stale_writes);
         }
-        let state = self.0.applied.read();
+        let state = self.applied.read();
         for record in letter.parsed() {
             let version = Version { hlc: record.hlc, origin: letter.origin };
             let stale = record.hlc <= state.progress().reaped;
@@ -183,14 +184,14 @@ impl Tree {
     }
 
     /// Returns the dropped writes and deletes whose effect the state may still lack.
-    fn unrepaired_drops(&self, letters: &TreeLetters) -> DroppedWrites {
+    fn unrepaired_drops(self, letters: &TreeLetters) -> DroppedWrites {
         let (mut list, deletes) = (letters.dropped().get(), letters.dropped_deletes().get());
         list.join(&letters.dropped_stale().get(), |_| true);
         if list.is_empty() && deletes.is_empty() {
             return list;
         }
-        let interest = self.interest();
-        let state = self.0.applied.read();
+        let interest = self.tree.interest();
+        let state = self.applied.read();
         list.retain(|entry| state.lacks(entry));
         list.join(&deletes, |delete| still_survives(&state, delete));
         list.retain(|entry| match entry {
@@ -202,9 +203,8 @@ impl Tree {
     }
 
     /// Returns the dropped writes and deletes that were neither repaired, superseded nor accepted as lost.
-    #[doc(hidden)]
-    pub fn unaccepted_drops(&self) -> DroppedWrites {
-        let Some(letters) = &self.0.letters else { return DroppedWrites::default() };
+    pub fn unaccepted_drops(self) -> DroppedWrites {
+        let Some(letters) = &self.tree.0.letters else { return DroppedWrites::default() };
         let (mut list, accepted) = (self.unrepaired_drops(letters), letters.accepted_drops().get());
         list.retain(|entry| !accepted.lists(entry));
         list
@@ -214,9 +214,8 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the decision cannot be stored.
-    #[doc(hidden)]
-    pub async fn accept_drops(&self, seen: &DroppedWrites) -> Result<(), Error> {
-        let Some(letters) = &self.0.letters else { return Ok(()) };
+    pub async fn accept_drops(self, seen: &DroppedWrites) -> Result<(), Error> {
+        let Some(letters) = &self.tree.0.letters else { return Ok(()) };
         let extend = |accepted: &mut DroppedWrites| {
             let mut list = self.unrepaired_drops(letters);
             list.retain(|entry| accepted.lists(entry) || seen.lists(entry));
@@ -228,11 +227,11 @@ impl Tree {
 
     /// Returns the HLC of the last record in a dead letter's block. The log retains the block while the dead letter
     /// exists.
-    async fn last_beside(&self, letter: &Letter) -> Hlc {
+    async fn last_beside(self, letter: &Letter) -> Hlc {
         let dot = letter.dot();
-        let (mut at, end) = (letter.lsn, self.0.applied.shown().next_lsn);
+        let (mut at, end) = (letter.lsn, self.applied.shown().next_lsn);
         while at < end {
-            let Ok(groups) = self.0.applied.log.read(at, self.0.limits.read_bytes).await else { break };
+            let Ok(groups) = self.applied.log.read(at, self.limits.read_bytes).await else { break };
             let blocks = groups.iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);
             let mut of_origin = blocks.filter(|block| block.origin() == dot.origin);
             let holds = of_origin.find(|block| {
@@ -245,23 +244,24 @@ impl Tree {
             at = last.next_lsn();
         }
         // The block was not appended before a crash, or the log is unreadable. Use the highest HLC seen so far.
-        self.0.clock.last()
+        self.tree.0.clock.last()
     }
 
     /// Returns the dropped writes for a seed of `interest`. Call it under the lock that reads the seed's progress.
-    pub(super) fn dropped_for(&self, state: &State, interest: &Interest) -> DroppedWrites {
-        let mut list = self.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
+    pub(super) fn dropped_for(self, state: &State, interest: &Interest) -> DroppedWrites {
+        let mut list =
+            self.tree.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
         list.retain(|dropped| {
             let held = !matches!(dropped, Dropped::Write(_, key) if !interest.contains(key));
             held && state.lacks(dropped)
         });
-        self.close_spans(&mut list, state.progress(), interest);
+        self.tree.seeds().close_spans(&mut list, state.progress(), interest);
         list
     }
 
     /// Returns the versions of the dropped writes to each hidden key.
-    pub(in crate::tree) fn dropped_contributions(&self) -> BTreeMap<Bytes, Vec<Version>> {
-        let list = self.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
+    pub(in crate::tree) fn dropped_contributions(self) -> BTreeMap<Bytes, Vec<Version>> {
+        let list = self.tree.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
         let mut by_key = BTreeMap::<Bytes, Vec<Version>>::new();
         for (version, key) in list.writes().filter(|(_, key)| is_merged_key(key)) {
             by_key.entry(key.clone()).or_default().push(*version);
@@ -271,9 +271,9 @@ impl Tree {
 
     /// Removes superseded writes from the list of dropped writes. Returns `false` if the list cannot be stored, in
     /// which case no tombstone may be removed.
-    pub(crate) async fn forget_outlived(&self) -> bool {
-        let Some(letters) = &self.0.letters else { return true };
-        let applied = &self.0.applied;
+    pub(crate) async fn forget_outlived(self) -> bool {
+        let Some(letters) = &self.tree.0.letters else { return true };
+        let applied = self.applied;
         let changed = letters.dropped().change(|list| {
             let state = applied.read();
             list.retain(|dropped| state.lacks(dropped));
@@ -282,7 +282,7 @@ impl Tree {
         let changed = changed.await.and(stale.await);
         if let Err(error) = &changed {
             tracing::warn!(
-                tree = %self.0.identity.tree,
+                tree = %self.identity.tree,
                 %error,
                 "cannot store the list of dropped writes; tombstones stay in memory until this succeeds"
             );

@@ -5,18 +5,19 @@
 //! data directory and shippers know which peers to refuse.
 
 use std::collections::BTreeSet;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::contract::Feature;
+use crate::contract::{Feature, TreeIdentity};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, TreeTag};
 use crate::latest::{Follower, Latest};
 use crate::record::{ReadyGroup, RecordView};
+use crate::reports::ReportBoard;
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 
@@ -103,18 +104,24 @@ impl Features {
     }
 }
 
-impl Tree {
-    /// Follows the names of the features that each peer supports. The site stores them, and passes them to
-    /// [`set_peer_support`](Self::set_peer_support) after a restart.
-    #[doc(hidden)]
-    pub fn follow_peer_support(&self) -> Follower<SmallMap<ClusterId, BTreeSet<String>>> {
-        self.0.features.support.follow()
-    }
+/// The part of a tree that enables features once the other sites support them.
+#[derive(Clone, Copy)]
+pub struct Upgrades<'a> {
+    pub(super) tree: &'a Tree,
+    pub(super) features: &'a Features,
+    pub(super) identity: &'a TreeIdentity,
+    pub(super) reports: &'a Arc<ReportBoard>,
+}
 
-    /// Sets the features that a peer is assumed to support until it answers.
+impl Tree {
     #[doc(hidden)]
-    pub fn set_peer_support(&self, peer: &ClusterId, names: BTreeSet<String>) {
-        self.0.features.support.modify(|support| _ = support.insert(peer.clone(), names));
+    pub fn upgrades(&self) -> Upgrades<'_> {
+        Upgrades {
+            tree: self,
+            features: &self.0.features,
+            identity: &self.0.identity,
+            reports: &self.0.reports,
+        }
     }
 
     /// Returns whether the tree has the feature `merge`, which it gains with its first counter, collection or extended
@@ -135,32 +142,6 @@ impl Tree {
 
     pub(crate) fn has_feature(&self, feature: Feature) -> bool {
         self.0.applied.features().contains(feature)
-    }
-
-    /// Sets the function that durably records the complete list of features. `stored` are those that are recorded
-    /// already.
-    #[doc(hidden)]
-    pub fn declare_feature_store(
-        &self,
-        stored: &[Feature],
-        store: impl Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync + 'static,
-    ) {
-        for feature in stored {
-            self.0.applied.add_feature(*feature);
-        }
-        self.0.features.store.get_or_init(|| Box::new(store));
-    }
-
-    /// Tells the tree which features all nodes of its site support.
-    #[doc(hidden)]
-    pub fn declare_node_features(&self, common: Follower<Vec<Feature>>) {
-        *self.0.features.of_nodes.lock() = Some(common);
-    }
-
-    /// Sets the function that finds another tree of the site by its tag.
-    #[doc(hidden)]
-    pub fn declare_tree_names(&self, find: impl Fn(TreeTag) -> Option<String> + Send + Sync + 'static) {
-        self.0.features.find_tree_name.get_or_init(|| Box::new(find));
     }
 
     /// Returns the name of a tree in [`Change::cross_tree`](crate::tree::Change::cross_tree), or its
@@ -186,29 +167,64 @@ impl Tree {
         names.sort_unstable();
         names.join(",")
     }
+}
+
+impl Upgrades<'_> {
+    /// Follows the names of the features that each peer supports. The site stores them, and passes them to
+    /// [`set_peer_support`](Self::set_peer_support) after a restart.
+    pub fn follow_peer_support(self) -> Follower<SmallMap<ClusterId, BTreeSet<String>>> {
+        self.features.support.follow()
+    }
+
+    /// Sets the features that a peer is assumed to support until it answers.
+    pub fn set_peer_support(self, peer: &ClusterId, names: BTreeSet<String>) {
+        self.features.support.modify(|support| _ = support.insert(peer.clone(), names));
+    }
+
+    /// Sets the function that durably records the complete list of features. `stored` are those that are recorded
+    /// already.
+    pub fn declare_feature_store(
+        self,
+        stored: &[Feature],
+        store: impl Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync + 'static,
+    ) {
+        for feature in stored {
+            self.tree.0.applied.add_feature(*feature);
+        }
+        self.features.store.get_or_init(|| Box::new(store));
+    }
+
+    /// Tells the tree which features all nodes of its site support.
+    pub fn declare_node_features(self, common: Follower<Vec<Feature>>) {
+        *self.features.of_nodes.lock() = Some(common);
+    }
+
+    /// Sets the function that finds another tree of the site by its tag.
+    pub fn declare_tree_names(self, find: impl Fn(TreeTag) -> Option<String> + Send + Sync + 'static) {
+        self.features.find_tree_name.get_or_init(|| Box::new(find));
+    }
 
     /// Gains the feature `cross-tree` for a local batch across trees or saga.
     ///
     /// # Errors
     /// Returns `Conflict`, with the peer's name, unless every peer that receives the tree supports the feature. Also
     /// fails if the tree takes no writes, or if the feature cannot be stored.
-    #[doc(hidden)]
-    pub async fn enable_cross_tree(&self) -> Result<(), Error> {
-        if self.has_cross_tree_feature() {
+    pub async fn enable_cross_tree(self) -> Result<(), Error> {
+        if self.tree.has_cross_tree_feature() {
             return Ok(());
         }
         self.enable_feature(Feature::CrossTree).await
     }
 
     /// Gains a feature for a local write, provided that every peer that receives the tree supports it.
-    pub(crate) async fn enable_feature(&self, feature: Feature) -> Result<(), Error> {
-        self.check_writable()?;
+    pub(crate) async fn enable_feature(self, feature: Feature) -> Result<(), Error> {
+        self.tree.check_writable()?;
         if self.is_agreed(feature) {
             return self.adopt_feature(feature).await;
         }
-        let (features, used) = (&self.0.features, feature.description());
+        let (features, used) = (self.features, feature.description());
         let answer = |peer: &ClusterId| features.peers.lock().get(peer).map(|all| all.contains(&feature));
-        while !self.has_feature(feature) {
+        while !self.tree.has_feature(feature) {
             if !self.awaits_peer(answer)? {
                 self.check_peer_support(feature.name(), used, answer)?;
                 if !features.has_older_node(feature) {
@@ -217,7 +233,7 @@ impl Tree {
                 if features.opened.elapsed() >= STANDBY_GRACE {
                     let message = format!(
                         "a node of this site is not known to support {used}; upgrade all nodes before you use them in tree {}",
-                        self.0.identity.tree
+                        self.identity.tree
                     );
                     return Err(Error::new(ErrorKind::Conflict, message));
                 }
@@ -231,13 +247,13 @@ impl Tree {
     ///
     /// A peer may have been downgraded since the last run, so it gets the chance to answer in any case.
     pub(in crate::tree) fn awaits_peer(
-        &self,
+        self,
         answer: impl Fn(&ClusterId) -> Option<bool>,
     ) -> Result<bool, Error> {
-        self.check_open_for_writes()?;
-        let added = self.0.features.added.lock().clone();
+        self.tree.check_open_for_writes()?;
+        let added = self.features.added.lock().clone();
         let is_awaited = |(peer, since): (&ClusterId, &Instant)| {
-            answer(peer).is_none() && since.elapsed() < self.timeout_for(peer.as_str(), CONNECT_GRACE)
+            answer(peer).is_none() && since.elapsed() < self.tree.timeout_for(peer.as_str(), CONNECT_GRACE)
         };
         Ok(added.keys().all(|peer| answer(peer) != Some(false)) && added.iter().any(is_awaited))
     }
@@ -245,12 +261,12 @@ impl Tree {
     /// Checks that every peer supports the feature `name`, which messages call `used`. For a peer without an `answer`
     /// in this run, that of an earlier run applies.
     pub(in crate::tree) fn check_peer_support(
-        &self,
+        self,
         name: &str,
         used: &str,
         answer: impl Fn(&ClusterId) -> Option<bool>,
     ) -> Result<(), Error> {
-        let (receivers, tree) = (self.0.streams.receivers(), &self.0.identity.tree);
+        let (receivers, tree) = (self.tree.0.streams.receivers(), &self.identity.tree);
         let answers: Vec<_> = receivers.iter().map(|peer| (peer, answer(peer))).collect();
         if let Some((peer, _)) = answers.iter().find(|(_, answer)| *answer == Some(false)) {
             let message =
@@ -259,7 +275,7 @@ impl Tree {
         }
         let unknown = answers
             .iter()
-            .find(|(peer, answer)| answer.is_none() && !self.0.features.was_supported(peer, name));
+            .find(|(peer, answer)| answer.is_none() && !self.features.was_supported(peer, name));
         let Some((peer, _)) = unknown else { return Ok(()) };
         let message = format!(
             "{peer} has not confirmed that it supports {used}; every peer must connect once before tree {tree} first \
@@ -272,26 +288,25 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the feature cannot be stored.
-    #[doc(hidden)]
-    pub async fn adopt_feature(&self, feature: Feature) -> Result<(), Error> {
-        let features = &self.0.features;
+    pub async fn adopt_feature(self, feature: Feature) -> Result<(), Error> {
+        let features = self.features;
         let is_frozen = features.storing.lock().await;
-        if self.has_feature(feature) {
+        if self.tree.has_feature(feature) {
             return Ok(());
         }
-        self.check_open_for_writes()?;
+        self.tree.check_open_for_writes()?;
         if *is_frozen {
-            let message = format!("tree {} is being deleted", self.0.identity.tree);
+            let message = format!("tree {} is being deleted", self.identity.tree);
             return Err(Error::new(ErrorKind::Unavailable, message));
         }
         if let Some(store) = features.store.get() {
             let all: Vec<_> =
-                Feature::all().filter(|each| *each == feature || self.has_feature(*each)).collect();
+                Feature::all().filter(|each| *each == feature || self.tree.has_feature(*each)).collect();
             store(&all).await?;
         }
-        self.0.applied.add_feature(feature);
+        self.tree.0.applied.add_feature(feature);
         tracing::info!(
-            tree = %self.0.identity.tree,
+            tree = %self.identity.tree,
             feature = feature.name(),
             "the tree now uses a feature that older versions do not support"
         );
@@ -300,13 +315,12 @@ impl Tree {
 
     /// Keeps the tree from gaining features while it is being deleted, or allows that again. Waits for a feature that
     /// is being stored.
-    #[doc(hidden)]
-    pub async fn freeze_features(&self, is_frozen: bool) {
-        *self.0.features.storing.lock().await = is_frozen;
+    pub async fn freeze_features(self, is_frozen: bool) {
+        *self.features.storing.lock().await = is_frozen;
     }
 
     /// Gains the features that the records of another site need. Call it before they are added to the log.
-    pub(crate) async fn adopt_features_of(&self, groups: &[ReadyGroup]) -> Result<(), Error> {
+    pub(crate) async fn adopt_features_of(self, groups: &[ReadyGroup]) -> Result<(), Error> {
         let missing = {
             let blocks = groups.iter().flat_map(|group| &group.blocks);
             let unknown = blocks.filter(|(block, _)| !block.is_known_plain());
@@ -320,10 +334,10 @@ impl Tree {
 
     /// Returns the features that `records` need and the tree does not have yet.
     pub(super) fn missing_features<'a>(
-        &self,
+        self,
         records: impl Iterator<Item = RecordView<'a>>,
     ) -> BTreeSet<Feature> {
-        let (present, mut missing) = (self.0.applied.features(), BTreeSet::new());
+        let (present, mut missing) = (self.tree.0.applied.features(), BTreeSet::new());
         for record in records {
             missing.extend(present.missing_for(record.key, record.value));
             if record.is_part() && !present.contains(Feature::CrossTree) {

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
-use super::dead_letters::check_letter;
+use super::dead_letters::{Letters, check_letter};
 use crate::causal::VersionVector;
 use crate::contract::stream_keys::is_stream_data;
 use crate::dead_letters::{Fate, Letter, TreeLetters};
@@ -70,25 +70,28 @@ impl Tree {
     /// applied, and `Unavailable` if it has a value and memory is full, or while a batch across trees is stuck. Also fails
     /// if the outcome cannot be stored.
     pub async fn replay_letter(&self, dot: Dot) -> Result<u64, Error> {
-        self.replay_letter_boxed(dot).await
+        self.letters().replay_letter_boxed(dot).await
     }
+}
 
+impl<'a> Letters<'a> {
     #[inline(never)]
-    fn replay_letter_boxed(&self, dot: Dot) -> BoxFuture<'_, Result<u64, Error>> {
+    fn replay_letter_boxed(self, dot: Dot) -> BoxFuture<'a, Result<u64, Error>> {
         Box::pin(async move {
-            let (tree, name) = (self.clone(), format!("replay of a dead letter of {}", self.0.identity.tree));
-            self.0.tasks.finish(name, async move { tree.replay(dot).await }).await
+            let (tree, name) =
+                (self.tree.clone(), format!("replay of a dead letter of {}", self.identity.tree));
+            self.tree.0.tasks.finish(name, async move { tree.letters().replay(dot).await }).await
         })
     }
 
-    async fn replay(&self, dot: Dot) -> Result<u64, Error> {
-        let letters = self.letters()?;
+    async fn replay(self, dot: Dot) -> Result<u64, Error> {
+        let letters = self.store()?;
         let _one = letters.turn.lock().await;
         let letter = self.waiting_letter(letters, dot)?;
         self.check_replay(&letter)?;
         // Wait for any snapshot or seed in progress. A snapshot that starts later covers more and contains the record.
-        let _still = self.0.snapshots.writing.lock().await;
-        if let Some(why) = self.0.applied.read().too_late(&letter) {
+        let _still = self.tree.0.snapshots.writing.lock().await;
+        if let Some(why) = self.applied.read().too_late(&letter) {
             return Err(Error::new(ErrorKind::Conflict, why));
         }
         // A tombstone or an expired value may be reaped before a closed reader returns. Only starting over tells that
@@ -100,7 +103,7 @@ impl Tree {
         let (records, origin) = (letter.parsed().count() as u64, letter.origin);
         self.replay_checked(letters, vec![letter], may_be_reaped).await?;
         tracing::info!(
-            tree = %self.0.identity.tree,
+            tree = %self.identity.tree,
             %origin,
             partition = %dot.partition,
             offset = %dot.offset,
@@ -109,26 +112,23 @@ impl Tree {
         Ok(records)
     }
 
-    fn check_replay(&self, letter: &Letter) -> Result<(), Error> {
-        check_letter(letter, self.0.limits.max_record_bytes, self.0.identity.partitions).map_err(
-            |reason| {
-                let said = format!("the dead letter still cannot be applied and is kept: {reason}");
-                Error::new(ErrorKind::Conflict, said)
-            },
-        )?;
+    fn check_replay(self, letter: &Letter) -> Result<(), Error> {
+        check_letter(letter, self.limits.max_record_bytes, self.identity.partitions).map_err(|reason| {
+            let said = format!("the dead letter still cannot be applied and is kept: {reason}");
+            Error::new(ErrorKind::Conflict, said)
+        })?;
         self.check_memory_for(std::slice::from_ref(letter))
     }
 
     /// Returns whether this site can apply the records of a dead letter. It may still be too stale for a replay.
-    #[doc(hidden)]
-    pub fn can_apply_letter(&self, letter: &Letter) -> bool {
-        check_letter(letter, self.0.limits.max_record_bytes, self.0.identity.partitions).is_ok()
+    pub fn can_apply_letter(self, letter: &Letter) -> bool {
+        check_letter(letter, self.limits.max_record_bytes, self.identity.partitions).is_ok()
     }
 
     /// Fails if memory is full and one of the dead letters would add a value.
-    pub(super) fn check_memory_for(&self, letters: &[Letter]) -> Result<(), Error> {
-        if letters.iter().flat_map(Letter::parsed).any(|record| self.needs_memory(&record)) {
-            self.check_memory(letters.iter().map(|letter| letter.bytes.len() as u64).sum())?;
+    pub(super) fn check_memory_for(self, letters: &[Letter]) -> Result<(), Error> {
+        if letters.iter().flat_map(Letter::parsed).any(|record| self.tree.needs_memory(&record)) {
+            self.tree.check_memory(letters.iter().map(|letter| letter.bytes.len() as u64).sum())?;
         }
         Ok(())
     }
@@ -138,43 +138,43 @@ impl Tree {
     ///
     /// The caller must hold the turn of `letters`, and the lock that keeps out snapshots and seeds.
     pub(super) async fn replay_checked(
-        &self,
+        self,
         letters: &TreeLetters,
         checked: Vec<Letter>,
         restarts_readers: bool,
     ) -> Result<(), Error> {
-        if let Some(refusal) = self.0.writer.closure_refusal() {
+        if let Some(refusal) = self.tree.0.writer.closure_refusal() {
             return Err(refusal);
         }
-        let missing = self.missing_features(checked.iter().flat_map(Letter::parsed));
+        let missing = self.tree.upgrades().missing_features(checked.iter().flat_map(Letter::parsed));
         for feature in missing {
-            self.adopt_feature(feature).await?;
+            self.tree.upgrades().adopt_feature(feature).await?;
         }
-        self.0.seeds.count_replay(restarts_readers).await?;
+        self.seeds.count_replay(restarts_readers).await?;
         // A restart compares the dead letters only with the writes from `at` on, so the notes of earlier ones are stored first.
-        let at = self.0.applied.shown().next_lsn;
-        self.find_losses_in_letters(&self.0.applied.read(), &checked);
-        self.loss_notes().store().await?;
+        let at = self.applied.shown().next_lsn;
+        self.find_losses_in_letters(&self.applied.read(), &checked);
+        self.tree.loss_notes().store().await?;
         letters.settle_all(&checked, Fate::Replayed(at)).await?;
-        let tree = self.clone();
-        self.before_next_round(Box::new(move || tree.show_letters(&checked))).await;
+        let tree = self.tree.clone();
+        self.before_next_round(Box::new(move || tree.letters().show_letters(&checked))).await;
         Ok(())
     }
 
     /// Notes the saga outcomes and the items of key streams for which `letters` have a second value, and rival homes.
-    fn find_losses_in_letters(&self, state: &State, letters: &[Letter]) {
+    fn find_losses_in_letters(self, state: &State, letters: &[Letter]) {
         for letter in letters {
             for record in letter.parsed() {
-                find_second_outcome(state, record.key, record.value, self.loss_notes());
-                find_rival_write(state, &record, letter.origin, self.loss_notes());
+                find_second_outcome(state, record.key, record.value, self.tree.loss_notes());
+                find_rival_write(state, &record, letter.origin, self.tree.loss_notes());
                 if record.kind == Kind::Set {
                     let version = Version { hlc: record.hlc, origin: letter.origin };
-                    self.0.streams.find_overwrite(
+                    self.tree.0.streams.find_overwrite(
                         state,
                         record.key,
                         record.value,
                         version,
-                        self.loss_notes(),
+                        self.tree.loss_notes(),
                     );
                 }
             }
@@ -183,8 +183,8 @@ impl Tree {
 
     /// Has the committer run `change` at the start of a round of conditional writes. At that moment all earlier rounds
     /// are applied, so the change cannot come between a condition and the records that it allowed.
-    pub(super) async fn before_next_round(&self, change: Box<dyn FnOnce() + Send>) {
-        *self.0.applied.before_round.lock() = Some(change);
+    pub(super) async fn before_next_round(self, change: Box<dyn FnOnce() + Send>) {
+        *self.applied.before_round.lock() = Some(change);
         let starts_a_round = Conditional {
             keys: Arc::new([]),
             bytes: 0,
@@ -192,58 +192,59 @@ impl Tree {
             records: 0,
             decide: Arc::new(|_| Err(Error::condition_failed("there is nothing to write"))),
         };
-        let _refused = self.0.writer.append_if(&starts_a_round).await;
+        let _refused = self.tree.0.writer.append_if(&starts_a_round).await;
         // A batch across trees that is stuck refuses the round. It has checked its conditions, so it must be applied first.
-        let has_not_run = self.0.applied.before_round.lock().is_some();
+        let has_not_run = self.applied.before_round.lock().is_some();
         if has_not_run {
-            let stop = self.0.tasks.stop_token();
+            let stop = self.tree.0.tasks.stop_token();
             tokio::select! { biased;
                 () = stop.cancelled() => {}
-                () = self.0.writer.opened() => {}
+                () = self.tree.0.writer.opened() => {}
             }
         }
         // A log that has failed or is stopping starts no round, but the outcome is already stored.
-        self.0.applied.run_before_round();
+        self.applied.run_before_round();
     }
 
     /// Makes replayed dead letters visible, and notifies observers, streams, consumers and readers of the log.
-    pub(super) fn show_letters(&self, letters: &[Letter]) {
+    pub(super) fn show_letters(self, letters: &[Letter]) {
         let (won, stream_bytes) = {
-            let mut state = self.0.applied.decide();
-            state.set_parked(self.0.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
+            let mut state = self.applied.decide();
+            state
+                .set_parked(self.tree.0.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
             let records = || letters.iter().flat_map(Letter::parsed);
             self.find_losses_in_letters(&state, letters);
             if records().all(|record| record.kind != Kind::DeleteRange) {
-                self.0.seeds.note_patched(records().map(|record| record.key));
+                self.seeds.note_patched(records().map(|record| record.key));
             }
             // Advance the epoch under the lock that publishes the new progress, so that both change together.
-            self.0.seeds.has_joined();
-            self.0.seeds.next_epoch();
+            self.seeds.has_joined();
+            self.seeds.next_epoch();
             let won: Vec<_> = letters.iter().map(|letter| (letter, state.apply_letter(letter))).collect();
             (won, state.stream_bytes())
         };
         for (letter, won) in won.iter().filter(|(_, won)| !won.is_empty()) {
-            let identity = &self.0.identity;
+            let identity = self.identity;
             let group = Group::new(won.iter().map(|record| self.framed(letter, record)).collect());
-            self.0.applied.observers.show(
+            self.applied.observers.show(
                 (&identity.tree, identity.origin()),
-                (&self.0.applied, &self.0.clock),
+                (self.applied, &self.tree.0.clock),
                 &group,
                 &Superseded::default(),
             );
-            self.0.streams.show(&group, stream_bytes);
+            self.tree.0.streams.show(&group, stream_bytes);
         }
         if won.iter().any(|(_, won)| !won.is_empty()) {
-            self.0.consumers.wake_all();
-            self.0.merging.watchers.wake_all();
+            self.tree.0.consumers.wake_all();
+            self.tree.0.merging.watchers.wake_all();
         }
-        self.0.applied.moved.modify(|(_, count)| *count += 1);
+        self.applied.moved.modify(|(_, count)| *count += 1);
     }
 
     /// Wraps a replayed record in a block, for the components that expect a group. The block is never stored or sent.
-    fn framed(&self, letter: &Letter, record: &RecordView<'_>) -> FramedBlock {
+    fn framed(self, letter: &Letter, record: &RecordView<'_>) -> FramedBlock {
         let mut builder =
-            BlockBuilder::new(letter.origin, self.0.identity.partitions, 0, record.record_bytes());
+            BlockBuilder::new(letter.origin, self.identity.partitions, 0, record.record_bytes());
         builder.push_record(record, Offset::ZERO);
         let frame = Frame {
             sequence: GroupSequence::default(),
@@ -258,32 +259,41 @@ impl Tree {
     }
 
     /// Returns whether the store of dead letters is more than half full, so that a link may be waiting for space.
-    pub(in crate::tree) fn is_short_of_letter_space(&self) -> bool {
-        self.0.letters.as_ref().map(|letters| letters.bytes()).is_some_and(|(bytes, most)| bytes > most / 2)
+    pub(in crate::tree) fn is_short_of_letter_space(self) -> bool {
+        self.tree
+            .0
+            .letters
+            .as_ref()
+            .map(|letters| letters.bytes())
+            .is_some_and(|(bytes, most)| bytes > most / 2)
     }
 
     /// Replays `wanted`, which the caller knows to restore no deleted key, and drops the stale dead letters among
     /// `unwanted`. Dead letters that this site still cannot apply, such as oversized ones, stay parked. Runs to completion
     /// even if the future is dropped.
     pub(in crate::tree) async fn settle_stream_letters(
-        &self,
+        self,
         wanted: Vec<Letter>,
         unwanted: Vec<Letter>,
     ) -> Result<(), Error> {
         if wanted.is_empty() && unwanted.is_empty() {
             return Ok(());
         }
-        let (tree, name) = (self.clone(), format!("settling dead letters of {}", self.0.identity.tree));
-        self.0.tasks.finish(name, async move { tree.settle_letters(wanted, unwanted).await }).await
+        let (tree, name) = (self.tree.clone(), format!("settling dead letters of {}", self.identity.tree));
+        self.tree
+            .0
+            .tasks
+            .finish(name, async move { tree.letters().settle_letters(wanted, unwanted).await })
+            .await
     }
 
-    async fn settle_letters(&self, mut wanted: Vec<Letter>, mut unwanted: Vec<Letter>) -> Result<(), Error> {
-        let letters = self.letters()?;
+    async fn settle_letters(self, mut wanted: Vec<Letter>, mut unwanted: Vec<Letter>) -> Result<(), Error> {
+        let letters = self.store()?;
         let _one = letters.turn.lock().await;
-        let reaped = self.0.applied.shown().claimed.reaped;
+        let reaped = self.applied.shown().claimed.reaped;
         let can_settle = |letter: &Letter| {
             letters.is_waiting(letter)
-                && check_letter(letter, self.0.limits.max_record_bytes, self.0.identity.partitions).is_ok()
+                && check_letter(letter, self.limits.max_record_bytes, self.identity.partitions).is_ok()
         };
         wanted.retain(can_settle);
         // A stale write counts as deleted, so it needs no entry in the list of dropped writes.
@@ -291,20 +301,20 @@ impl Tree {
         let (replayed, dropped) = (wanted.len(), unwanted.len());
         if dropped > 0 {
             for letter in &unwanted {
-                self.tell_sinks_of_drop(letter).await?;
+                self.tree.tell_sinks_of_drop(letter).await?;
             }
-            letters.settle_all(&unwanted, Fate::Dropped(self.0.applied.shown().next_lsn)).await?;
-            self.0.applied.write().set_parked(letters.parked());
-            self.0.applied.moved.modify(|(_, count)| *count += 1);
+            letters.settle_all(&unwanted, Fate::Dropped(self.applied.shown().next_lsn)).await?;
+            self.applied.write().set_parked(letters.parked());
+            self.applied.moved.modify(|(_, count)| *count += 1);
         }
         if replayed > 0 {
             // All or none: a trim that was applied ahead of its items could be reaped before they are replayed.
             self.check_memory_for(&wanted)?;
-            let _still = self.0.snapshots.writing.lock().await;
+            let _still = self.tree.0.snapshots.writing.lock().await;
             // Change readers do not see the keys of streams, so they need not start over.
             self.replay_checked(letters, wanted, false).await?;
         }
-        tracing::info!(tree = %self.0.identity.tree, replayed, dropped, "settled the dead letters of a stream");
+        tracing::info!(tree = %self.identity.tree, replayed, dropped, "settled the dead letters of a stream");
         Ok(())
     }
 }

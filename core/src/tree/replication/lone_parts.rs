@@ -4,6 +4,7 @@
 
 use parking_lot::Mutex;
 
+use super::partners::Partners;
 use crate::contract::LogView;
 use crate::error::Error;
 use crate::id::{Hlc, Lsn, OriginTag, TreeTag};
@@ -45,34 +46,31 @@ fn decode_line(line: &str) -> Option<((OriginTag, TreeTag), Hlc)> {
     Some(((OriginTag::new(origin), TreeTag::new(tree)), Hlc::new(hlc)))
 }
 
-impl Tree {
+impl Partners<'_> {
     /// Returns each origin whose batches may be incomplete until a tree has its writes up to an HLC.
-    #[doc(hidden)]
-    pub fn lone_parts(&self) -> Vec<(OriginTag, TreeTag, Hlc)> {
-        let current = self.0.partners.lone_parts.current.lock();
+    pub fn lone_parts(self) -> Vec<(OriginTag, TreeTag, Hlc)> {
+        let current = self.state.lone_parts.current.lock();
         current.iter().map(|((origin, tree), hlc)| (*origin, *tree, *hlc)).collect()
     }
 
     /// Notes that `tree` may lack its parts of the batches that `origin` wrote up to `up_to`.
-    #[doc(hidden)]
-    pub fn note_lone_part(&self, origin: OriginTag, tree: TreeTag, up_to: Hlc) {
-        let mut current = self.0.partners.lone_parts.current.lock();
+    pub fn note_lone_part(self, origin: OriginTag, tree: TreeTag, up_to: Hlc) {
+        let mut current = self.state.lone_parts.current.lock();
         let highest = current.entry((origin, tree)).or_default();
         *highest = up_to.max(*highest);
     }
 
     /// Sets this site's newest write according to the stored end of the log. The ends of all logs are stored together, so
     /// a tree that lacks a part of a batch up to there reports its own log as shortened.
-    #[doc(hidden)]
-    pub fn set_recorded_end(&self, newest: Hlc) {
-        *self.0.partners.lone_parts.recorded_end.lock() = newest;
+    pub fn set_recorded_end(self, newest: Hlc) {
+        *self.state.lone_parts.recorded_end.lock() = newest;
     }
 
     /// Records that a peer which has no lost writes of this site is complete up to `closed` for the keys of `interest`.
     /// That is evidence only during a restore, when this site sends no heartbeats that would pass over lost writes.
-    pub(super) fn confirm_own_writes(&self, closed: Hlc, interest: &Interest) {
-        if LogView::is_catching_up(self) && interest.includes(&self.interest()) {
-            let mut confirmed = self.0.partners.lone_parts.confirmed.lock();
+    pub(super) fn confirm_own_writes(self, closed: Hlc, interest: &Interest) {
+        if LogView::is_catching_up(self.tree) && interest.includes(&self.tree.interest()) {
+            let mut confirmed = self.state.lone_parts.confirmed.lock();
             *confirmed = closed.max(Hlc::new(1)).max(*confirmed);
         }
     }
@@ -82,10 +80,9 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the metadata cannot be written.
-    #[doc(hidden)]
-    pub async fn settle_own_parts(&self, trees: &[Self]) -> Result<(), Error> {
+    pub async fn settle_own_parts(self, trees: &[Tree]) -> Result<(), Error> {
         for (origin, tag, up_to) in self.lone_parts() {
-            if origin == self.0.identity.origin()
+            if origin == self.identity.origin()
                 && let Some(partner) = trees.iter().find(|tree| tree.0.identity.tree.tag() == tag)
             {
                 let confirmed = *partner.0.partners.lone_parts.confirmed.lock();
@@ -103,12 +100,12 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the log cannot be read.
-    #[doc(hidden)]
-    pub async fn last_own_batches(&self, from: Lsn) -> Result<SmallMap<TreeTag, Hlc>, Error> {
-        let (own, end) = (self.0.identity.origin(), self.0.applied.shown().next_lsn);
-        let (mut at, mut needed) = (from.max(self.0.storage.bounds().first), SmallMap::<TreeTag, Hlc>::new());
+    pub async fn last_own_batches(self, from: Lsn) -> Result<SmallMap<TreeTag, Hlc>, Error> {
+        let (own, end) = (self.identity.origin(), self.tree.0.applied.shown().next_lsn);
+        let (mut at, mut needed) =
+            (from.max(self.tree.0.storage.bounds().first), SmallMap::<TreeTag, Hlc>::new());
         while at < end {
-            let groups = self.0.applied.log.read(at, self.0.limits.read_bytes).await?;
+            let groups = self.tree.0.applied.log.read(at, self.tree.0.limits.read_bytes).await?;
             for framed in groups.iter().flat_map(|group| group.blocks()) {
                 if framed.block.origin() == own {
                     for (hlc, trees) in framed.block.parts() {
@@ -122,9 +119,8 @@ impl Tree {
     }
 
     /// Removes a note, unless it has been raised above `up_to`.
-    #[doc(hidden)]
-    pub fn forget_lone_part(&self, origin: OriginTag, tree: TreeTag, up_to: Hlc) {
-        let mut current = self.0.partners.lone_parts.current.lock();
+    pub fn forget_lone_part(self, origin: OriginTag, tree: TreeTag, up_to: Hlc) {
+        let mut current = self.state.lone_parts.current.lock();
         current.retain(|key, hlc| *key != (origin, tree) || *hlc > up_to);
     }
 
@@ -132,13 +128,12 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the metadata cannot be written. The next call tries again.
-    #[doc(hidden)]
-    pub async fn store_lone_parts(&self) -> Result<(), Error> {
-        let partners = &self.0.partners;
+    pub async fn store_lone_parts(self) -> Result<(), Error> {
+        let partners = self.state;
         let mut stored = partners.lone_parts.stored.lock().await;
         let current = partners.lone_parts.current.lock().clone();
         let Some(meta) = partners.meta.get().filter(|_| current != *stored) else { return Ok(()) };
-        let key = lone_parts_key(self.0.identity.tree.as_str());
+        let key = lone_parts_key(self.identity.tree.as_str());
         let change = if current.is_empty() {
             MetaChange::delete(key)
         } else {
@@ -150,10 +145,10 @@ impl Tree {
     }
 
     /// Adds the stored notes to those that the recovery of this tree has made, and stores the result.
-    pub(super) async fn load_lone_parts(&self) -> Result<(), Error> {
-        let partners = &self.0.partners;
+    pub(super) async fn load_lone_parts(self) -> Result<(), Error> {
+        let partners = self.state;
         let Some(meta) = partners.meta.get() else { return Ok(()) };
-        let key = lone_parts_key(self.0.identity.tree.as_str());
+        let key = lone_parts_key(self.identity.tree.as_str());
         let bytes = meta.get(&key).await?.unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let mut stored: Needs = text.lines().filter_map(decode_line).collect();
@@ -161,7 +156,7 @@ impl Tree {
             self.note_lone_part(*origin, *tree, *hlc);
         }
         if text.lines().any(|line| decode_line(line).is_none()) {
-            self.loss_notes().discard_damaged(&key).await;
+            self.tree.loss_notes().discard_damaged(&key).await;
             stored.clear();
         }
         *partners.lone_parts.stored.lock().await = stored;

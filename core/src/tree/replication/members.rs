@@ -63,7 +63,7 @@ impl Tree {
         let mut names = vec![self.0.identity.cluster.clone()];
         names.extend(self.0.known.get().origins.values().map(|(name, _)| name.clone()));
         let sites = names.into_iter().chain(joined).chain(sealed).map(|name| (name.tag(), name));
-        Writers { sites: sites.collect(), ended, awaits_keys: self.awaits_keys() }
+        Writers { sites: sites.collect(), ended, awaits_keys: self.stability().awaits_keys() }
     }
 
     /// Returns every site whose writes may still arrive, including this one, by origin tag. Returns `None` until the

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::lone_parts::LoneParts;
 use crate::causal::VersionVector;
-use crate::contract::SeedPartners;
+use crate::contract::{SeedPartners, TreeIdentity};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, TreeTag};
 use crate::meta::{MetaChange, MetaStore, keys};
@@ -118,7 +118,7 @@ impl PartnerRecord {
 
 /// The partners of an open tree.
 #[derive(Default)]
-pub(in crate::tree) struct Partners {
+pub(in crate::tree) struct PartnerState {
     /// Unset for a tree that does not belong to a site.
     pub(super) meta: OnceLock<Arc<dyn MetaStore>>,
     pub(super) lone_parts: LoneParts,
@@ -126,7 +126,20 @@ pub(in crate::tree) struct Partners {
     storing: tokio::sync::Mutex<()>,
 }
 
+/// The part of a tree that tracks the other trees of its batches, and the parts that they lack.
+#[derive(Clone, Copy)]
+pub struct Partners<'a> {
+    pub(super) tree: &'a Tree,
+    pub(super) state: &'a PartnerState,
+    pub(super) identity: &'a TreeIdentity,
+}
+
 impl Tree {
+    #[doc(hidden)]
+    pub fn partners(&self) -> Partners<'_> {
+        Partners { tree: self, state: &self.0.partners, identity: &self.0.identity }
+    }
+
     /// Returns the frontier up to which this tree may show its part of a batch across trees before another tree of this
     /// site does, or `None` if it is not ahead of them.
     ///
@@ -136,21 +149,21 @@ impl Tree {
         let record = self.0.partners.record.lock();
         (!record.partially_seeded.is_empty()).then(|| record.partially_seeded.clone())
     }
+}
 
+impl Partners<'_> {
     /// Returns the newest write of each origin that seeds have brought, if this tree or a partner may still lack other
     /// writes up to there. The site may then show half of a batch.
-    #[doc(hidden)]
-    pub fn seeded_ahead(&self) -> Option<VersionVector> {
-        let record = self.0.partners.record.lock();
+    pub fn seeded_ahead(self) -> Option<VersionVector> {
+        let record = self.state.record.lock();
         (!record.seeded_ahead.is_empty()).then(|| record.seeded_ahead.clone())
     }
 
     /// Returns the senders of the seeds in [`seeded_ahead`](Self::seeded_ahead), each with an HLC after the end of its seed.
     /// A tree that has everything that they had at that time has its parts of all batches in the seeds. It is empty if a
     /// seed was inexact, or if its sender was partially seeded.
-    #[doc(hidden)]
-    pub fn seed_witnesses(&self) -> VersionVector {
-        let record = self.0.partners.record.lock();
+    pub fn seed_witnesses(self) -> VersionVector {
+        let record = self.state.record.lock();
         record.witnesses.iter().map(|sender| (*sender, record.partially_seeded.get(*sender))).collect()
     }
 
@@ -158,8 +171,7 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the change cannot be stored.
-    #[doc(hidden)]
-    pub async fn end_seeded_ahead(&self, reached: &VersionVector) -> Result<(), Error> {
+    pub async fn end_seeded_ahead(self, reached: &VersionVector) -> Result<(), Error> {
         let change = |record: &mut PartnerRecord| {
             if reached.covers(&record.seeded_ahead) {
                 record.end_seeded_ahead();
@@ -169,51 +181,48 @@ impl Tree {
     }
 
     /// Returns the other trees that the batches of this tree have written to.
-    #[doc(hidden)]
-    pub fn partners(&self) -> BTreeSet<TreeTag> {
-        self.0.partners.record.lock().trees.clone()
+    pub fn trees(self) -> BTreeSet<TreeTag> {
+        self.state.record.lock().trees.clone()
     }
 
     /// Returns the HLC up to which the writes of `origin` are applied, counting dead letters as applied.
-    #[doc(hidden)]
-    pub fn applied_up_to(&self, origin: OriginTag) -> Hlc {
-        self.0.applied.shown().frontier.get(origin)
+    pub fn applied_up_to(self, origin: OriginTag) -> Hlc {
+        self.tree.0.applied.shown().frontier.get(origin)
     }
 
     /// Reads the stored partners and findings of a newly opened tree, and stores later changes in `meta`.
     ///
     /// # Errors
     /// Fails if the entry cannot be read or is damaged.
-    #[doc(hidden)]
-    pub async fn load_partners(&self, meta: Arc<dyn MetaStore>) -> Result<(), Error> {
-        let (name, end) = (&self.0.identity.tree, self.0.storage.bounds().next);
+    pub async fn load_partners(self, meta: Arc<dyn MetaStore>) -> Result<(), Error> {
+        let (name, end) = (&self.identity.tree, self.tree.0.storage.bounds().next);
         // The store serves concurrent reads in one round, so they wait only once for its thread and for other commits.
         Box::pin(try_join(
             self.load_partner_record(meta.as_ref()),
-            self.loss_notes().load(meta.clone(), name, end),
+            self.tree.loss_notes().load(meta.clone(), name, end),
         ))
         .await?;
-        self.0.partners.meta.get_or_init(|| meta.clone());
+        self.state.meta.get_or_init(|| meta.clone());
         // Once these are loaded, they rely on the notes of losses being stored.
         Box::pin(try_join5(
-            self.0.recovered_rows.load(meta.as_ref(), name, self.loss_notes()),
-            self.0.streams.missed_visits.load(meta.clone(), self),
-            self.load_early_expiry(meta.clone()),
-            self.load_skipped_deletes(meta.clone()),
+            self.tree.0.recovered_rows.load(meta.as_ref(), name, self.tree.loss_notes()),
+            self.tree.0.streams.missed_visits.load(meta.clone(), self.tree),
+            self.tree.load_early_expiry(meta.clone()),
+            self.tree.load_skipped_deletes(meta.clone()),
             self.load_lone_parts(),
         ))
         .await?;
         Ok(())
     }
 
-    async fn load_partner_record(&self, meta: &dyn MetaStore) -> Result<(), Error> {
-        let key = partners_key(self.0.identity.tree.as_str());
+    async fn load_partner_record(self, meta: &dyn MetaStore) -> Result<(), Error> {
+        let key = partners_key(self.identity.tree.as_str());
         let stored = meta.get(&key).await?.unwrap_or_default();
         let damaged = || {
             let message = format!("the metadata entry {key} is damaged; restore this site from a backup");
             Error::new(ErrorKind::Corrupt, message)
         };
-        *self.0.partners.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
+        *self.state.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
         Ok(())
     }
 
@@ -221,12 +230,11 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if a new partner cannot be stored.
-    #[doc(hidden)]
-    pub async fn note_partners(&self, trees: &BTreeSet<TreeTag>) -> Result<(), Error> {
-        let own = self.0.identity.tree.tag();
-        let has_room = || self.0.partners.record.lock().has_room();
+    pub async fn note_partners(self, trees: &BTreeSet<TreeTag>) -> Result<(), Error> {
+        let own = self.identity.tree.tag();
+        let has_room = || self.state.record.lock().has_room();
         let is_known = {
-            let record = self.0.partners.record.lock();
+            let record = self.state.record.lock();
             trees.iter().all(|tree| *tree == own || record.trees.contains(tree))
         };
         if is_known {
@@ -237,7 +245,9 @@ impl Tree {
         }
         // A list that just fits is reported too, because the sender of a seed may have cut it.
         if !has_room() {
-            self.loss_notes().note(loss_causes::TOO_MANY_PARTNERS.id, || SeedPartners::MAX_TREES.to_string());
+            self.tree
+                .loss_notes()
+                .note(loss_causes::TOO_MANY_PARTNERS.id, || SeedPartners::MAX_TREES.to_string());
         }
         Ok(())
     }
@@ -246,9 +256,8 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if that cannot be stored.
-    #[doc(hidden)]
-    pub async fn note_absent_partners(&self, absent: &BTreeSet<TreeTag>) -> Result<(), Error> {
-        if absent.is_subset(&self.0.partners.record.lock().absent) {
+    pub async fn note_absent_partners(self, absent: &BTreeSet<TreeTag>) -> Result<(), Error> {
+        if absent.is_subset(&self.state.record.lock().absent) {
             return Ok(());
         }
         let change = |record: &mut PartnerRecord| record.absent.extend(absent.intersection(&record.trees));
@@ -260,11 +269,10 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the mark cannot be stored.
-    #[doc(hidden)]
-    pub async fn meet_partner(&self, other: &Self, received: &VersionVector) -> Result<(), Error> {
-        let (partner, own) = (other.0.identity.tree.tag(), self.0.identity.origin());
+    pub async fn meet_partner(self, other: &Tree, received: &VersionVector) -> Result<(), Error> {
+        let (partner, own) = (other.0.identity.tree.tag(), self.identity.origin());
         let has_missed_parts = {
-            let record = self.0.partners.record.lock();
+            let record = self.state.record.lock();
             let is_new =
                 || other.0.applied.shown().claimed.watermarks.iter().all(|(_, marks)| marks.covered() == 0);
             record.absent.contains(&partner) || record.trees.contains(&partner) && is_new()
@@ -273,7 +281,7 @@ impl Tree {
             return Ok(());
         }
         let mut up_to: VersionVector =
-            self.0.writer.observed().iter().filter(|(origin, _)| *origin != own).collect();
+            self.tree.0.writer.observed().iter().filter(|(origin, _)| *origin != own).collect();
         up_to.join(received);
         self.mark_partially_seeded(&up_to).await?;
         self.change_partners(&|record| record.absent.retain(|tree| *tree != partner)).await.map(drop)
@@ -283,14 +291,13 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the mark cannot be stored.
-    #[doc(hidden)]
-    pub async fn mark_partially_seeded(&self, up_to: &VersionVector) -> Result<(), Error> {
+    pub async fn mark_partially_seeded(self, up_to: &VersionVector) -> Result<(), Error> {
         self.mark(up_to, &VersionVector::default(), None).await
     }
 
     /// Adds `up_to` to the mark. `seeded` is the part of it that covers the writes in a seed.
     async fn mark(
-        &self,
+        self,
         up_to: &VersionVector,
         seeded: &VersionVector,
         witness: Option<OriginTag>,
@@ -301,7 +308,7 @@ impl Tree {
         };
         if self.change_partners(&change).await? {
             tracing::info!(
-                tree = %self.0.identity.tree,
+                tree = %self.identity.tree,
                 "the tree is partially seeded: it may show parts of batches before their other trees do"
             );
         }
@@ -312,8 +319,7 @@ impl Tree {
     ///
     /// # Errors
     /// Fails if the change cannot be stored.
-    #[doc(hidden)]
-    pub async fn end_partially_seeded(&self, reached: &VersionVector) -> Result<(), Error> {
+    pub async fn end_partially_seeded(self, reached: &VersionVector) -> Result<(), Error> {
         let change = |record: &mut PartnerRecord| {
             if reached.covers(&record.partially_seeded) {
                 record.partially_seeded = VersionVector::default();
@@ -321,14 +327,14 @@ impl Tree {
             }
         };
         if self.change_partners(&change).await? {
-            tracing::info!(tree = %self.0.identity.tree, "the tree is no longer partially seeded");
+            tracing::info!(tree = %self.identity.tree, "the tree is no longer partially seeded");
         }
         Ok(())
     }
 
     /// Returns what a seed of this tree tells its receiver.
-    pub(super) fn seed_partners(&self) -> SeedPartners {
-        let record = self.0.partners.record.lock();
+    pub(super) fn seed_partners(self) -> SeedPartners {
+        let record = self.state.record.lock();
         SeedPartners { trees: record.trees.clone(), partially_seeded: record.partially_seeded.clone() }
     }
 
@@ -336,7 +342,7 @@ impl Tree {
     /// `own_writes` covers those of this site, if it had lost some of them. A seed is exact if no row is newer than
     /// its position.
     pub(super) async fn adopt_partners(
-        &self,
+        self,
         sent: &SeedPartners,
         newest: &VersionVector,
         own_writes: Option<Hlc>,
@@ -346,7 +352,7 @@ impl Tree {
             return Ok(());
         }
         self.note_partners(&sent.trees).await?;
-        let own = self.0.identity.origin();
+        let own = self.identity.origin();
         let is_foreign = |(origin, _): &(OriginTag, Hlc)| *origin != own;
         let seeded: VersionVector =
             newest.iter().filter(is_foreign).chain(own_writes.map(|hlc| (own, hlc))).collect();
@@ -358,13 +364,13 @@ impl Tree {
         self.mark(&up_to, &seeded, sender.filter(|_| is_whole)).await
     }
 
-    pub(super) fn earlier_seeds(&self) -> EarlierSeeds {
-        let record = self.0.partners.record.lock();
+    pub(super) fn earlier_seeds(self) -> EarlierSeeds {
+        let record = self.state.record.lock();
         EarlierSeeds { seeded_ahead: record.seeded_ahead.clone(), witnesses: record.witnesses.clone() }
     }
 
     /// Stops waiting for the batches of a seed whose import has failed before it changed any row.
-    pub(super) async fn forget_failed_seed(&self, earlier: &EarlierSeeds) {
+    pub(super) async fn forget_failed_seed(self, earlier: &EarlierSeeds) {
         let change = |record: &mut PartnerRecord| {
             // The wait for the earlier seeds may have ended in the meantime.
             if !record.seeded_ahead.is_empty() && record.partially_seeded.covers(&earlier.seeded_ahead) {
@@ -373,13 +379,13 @@ impl Tree {
             }
         };
         if let Err(error) = self.change_partners(&change).await {
-            tracing::warn!(tree = %self.0.identity.tree, %error, "cannot remove the mark of a failed seed");
+            tracing::warn!(tree = %self.identity.tree, %error, "cannot remove the mark of a failed seed");
         }
     }
 
     /// Stores a change and then makes it visible. Returns whether anything changed.
-    async fn change_partners(&self, change: &(dyn Fn(&mut PartnerRecord) + Sync)) -> Result<bool, Error> {
-        let partners = &self.0.partners;
+    async fn change_partners(self, change: &(dyn Fn(&mut PartnerRecord) + Sync)) -> Result<bool, Error> {
+        let partners = self.state;
         let _one = partners.storing.lock().await;
         let mut record = partners.record.lock().clone();
         change(&mut record);
@@ -387,7 +393,7 @@ impl Tree {
             return Ok(false);
         }
         if let Some(meta) = partners.meta.get() {
-            let key = partners_key(self.0.identity.tree.as_str());
+            let key = partners_key(self.identity.tree.as_str());
             meta.commit(vec![MetaChange::put(key, record.encode().into_bytes())]).await?;
         }
         *partners.record.lock() = record;

@@ -52,19 +52,19 @@ impl ApplyTarget for Tree {
     }
 
     fn is_incomplete(&self) -> bool {
-        self.awaits_keys()
+        self.stability().awaits_keys()
     }
 
     async fn park(&self, letters: Vec<Letter>) -> Result<(), Error> {
-        self.park_letters(letters).await
+        self.letters().park_letters(letters).await
     }
 
     fn cannot_park(&self, letters: &[Letter]) -> Option<Error> {
-        Self::cannot_park(self, letters)
+        self.letters().cannot_park(letters)
     }
 
     fn parking(&self) -> Option<Parking> {
-        Self::parking(self)
+        self.letters().parking()
     }
 
     fn excess_skew(&self, remote: Hlc) -> Option<Duration> {
@@ -152,19 +152,19 @@ impl ApplyTarget for Tree {
     }
 
     async fn adopt_feature(&self, feature: TreeFeature) -> Result<(), Error> {
-        Self::adopt_feature(self, feature.to_feature()).await
+        self.upgrades().adopt_feature(feature.to_feature()).await
     }
 
     async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
-        self.stage_seed().await
+        self.seeds().stage_seed().await
     }
 
     fn partial_seed(&self) -> Option<crate::tree::PartialSeed> {
-        Self::partial_seed(self)
+        self.seeds().partial_seed()
     }
 
     async fn stage_from(&self, sender: &ClusterId, token: &[u8]) -> Result<Box<dyn Staging>, Error> {
-        self.stage_seed_from(Some(sender), token).await
+        self.seeds().stage_seed_from(Some(sender), token).await
     }
 }
 
@@ -299,7 +299,7 @@ impl LogView for Tree {
     }
 
     async fn locate(&self, origin: OriginTag, held: Option<&OriginMarks>) -> Result<Located, Error> {
-        if let Some(gone_back) = self.compare_marks(origin, held).await? {
+        if let Some(gone_back) = self.history().compare_marks(origin, held).await? {
             return Ok(gone_back);
         }
         if self.lacks_trimmed(origin, held) {
@@ -335,7 +335,7 @@ impl LogView for Tree {
         closed: Hlc,
         keys: &Interest,
     ) -> Result<Located, Error> {
-        self.check_peer(held, closed, keys).await
+        self.history().check_peer(held, closed, keys).await
     }
 
     fn whole(&self) -> Option<Interest> {
@@ -356,7 +356,7 @@ impl LogView for Tree {
     }
 
     async fn seed(&self, interest: &Interest) -> Result<Box<dyn SeedReader>, Error> {
-        Ok(Box::new(self.give_seed(interest)?))
+        Ok(Box::new(self.seeds().give_seed(interest)?))
     }
 
     async fn resume_seed(
@@ -372,7 +372,7 @@ impl LogView for Tree {
         interest: &Interest,
         own: Option<(OriginTag, &OriginMarks)>,
     ) -> Result<Box<dyn SeedReader>, Error> {
-        Ok(Box::new(self.give_seed_for(interest, own)?))
+        Ok(Box::new(self.seeds().give_seed_for(interest, own)?))
     }
 
     async fn resume_seed_for(
@@ -381,7 +381,7 @@ impl LogView for Tree {
         own: Option<(OriginTag, &OriginMarks)>,
         token: &[u8],
     ) -> Result<Option<Box<dyn SeedReader>>, Error> {
-        let Some(giving) = self.continue_seed(interest, own, token).await? else { return Ok(None) };
+        let Some(giving) = self.seeds().continue_seed(interest, own, token).await? else { return Ok(None) };
         Ok(Some(Box::new(giving)))
     }
 }
@@ -423,7 +423,7 @@ impl Tree {
         {
             return Err(full);
         }
-        self.adopt_features_of(groups).await?;
+        self.upgrades().adopt_features_of(groups).await?;
         let late = self.late_removals(groups).map(|removals| (self.clone(), removals));
         Ok(AdmittedGroups { records, late })
     }

@@ -1,12 +1,16 @@
 //! Finds the writes that are not stable yet: which site lacks them, for how long, and where they are in the log.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::causal::VersionVector;
+use crate::contract::TreeIdentity;
 use crate::id::{ClusterId, Hlc, Lsn, Offset, OriginTag};
-use crate::reports::StableOrigin;
+use crate::reports::{ReportBoard, StableOrigin};
 use crate::tree::handle::Tree;
+use crate::tree::write::applied_state::AppliedState;
+use crate::wal::Writer;
 
 /// How far the writes of one origin have reached every site.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,17 +43,40 @@ pub struct UnstableWrites {
     pub from: Lsn,
 }
 
+/// The part of a tree that reports its progress, and finds the writes that other sites have.
+#[derive(Clone, Copy)]
+pub struct Stability<'a> {
+    pub(super) tree: &'a Tree,
+    pub(super) identity: &'a TreeIdentity,
+    pub(super) writer: &'a Writer,
+    pub(super) applied: &'a Arc<AppliedState>,
+    pub(super) reports: &'a Arc<ReportBoard>,
+}
+
 impl Tree {
+    #[doc(hidden)]
+    pub fn stability(&self) -> Stability<'_> {
+        Stability {
+            tree: self,
+            identity: &self.0.identity,
+            writer: &self.0.writer,
+            applied: &self.0.applied,
+            reports: &self.0.reports,
+        }
+    }
+}
+
+impl Stability<'_> {
     /// Returns the stable frontier of each origin, with the site that holds it back. Sealed origins are left out once
     /// all their writes are stable.
-    #[doc(hidden)]
-    pub fn stability(&self) -> Vec<OriginStability> {
-        let (stable, behind) = (self.stable(), self.note_stability());
-        let (now, settled) = (self.0.clock.wall_millis(), self.0.stable_at.lock().clone());
-        let sealed = self.0.members.lock().as_ref().map(|members| members.sealed.clone()).unwrap_or_default();
-        let supplied = self.0.reports.supplied(&self.last_writes());
-        let mut origins = self.seen_now();
-        origins.raise(self.0.identity.origin(), Hlc::MAX);
+    pub fn by_origin(self) -> Vec<OriginStability> {
+        let (stable, behind) = (self.tree.stable(), self.note_stability());
+        let (now, settled) = (self.tree.0.clock.wall_millis(), self.tree.0.stable_at.lock().clone());
+        let sealed =
+            self.tree.0.members.lock().as_ref().map(|members| members.sealed.clone()).unwrap_or_default();
+        let supplied = self.reports.supplied(&self.last_writes());
+        let mut origins = self.tree.seen_now();
+        origins.raise(self.identity.origin(), Hlc::MAX);
         let of_origin = |(origin, _): (OriginTag, Hlc)| {
             let held_by = behind.get(&origin).cloned();
             if held_by.is_none() && sealed.iter().any(|site| site.tag() == origin) {
@@ -57,12 +84,12 @@ impl Tree {
             }
             // Idle sites behind a relay do not report, so an old frontier alone does not prove a long wait.
             let age_of = |reached: Hlc| {
-                let since = reached.max(settled.get(origin)).max(self.0.reports.run());
+                let since = reached.max(settled.get(origin)).max(self.reports.run());
                 Duration::from_secs(now.saturating_sub(since.millis()) / 1_000)
             };
             let unconfirmed = supplied.get(&origin).filter(|supplied| supplied.slowest.is_some());
             Some(OriginStability {
-                origin: self.origin_name(origin),
+                origin: self.tree.origin_name(origin),
                 stable: stable.get(origin),
                 age: held_by.as_ref().map_or(Duration::ZERO, |_| age_of(stable.get(origin))),
                 unconfirmed_age: unconfirmed.map_or(Duration::ZERO, |supplied| age_of(supplied.hlc)),
@@ -76,16 +103,17 @@ impl Tree {
 
     /// Records the current time for each origin whose writes are all stable. For the others, returns the site that is
     /// furthest behind.
-    pub(super) fn note_stability(&self) -> BTreeMap<OriginTag, ClusterId> {
+    pub(super) fn note_stability(self) -> BTreeMap<OriginTag, ClusterId> {
         let (last, held) = (self.last_writes(), self.held_frontier());
         let slowest = |(origin, stable): (OriginTag, StableOrigin)| {
             // This site is the slowest if it has a dead letter, or waits for a seed.
             let is_here = held.get(origin) < stable.hlc;
-            Some((origin, if is_here { self.0.identity.cluster.clone() } else { stable.slowest? }))
+            Some((origin, if is_here { self.identity.cluster.clone() } else { stable.slowest? }))
         };
-        let behind: BTreeMap<_, _> = self.0.reports.stable(&last).into_iter().filter_map(slowest).collect();
-        let (now, mut stable_at) = (Hlc::from_millis(self.0.clock.wall_millis()), self.0.stable_at.lock());
-        let origins = held.iter().map(|(origin, _)| origin).chain([self.0.identity.origin()]);
+        let behind: BTreeMap<_, _> = self.reports.stable(&last).into_iter().filter_map(slowest).collect();
+        let (now, mut stable_at) =
+            (Hlc::from_millis(self.tree.0.clock.wall_millis()), self.tree.0.stable_at.lock());
+        let origins = held.iter().map(|(origin, _)| origin).chain([self.identity.origin()]);
         for origin in origins.filter(|origin| !behind.contains_key(origin)) {
             stable_at.raise(origin, now);
         }
@@ -93,13 +121,13 @@ impl Tree {
     }
 
     /// Returns the timestamp of each origin's last write that has arrived here.
-    fn last_writes(&self) -> VersionVector {
-        let shown = self.0.applied.shown();
+    fn last_writes(self) -> VersionVector {
+        let shown = self.applied.shown();
         let mut last = VersionVector::default();
         for (origin, marks) in shown.claimed.watermarks.iter() {
             for (_, mark) in marks.iter().filter(|(_, mark)| mark.next > Offset::ZERO) {
                 // The timestamp is unknown if the record was filtered out or is unreadable.
-                let hlc = if mark.hlc == Hlc::ZERO { self.0.writer.observed().get(origin) } else { mark.hlc };
+                let hlc = if mark.hlc == Hlc::ZERO { self.writer.observed().get(origin) } else { mark.hlc };
                 last.raise(origin, hlc);
             }
         }
@@ -110,20 +138,19 @@ impl Tree {
     ///
     /// The positions that peers acknowledge do not protect these writes, because a link that does not forward skips
     /// them. If their origin is lost, this log may have the only copy that can be forwarded.
-    pub(crate) fn first_unstable(&self) -> Option<(Lsn, ClusterId)> {
+    pub(crate) fn first_unstable(self) -> Option<(Lsn, ClusterId)> {
         self.unstable_writes().into_iter().map(|writes| (writes.from, writes.site)).min()
     }
 
     /// Returns the writes that the log keeps for other sites, for each origin except this site.
-    #[doc(hidden)]
-    pub fn unstable_writes(&self) -> Vec<UnstableWrites> {
-        let (own, storage) = (self.0.identity.origin(), &self.0.storage);
+    pub fn unstable_writes(self) -> Vec<UnstableWrites> {
+        let (own, storage) = (self.identity.origin(), &self.tree.0.storage);
         let others =
-            self.0.reports.supplied(&self.last_writes()).into_iter().filter(|(origin, _)| *origin != own);
+            self.reports.supplied(&self.last_writes()).into_iter().filter(|(origin, _)| *origin != own);
         let holds = others.filter_map(|(origin, StableOrigin { hlc, slowest })| {
             let site = slowest?;
             let from = storage.first_uncovered(origin, None).max(storage.first_at_or_above(hlc.next()));
-            Some(UnstableWrites { origin: self.origin_name(origin), site, held_until: hlc, from })
+            Some(UnstableWrites { origin: self.tree.origin_name(origin), site, held_until: hlc, from })
         });
         holds.collect()
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
+use super::stability::Stability;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::error::{Error, ErrorKind};
@@ -46,7 +47,7 @@ impl Tree {
     /// This answers from memory and asks no peer. A site that has not reported since this site started holds the
     /// frontier at zero. The frontier falls when a site joins or is restored from a backup.
     pub fn stable(&self) -> VersionVector {
-        let stable = self.0.reports.stable(&self.held_frontier());
+        let stable = self.0.reports.stable(&self.stability().held_frontier());
         stable
             .into_iter()
             .map(|(origin, stable)| (origin, stable.hlc))
@@ -62,14 +63,18 @@ impl Tree {
     pub async fn wait_stable(&self, token: &Token, wait: Duration) -> Result<(), Error> {
         let missing = || self.past_seals(self.stable()).first_missing(token.frontier());
         self.check_not_deleted()?;
-        let _elapsed = timeout(wait, self.until(|| missing().is_none())).await;
+        let _elapsed = timeout(wait, self.stability().until(|| missing().is_none())).await;
         let Some((origin, _)) = missing() else { return Ok(()) };
         self.check_open()?;
         if self.0.tasks.stop_token().is_cancelled() {
             return Err(Error::shutting_down());
         }
-        let slowest =
-            self.0.reports.stable(&self.held_frontier()).remove(&origin).and_then(|stable| stable.slowest);
+        let slowest = self
+            .0
+            .reports
+            .stable(&self.stability().held_frontier())
+            .remove(&origin)
+            .and_then(|stable| stable.slowest);
         let message = format!(
             "the token is not stable after {} ms: {} has not confirmed the writes of {} up to that token",
             wait.as_millis(),
@@ -94,8 +99,10 @@ impl Tree {
         wait: Duration,
     ) -> Result<usize, Error> {
         self.check_replicas(replicas)?;
-        let _elapsed = timeout(wait, self.until(|| self.sites_with(version).len() >= replicas)).await;
-        Ok(self.sites_with(version).len())
+        let _elapsed =
+            timeout(wait, self.stability().until(|| self.stability().sites_with(version).len() >= replicas))
+                .await;
+        Ok(self.stability().sites_with(version).len())
     }
 
     /// Checks that a write to this tree can reach `replicas` sites, including this one.
@@ -103,7 +110,7 @@ impl Tree {
     /// # Errors
     /// Returns `Invalid` if `replicas` is 0, or is more than the number of sites that hold all of this site's keys.
     pub fn check_replicas(&self, replicas: usize) -> Result<(), Error> {
-        let sites = self.possible_sites();
+        let sites = self.stability().possible_sites();
         if (1..=sites.len()).contains(&replicas) {
             return Ok(());
         }
@@ -117,40 +124,39 @@ impl Tree {
         );
         Err(Error::new(ErrorKind::Invalid, message))
     }
+}
 
+impl Stability<'_> {
     /// Returns the sites that can count as replicas, including this one.
-    #[doc(hidden)]
-    pub fn possible_sites(&self) -> BTreeSet<ClusterId> {
-        let mut sites = self.0.reports.possible_holders(&self.interest());
-        sites.insert(self.0.identity.cluster.clone());
+    pub fn possible_sites(self) -> BTreeSet<ClusterId> {
+        let mut sites = self.reports.possible_holders(&self.tree.interest());
+        sites.insert(self.identity.cluster.clone());
         sites
     }
 
     /// Returns the sites that count as replicas of the write with this version, including this one.
-    #[doc(hidden)]
-    pub fn sites_with(&self, version: Version) -> BTreeSet<ClusterId> {
-        let mut sites = self.0.reports.holders(version, &self.interest());
-        if self.seen_now().get(version.origin) >= version.hlc {
-            sites.insert(self.0.identity.cluster.clone());
+    pub fn sites_with(self, version: Version) -> BTreeSet<ClusterId> {
+        let mut sites = self.reports.holders(version, &self.tree.interest());
+        if self.tree.seen_now().get(version.origin) >= version.hlc {
+            sites.insert(self.identity.cluster.clone());
         }
         sites
     }
 
     /// Returns, for each origin, the timestamp up to which this site and at least `sites - 1` others have its writes.
-    #[doc(hidden)]
-    pub fn replicated_frontier(&self, sites: usize) -> VersionVector {
-        self.0.reports.replicated(sites, &self.seen_now(), &self.interest())
+    pub fn replicated_frontier(self, sites: usize) -> VersionVector {
+        self.reports.replicated(sites, &self.tree.seen_now(), &self.tree.interest())
     }
 
     /// Waits until `is_done` returns `true` or the tree stops. It is checked whenever any site makes progress.
-    async fn until(&self, is_done: impl Fn() -> bool) {
+    async fn until(self, is_done: impl Fn() -> bool) {
         tokio::task::consume_budget().await;
-        let (mut others, mut moved) = (self.0.reports.follow(), self.0.applied.moved.follow());
-        let stop = self.0.tasks.stop_token();
+        let (mut others, mut moved) = (self.reports.follow(), self.applied.moved.follow());
+        let stop = self.tree.0.tasks.stop_token();
         loop {
             others.mark_seen();
             moved.mark_seen();
-            if is_done() || self.check_open().is_err() {
+            if is_done() || self.tree.check_open().is_err() {
                 return;
             }
             tokio::select! { biased;
@@ -162,28 +168,26 @@ impl Tree {
     }
 
     /// Returns whether the tree is waiting for a seed to fill some of its keys.
-    pub(in crate::tree) fn awaits_keys(&self) -> bool {
-        let interest = self.interest();
-        self.0.seeds.whole().is_none_or(|whole| !whole.includes(&interest))
+    pub(in crate::tree) fn awaits_keys(self) -> bool {
+        let interest = self.tree.interest();
+        self.tree.0.seeds.whole().is_none_or(|whole| !whole.includes(&interest))
     }
 
     /// Returns how far this site really has the writes of each origin.
-    pub(super) fn held_frontier(&self) -> VersionVector {
-        let (seen, own) = (self.seen_now(), self.0.identity.origin());
+    pub(super) fn held_frontier(self) -> VersionVector {
+        let (seen, own) = (self.tree.seen_now(), self.identity.origin());
         if self.awaits_keys() { seen.iter().filter(|(origin, _)| *origin == own).collect() } else { seen }
     }
 
     /// Returns the version of this site's last write. Its timestamp is zero if there is none.
-    #[doc(hidden)]
-    pub fn last_local_version(&self) -> Version {
-        let hlc = self.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
-        Version { hlc, origin: self.0.identity.origin() }
+    pub fn last_local_version(self) -> Version {
+        let hlc = self.tree.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
+        Version { hlc, origin: self.identity.origin() }
     }
 
     /// Returns the timestamp of each origin's last write on this site, including dead letters.
-    #[doc(hidden)]
-    pub fn last_received(&self) -> VersionVector {
-        let (state, mut last) = (self.0.applied.read(), VersionVector::default());
+    pub fn last_received(self) -> VersionVector {
+        let (state, mut last) = (self.applied.read(), VersionVector::default());
         for (origin, marks) in state.progress().watermarks.iter() {
             marks.iter().for_each(|(_, mark)| _ = last.raise(origin, mark.hlc));
         }
@@ -191,34 +195,32 @@ impl Tree {
     }
 
     /// Waits until the local writes that have their timestamps now are applied or refused, and the log works.
-    #[doc(hidden)]
-    pub async fn settle_writes(&self) {
-        let issued = self.0.writer.last_issued();
-        while !self.0.writer.has_applied(issued) {
+    pub async fn settle_writes(self) {
+        let issued = self.writer.last_issued();
+        while !self.writer.has_applied(issued) {
             sleep(SETTLING_POLL).await;
         }
     }
 
-    fn local_progress(&self) -> LocalProgress {
+    fn local_progress(self) -> LocalProgress {
         // Read the interest first. If it widens in between, the report is then marked as incomplete.
-        let (interest, frontier) = (self.interest(), self.seen_now());
-        let mut newest = self.0.writer.observed();
+        let (interest, frontier) = (self.tree.interest(), self.tree.seen_now());
+        let mut newest = self.writer.observed();
         let Version { origin, hlc } = self.last_local_version();
         newest.raise(origin, hlc);
         LocalProgress { frontier, newest, interest, incomplete: self.awaits_keys() }
     }
 
     /// Keeps this site's report up to date until the future is dropped. It sets no timer while the tree is idle.
-    #[doc(hidden)]
-    pub async fn keep_reporting(&self) {
-        let board = &self.0.reports;
-        let (mut reports, mut moved) = (board.follow_reports(), self.0.applied.moved.follow());
+    pub async fn keep_reporting(self) {
+        let board = self.reports;
+        let (mut reports, mut moved) = (board.follow_reports(), self.applied.moved.follow());
         loop {
             reports.mark_seen();
             moved.mark_seen();
             if !board.has_audience() {
                 reports.changed().await;
-            } else if board.publish(self.local_progress(), reading(&self.0.clock)) {
+            } else if board.publish(self.local_progress(), reading(&self.tree.0.clock)) {
                 sleep(REPORT_PAUSE).await;
             } else {
                 self.note_stability();

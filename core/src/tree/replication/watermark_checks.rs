@@ -1,21 +1,21 @@
 //! Compares a receiver's watermarks with the local log, to detect that one of the two was restored from an older copy.
 
+use super::older_copy::WriteHistory;
 use crate::causal::{OriginMarks, Watermark};
 use crate::contract::Located;
 use crate::error::Error;
 use crate::id::{Hlc, Offset, OriginTag, PartitionId};
 use crate::record::{Block, Kind, PartitionRun, RecordView};
 use crate::small_map::SmallMap;
-use crate::tree::handle::Tree;
 
-impl Tree {
+impl WriteHistory<'_> {
     /// Returns the marks of an origin, or `None` if none of its writes has been applied.
-    fn marks_of(&self, origin: OriginTag) -> Option<OriginMarks> {
-        self.0.applied.shown().claimed.watermarks.origin(origin).cloned()
+    fn marks_of(self, origin: OriginTag) -> Option<OriginMarks> {
+        self.applied.shown().claimed.watermarks.origin(origin).cloned()
     }
 
     pub(super) async fn compare_marks(
-        &self,
+        self,
         origin: OriginTag,
         held: Option<&OriginMarks>,
     ) -> Result<Option<Located>, Error> {
@@ -29,18 +29,18 @@ impl Tree {
     /// A mark below the local one is only compared while the log has its record. For trimmed records, see
     /// [`trimmed_conflicts`](Self::trimmed_conflicts).
     pub(super) async fn differences(
-        &self,
+        self,
         origin: OriginTag,
         held: Option<&OriginMarks>,
     ) -> Result<Vec<(PartitionId, Watermark, Watermark)>, Error> {
-        let own = origin == self.0.identity.origin();
-        let here = if own { Some(self.own_marks()) } else { self.marks_of(origin) };
+        let own = origin == self.identity.origin();
+        let here = if own { Some(self.tree.own_marks()) } else { self.marks_of(origin) };
         let Some((held, here)) = held.zip(here) else { return Ok(Vec::new()) };
         let (mut differences, mut unsure) = (Vec::new(), Vec::new());
         for (partition, theirs) in held.iter() {
             let ours = here.get(partition);
             // Rows of a seed are not in the log, so below the floor only the marks can be compared.
-            let floor = self.0.seeds.floor(origin, partition);
+            let floor = self.seeds.floor(origin, partition);
             // An HLC of zero means unknown: the record was filtered out or is unreadable.
             let same =
                 |mark: Watermark| theirs.next == mark.next && theirs.hlc != mark.hlc && mark.hlc != Hlc::ZERO;
@@ -62,30 +62,30 @@ impl Tree {
 
     /// Finds the HLC of an origin's last record below each wanted mark, if the log still contains it, in one pass.
     async fn last_hlcs_below(
-        &self,
+        self,
         origin: OriginTag,
         here: &OriginMarks,
         mut wanted: Vec<(PartitionId, Watermark)>,
     ) -> Result<Vec<(PartitionId, Watermark, Hlc)>, Error> {
         // Treat everything below the wanted records as covered, so that the index leads to their segment.
-        let mut below = OriginMarks::new(here.incarnation(), self.0.identity.partitions);
+        let mut below = OriginMarks::new(here.incarnation(), self.identity.partitions);
         for (partition, tail) in here.iter() {
             let mark = wanted.iter().find(|(of, _)| *of == partition);
             let last = mark.map_or(tail.next, |(_, mark)| Offset::new(mark.next.get().saturating_sub(1)));
             below.advance(partition, last, Hlc::ZERO);
         }
-        let mut at = self.0.storage.first_uncovered(origin, Some(&below));
-        let end = self.0.applied.shown().next_lsn;
+        let mut at = self.storage.first_uncovered(origin, Some(&below));
+        let end = self.applied.shown().next_lsn;
         let mut found: SmallMap<PartitionId, (Watermark, Hlc)> = SmallMap::new();
         while at < end && !wanted.is_empty() {
-            let groups = self.0.applied.log.read(at, self.0.limits.read_bytes).await?;
+            let groups = self.applied.log.read(at, self.tree.0.limits.read_bytes).await?;
             let blocks = groups.iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);
             for block in blocks.filter(|block| block.origin() == origin) {
                 wanted.retain(|(partition, mark)| {
                     let Some(run) = block.run(*partition) else {
                         return true;
                     };
-                    let seeded = run.end() <= self.0.seeds.floor(origin, *partition).next;
+                    let seeded = run.end() <= self.seeds.floor(origin, *partition).next;
                     if let Some(hlc) = last_hlc_in(block, &run, mark.next).filter(|_| !seeded) {
                         found.insert(*partition, (*mark, hlc));
                     }

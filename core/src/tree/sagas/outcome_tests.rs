@@ -37,7 +37,7 @@ impl TwoOutcomes {
         let committed = sites[0].open(Arc::new(MemDisk::new())).await.expect("opens");
         let aborted = sites[1].open(Arc::new(MemDisk::new())).await.expect("opens");
         let tree = sites[2].open(Arc::new(disk.clone())).await.expect("opens");
-        tree.load_partners(Arc::new(meta.clone())).await.expect("loaded");
+        tree.partners().load_partners(Arc::new(meta.clone())).await.expect("loaded");
         let key = SagaKeys::new("order", committed.identity().origin()).record();
         let deadline_ms = committed.view(|view| view.now_ms()) + 60_000;
         for (writer, state) in [(&aborted, SagaState::Aborted), (&committed, SagaState::Committed)] {
@@ -63,7 +63,11 @@ impl TwoOutcomes {
 
     async fn repair(&self) -> Result<(), Error> {
         let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
-        let report = self.tree.repair_from(&Near(self.committed.clone()), &options, &BTreeSet::new()).await?;
+        let report = self
+            .tree
+            .comparisons()
+            .repair_from(&Near(self.committed.clone()), &options, &BTreeSet::new())
+            .await?;
         assert_eq!(report.count(RepairOutcome::Repaired), 1);
         Ok(())
     }
@@ -87,7 +91,7 @@ impl TwoOutcomes {
         self.tree.kill().await;
         let tree = self.sites[2].open(Arc::new(disk)).await.expect("opens again");
         self.meta.heal();
-        tree.load_partners(Arc::new(self.meta.clone())).await.expect("loaded");
+        tree.partners().load_partners(Arc::new(self.meta.clone())).await.expect("loaded");
         assert!(tree.loss_notes().all().contains_key(&loss_causes::SAGA_ENDED_TWICE.id));
     }
 }

@@ -129,7 +129,7 @@ impl Saga {
         record.steps.push(StepRecord { name: step.to_owned(), trees: 0, checksum });
         let updates = self.add_plans(&mut record, stored.as_ref(), plans)?;
         for (tree, _) in plans.values() {
-            tree.enable_cross_tree().await?;
+            tree.upgrades().enable_cross_tree().await?;
         }
         self.write(record, updates).await
     }

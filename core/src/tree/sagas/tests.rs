@@ -100,7 +100,7 @@ async fn prepared_writes_are_invisible_and_appear_together() {
     assert!(tree.scan(b"", None, 10).is_empty());
     assert_eq!(tree.view(|view| view.scan_keys(0, 10, &mut |key, _| panic!("{key:?} is visible"))), 0);
     assert!(!tree.0.applied.read().has_streams() && tree.0.applied.read().stream_bytes() == 0);
-    assert_eq!(tree.export_streams().expect("exports").bytes(), 0);
+    assert_eq!(tree.transfers().export_streams().expect("exports").bytes(), 0);
     tree.delete_range(vec![0], vec![0xff; 20]).await.expect("deletes everything but the saga");
     assert_eq!(tree.open_sagas(10), [saga.info().expect("open")]);
 
@@ -413,7 +413,7 @@ async fn a_second_outcome_is_noticed_in_a_seed_a_dead_letter_and_a_replayed_log(
                 tree.apply(groups).await.expect("applied");
                 tree.kill().await;
                 tree = site.open(Arc::new(disk.crash(3))).await.expect("opens again");
-                tree.load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
+                tree.partners().load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
             }
         }
         assert!(tree.loss_notes().all().contains_key(&loss_causes::SAGA_ENDED_TWICE.id), "{path}");

@@ -63,7 +63,7 @@ impl Tree {
     fn snapshot_boxed(&self) -> BoxFuture<'_, Result<SnapshotReport, Error>> {
         Box::pin(async move {
             let report = self.take_snapshot(self.0.limits.snapshot_bytes_per_second).await?;
-            self.forget_letters().await;
+            self.letters().forget_letters().await;
             Ok(report)
         })
     }

@@ -44,7 +44,9 @@ impl<'t> CreationChecks<'t> {
         if !self.is_first() {
             return Ok(());
         }
-        self.handle.check_peer_support(STREAMS_FEATURE, "streams", |peer| self.streams.answer_of(peer))
+        self.handle
+            .upgrades()
+            .check_peer_support(STREAMS_FEATURE, "streams", |peer| self.streams.answer_of(peer))
     }
 
     /// Waits until new peers have answered, and a new site has caught up. Until then, a stream or consumer that is
@@ -52,7 +54,7 @@ impl<'t> CreationChecks<'t> {
     /// which case the caller looks again.
     pub(in crate::tree) async fn wait_before_creating(&self) -> Result<bool, Error> {
         let mut has_waited = false;
-        while self.handle.awaits_peer(|peer| self.streams.answer_of(peer))? && self.is_first() {
+        while self.handle.upgrades().awaits_peer(|peer| self.streams.answer_of(peer))? && self.is_first() {
             has_waited = true;
             tokio::time::sleep(CATCH_UP_POLL).await;
         }

@@ -53,7 +53,7 @@ impl Stream {
     }
 
     async fn forward_append(&self, home: &str, append: &Append) -> Result<Appended, Error> {
-        let Ok(replica) = self.tree.replica(home) else {
+        let Ok(replica) = self.tree.comparisons().replica(home) else {
             return Err(self.with_failover_advice(&self.not_home(home), home));
         };
         let items = append.items.iter().map(|item| item.slice(1..)).collect();

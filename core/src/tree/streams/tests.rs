@@ -199,7 +199,8 @@ async fn what_cannot_be_an_item_is_refused_before_it_is_written() {
     let stream = tree.stream("x".repeat(keys::MAX_PATH_BYTES));
     assert_eq!(kind(stream.append_all(Vec::new()).await), ErrorKind::Invalid);
     assert_eq!(kind(stream.append(vec![0; site.limits.max_record_bytes]).await), ErrorKind::TooLarge);
-    tree.declare_receivers(["b", "c"].map(|name| ClusterId::new(name).expect("a name")).into());
+    tree.stream_admin()
+        .declare_receivers(["b", "c"].map(|name| ClusterId::new(name).expect("a name")).into());
     let append = tree.stream("s").append("x").await.expect_err("b was not heard");
     assert!(
         append.kind() == ErrorKind::Conflict && append.to_string().contains("b has not confirmed"),
@@ -223,7 +224,7 @@ async fn an_item_that_comes_while_an_epoch_begins_is_kept() {
         let (mut site, disk, tree) = opened(seed).await;
         tree.stream("s").append("0").await.expect("appended");
         let (tree, random) = (site.open(Arc::new(disk)).await.expect("opens"), Random::from_seed(seed));
-        tree.declare_receivers([peer.clone()].into());
+        tree.stream_admin().declare_receivers([peer.clone()].into());
         let stream = tree.stream("s");
         let pause = |most| tokio::time::sleep(Duration::from_micros(random.below(most)));
         let (early, late) = (pause(3_000), pause(3_000));
@@ -289,7 +290,7 @@ async fn a_retry_appends_once_and_refusals_rest_on_durable_writes() {
     // All of it holds after a restart, in the epoch that begins then.
     drop(stream);
     let tree = site.open(Arc::new(disk)).await.expect("opens");
-    tree.declare_receivers([ClusterId::new("b").expect("a name")].into());
+    tree.stream_admin().declare_receivers([ClusterId::new("b").expect("a name")].into());
     let stream = tree.stream("s");
     let Appended::Repeated { sequence: 0, .. } = stream.write(from("p", 3, 0)).await.expect("answered")
     else {

@@ -5,37 +5,38 @@
 
 use futures::future::BoxFuture;
 
+use super::methods::Transfers;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::record::{Kind, Mutation};
 use crate::tree::merged::KeysRead;
-use crate::tree::{Operation, Transaction, Tree, ValueType};
+use crate::tree::{Operation, Transaction, ValueType};
 
 /// A version that is at most this far ahead of the clock is worth retrying. `load` retries for about 30 seconds.
 const RETRIED_SKEW_SECONDS: u64 = 20;
 
-impl Tree {
+impl<'a> Transfers<'a> {
     /// Atomically applies those writes whose version is higher than that of their key's last write, and returns their
     /// number. Each write has an optional deadline. Counters and collections are never replaced.
     ///
     /// # Errors
-    /// Fails like [`batch`](Self::batch). If a version is ahead of this site's clock, returns `Unavailable`, or
+    /// Fails like [`batch`](crate::tree::Tree::batch). If a version is ahead of this site's clock, returns `Unavailable`, or
     /// `Conflict` if it is far ahead.
-    #[doc(hidden)]
     #[inline(never)]
     pub fn import_if_newer(
-        &self,
+        self,
         writes: Vec<(Operation, Option<u64>, Version)>,
-    ) -> BoxFuture<'_, Result<usize, Error>> {
+    ) -> BoxFuture<'a, Result<usize, Error>> {
         Box::pin(async move {
             let versions: Vec<Version> = writes.iter().map(|(.., version)| *version).collect();
             let Some(newest) = versions.iter().copied().max() else { return Ok(0) };
             let mutations = self
+                .tree
                 .mutations(writes.into_iter().map(|(operation, deadline_ms, _)| (operation, deadline_ms)))?;
-            self.check_write(&mutations)?;
+            self.tree.check_write(&mutations)?;
             let bytes = mutations.iter().map(Mutation::record_bytes).sum();
             let read = KeysRead { known: Vec::new(), any: true };
-            let decided = self.transact_with(bytes, &read, move |transaction| {
+            let decided = self.tree.transact_with(bytes, &read, move |transaction| {
                 transaction.check_at_home()?;
                 check_is_past(newest, transaction.version())?;
                 let mut written = 0;

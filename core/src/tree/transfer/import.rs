@@ -1,4 +1,4 @@
-//! [`Tree::import_streams`]: applies the records of an export.
+//! `Transfers::import_streams`: applies the records of an export.
 //!
 //! A record depends only on records of an earlier kind, so the records are applied kind by kind. Within a kind, all
 //! streams are written concurrently and share their syncs.

@@ -40,11 +40,11 @@ fn remaining(mut export: StreamExport) -> Vec<ExportedRecord> {
 }
 
 fn exported(tree: &Tree) -> Vec<ExportedRecord> {
-    remaining(tree.export_streams().expect("an export"))
+    remaining(tree.transfers().export_streams().expect("an export"))
 }
 
 async fn import(tree: &Tree, records: &[ExportedRecord]) -> Result<(), Error> {
-    tree.import_streams(records).await.map_err(|(_, error)| error)
+    tree.transfers().import_streams(records).await.map_err(|(_, error)| error)
 }
 
 async fn append(tree: &Tree, path: &str, items: &str) -> StreamPosition {
@@ -224,7 +224,7 @@ async fn other_streams_and_consumers_of_the_same_name_stay_untouched() {
         target.stream(path).delete().await.expect("deleted");
     }
     target.consumer("c").create(ConsumerOptions::new(Source::stream("own"))).await.expect("created");
-    let (index, error) = target.import_streams(&records).await.expect_err("another consumer");
+    let (index, error) = target.transfers().import_streams(&records).await.expect_err("another consumer");
     assert_eq!((index, error.kind()), (records.len() - 1, ErrorKind::Conflict));
     target.consumer("c").remove().await.expect("removed");
     import(&target, &records).await.expect("nothing is in the way");
@@ -236,7 +236,7 @@ async fn an_export_ignores_later_appends_and_survives_later_trims() {
     let (_sites, source, target) = pair().await;
     append(&source, "trimmed", "1 2 3").await;
     append(&source, "deleted", "1 2").await;
-    let export = source.export_streams().expect("an export");
+    let export = source.transfers().export_streams().expect("an export");
     append(&source, "trimmed", "4").await;
     source.stream("trimmed").trim(3).await.expect("trimmed");
     source.stream("deleted").delete().await.expect("deleted");
@@ -258,7 +258,7 @@ async fn missing_and_damaged_records_are_refused() {
         }
     }
     records.remove(2);
-    let (index, error) = target.import_streams(&records).await.expect_err("a gap");
+    let (index, error) = target.transfers().import_streams(&records).await.expect_err("a gap");
     assert!(index == 3 && error.to_string().contains("item 2 "), "{index}: {error}");
 }
 
@@ -295,7 +295,7 @@ async fn a_site_whose_clock_is_behind_waits_and_the_streams_obey_its_size_limit(
     let (target, records) = (site.open(Arc::new(MemDisk::new())).await.expect("opens"), exported(&source));
     assert_eq!(import(&target, &records[..1]).await.expect_err("too early").kind(), ErrorKind::Busy);
     sleep(Duration::from_secs(11)).await;
-    let (index, error) = target.import_streams(&records).await.expect_err("no room for the item");
+    let (index, error) = target.transfers().import_streams(&records).await.expect_err("no room for the item");
     assert_eq!((index, error.kind()), (1, ErrorKind::Busy));
 }
 
@@ -326,7 +326,10 @@ async fn text_in_a_json_stream_and_slashes_around_a_path_are_imported_unchanged(
     let ExportedRecord::Item { value, .. } = &mut records[1] else { panic!("{records:?}") };
     *value = "text that release 0.2 accepted".into();
     import(&target, &records).await.expect("imported");
-    assert_eq!(items(&target, target.stream_path("/old/"))[0].1, "text that release 0.2 accepted");
+    assert_eq!(
+        items(&target, target.stream_admin().stream_path("/old/"))[0].1,
+        "text that release 0.2 accepted"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -337,16 +340,20 @@ async fn a_stream_counts_as_half_loaded_while_it_lacks_items_and_its_import_is_i
     for record in records[..3].chunks(1) {
         import(&target, record).await.expect("imported");
         sleep(idle / 2).await;
-        assert_eq!(target.half_loaded_streams(idle), [""; 0], "a slow import is making progress");
+        assert_eq!(
+            target.stream_admin().half_loaded_streams(idle),
+            [""; 0],
+            "a slow import is making progress"
+        );
     }
     sleep(idle).await;
-    assert_eq!(target.half_loaded_streams(idle), ["s"]);
+    assert_eq!(target.stream_admin().half_loaded_streams(idle), ["s"]);
     target.stream("s").delete().await.expect("deleted");
-    assert_eq!(target.half_loaded_streams(idle), [""; 0]);
+    assert_eq!(target.stream_admin().half_loaded_streams(idle), [""; 0]);
 
     import(&target, &[&records[..2], &records[3..]].concat()).await.expect_err("the second item is missing");
     sleep(idle).await;
-    assert_eq!(target.half_loaded_streams(idle), ["s"]);
+    assert_eq!(target.stream_admin().half_loaded_streams(idle), ["s"]);
     import(&target, &records).await.expect("imported");
-    assert_eq!(target.half_loaded_streams(Duration::ZERO), [""; 0]);
+    assert_eq!(target.stream_admin().half_loaded_streams(Duration::ZERO), [""; 0]);
 }

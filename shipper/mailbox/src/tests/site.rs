@@ -174,14 +174,13 @@ impl Site {
         let server = Server::spawn(&tasks, listener, config);
         let partners = PartnerTrees::new(coordinator.clone(), tasks.clone());
         for tree in &trees {
-            tree.record_start().await.unwrap();
+            tree.history().record_start().await.unwrap();
             tree.set_catching_up(self.is_catching_up);
             tree.reports().declare(self.report_policy());
             let (reporting, stop) = (tree.clone(), tasks.stop_token());
-            tasks.spawn(
-                "reports",
-                async move { _ = stop.run_until_cancelled(reporting.keep_reporting()).await },
-            );
+            tasks.spawn("reports", async move {
+                _ = stop.run_until_cancelled(reporting.stability().keep_reporting()).await
+            });
             let (settings, metrics) = (tidewire_applier::Settings::default(), ApplierMetrics::new(&metrics));
             server.enroll_tree(Applier::spawn_with_partners(tree, settings, &metrics, &partners).unwrap());
         }

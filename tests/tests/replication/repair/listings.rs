@@ -39,7 +39,7 @@ fn a_listing_has_the_progress_from_before_its_first_entry_and_keeps_tombstones_u
 
         // The listing yields after each entry, so the steps below fall between its first entry and its last.
         let (all_keys, ranges) = (SumTerms::default(), BTreeSet::from([0]));
-        let mut listing = Box::pin(tree.list_ranges(&all_keys, &ranges));
+        let mut listing = Box::pin(tree.comparisons().list_ranges(&all_keys, &ranges));
         assert!((&mut listing).now_or_never().is_none());
         for _ in 0..20 {
             yield_now().await;

@@ -72,11 +72,11 @@ impl Replica for SlowPeer {
     }
 
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.tree.range_sums(terms).await
+        self.tree.comparisons().range_sums(terms).await
     }
 
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
-        self.tree.list_ranges(terms, ranges).await
+        self.tree.comparisons().list_ranges(terms, ranges).await
     }
 
     fn check_repair_support(&self) -> Result<(), Error> {
@@ -84,7 +84,7 @@ impl Replica for SlowPeer {
     }
 
     async fn list_keys(&self, terms: &SumTerms, keys: &[Bytes]) -> Result<Listing, Error> {
-        let listing = self.tree.list_keys(terms, keys).await;
+        let listing = self.tree.comparisons().list_keys(terms, keys).await;
         let meanwhile = self.meanwhile.lock().take();
         if let Some(meanwhile) = meanwhile {
             meanwhile.await;
@@ -97,7 +97,7 @@ impl Replica for SlowPeer {
 async fn repair_during(world: &World, meanwhile: impl Future<Output = ()> + Send + 'static) -> RepairReport {
     let peer = SlowPeer { tree: world.tree(1), meanwhile: Mutex::new(Some(meanwhile.boxed())) };
     let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
-    world.tree(0).repair_from(&peer, &options, &BTreeSet::new()).await.expect("the repair runs")
+    world.tree(0).comparisons().repair_from(&peer, &options, &BTreeSet::new()).await.expect("the repair runs")
 }
 
 #[test]

@@ -72,7 +72,7 @@ async fn run(seed: u64) {
                 sleep(SECOND / 10).await;
                 world.kill_and_start(if world.random.chance(0.6) { SENDER } else { RECEIVER }).await;
             }
-            let token = world.tree(RECEIVER).partial_seed().expect("a part is stored").point.token;
+            let token = world.tree(RECEIVER).seeds().partial_seed().expect("a part is stored").point.token;
             reader = world.tree(SENDER).resume_seed(&all, &token).await.unwrap().expect("it resumes");
             staging = world.tree(RECEIVER).stage_from(&sender, &token).await.unwrap();
         }

@@ -134,7 +134,7 @@ fn read_in_turns(trees: &[Tree], is_done: &AtomicBool) {
             // A reader that holds one tree while it reads the other must not deadlock with the coordinator.
             let found = other.view(|_| number(tree, "number"));
             assert!(found >= last, "{tree:?} has {found} after another tree had {last}");
-            (last, version) = (found, tree.last_local_version());
+            (last, version) = (found, tree.stability().last_local_version());
         }
     }
 }

@@ -176,13 +176,13 @@ fn a_dropped_stale_write_is_reported_unless_it_was_compared_or_its_key_is_writte
         let world = meets("1MiB").await;
         let tree = world.tree(0);
         let letters = tree.dead_letters();
-        tree.drop_compared_letter(letters[0].dot()).await.expect("dropped");
-        assert!(tree.unaccepted_drops().is_empty());
+        tree.letters().drop_compared_letter(letters[0].dot()).await.expect("dropped");
+        assert!(tree.letters().unaccepted_drops().is_empty());
         tree.drop_letter(letters[1].dot()).await.expect("dropped");
-        assert_eq!(tree.unaccepted_drops().len(), 1);
+        assert_eq!(tree.letters().unaccepted_drops().len(), 1);
         for key in ["k", "of b alone"] {
             write(&world, 0, key).await;
         }
-        assert!(tree.unaccepted_drops().is_empty());
+        assert!(tree.letters().unaccepted_drops().is_empty());
     });
 }

@@ -149,7 +149,10 @@ fn idle_consumers_are_not_examined_until_something_changes() {
         let (home, other) = (world.tree(0), world.tree(1));
         create(&home, "c", all_streams(false)).await;
         sleep(100 * SECOND).await;
-        assert!(home.active_consumers().is_empty() && other.active_consumers().is_empty());
+        assert!(
+            home.consumer_admin().active_consumers().is_empty()
+                && other.consumer_admin().active_consumers().is_empty()
+        );
         other.consumer("c").pause("maintenance").await.expect("paused");
         sleep(100 * SECOND).await;
         assert!((0..2).all(|at| cluster(&world, at).has_problem(CONSUMER_PAUSED)));

@@ -179,7 +179,7 @@ fn an_idle_webhook_is_called_at_once_while_another_receiver_hangs() {
                 .await;
         }
         sleep(100 * SECOND).await;
-        assert!(tree.active_consumers().is_empty());
+        assert!(tree.consumer_admin().active_consumers().is_empty());
         tree.stream("s").append("item").await.expect("appended");
         sleep(SECOND).await;
         assert_eq!(receiver.wakes.lock().len(), 32);

@@ -126,7 +126,9 @@ impl Action {
                     MoveTree::respond(MovedTree { tree, home, changed, waiting, warnings })
                 }
                 Self::DismissRolledBack { tree, path } => {
-                    let stored = site.find_tree(&tree).map_or(path.as_str(), |tree| tree.stream_path(&path));
+                    let stored = site
+                        .find_tree(&tree)
+                        .map_or(path.as_str(), |tree| tree.stream_admin().stream_path(&path));
                     site.dismiss_rolled_back(&tree, stored).await?;
                     site.carry_out(AdminCommand::LeftOut { tree, path, append: false }).await?
                 }

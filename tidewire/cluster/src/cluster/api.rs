@@ -62,7 +62,7 @@ impl Cluster {
                 Ok(trees::CreateTree::respond(CreatedTree { tree, entries }))
             }
             AdminCommand::SetTree { tree, settings, force } => {
-                let changed = tree_with(&self.tree_settings(&tree)?, settings);
+                let changed = tree_with(&self.catalog().tree_settings(&tree)?, settings);
                 let changed = changed.map_err(|error| unfit(&tree, &error))?;
                 let needs_restart = self.set_tree(changed, force).await?;
                 Ok(trees::SetTree::respond(ChangedTree { tree, needs_restart }))
@@ -102,9 +102,9 @@ impl Cluster {
                 self.skip_sink_record(&tree, &name, &dot).await?;
                 Ok(sinks::SkipSinkRecord::respond(SkippedRecord { sink: name, tree, dot }))
             }
-            AdminCommand::ListReaders => Ok(self.readers_as_json()),
+            AdminCommand::ListReaders => Ok(self.retention().readers_as_json()),
             AdminCommand::RemoveReader { name, tree } => {
-                let tree = self.tree_or_that_of_reader(tree, &name)?;
+                let tree = self.retention().tree_or_that_of_reader(tree, &name)?;
                 let freed_bytes = self.remove_reader(&tree, &name).await?;
                 Ok(RemoveReader::respond(RemovedReader { reader: name, tree, freed_bytes }))
             }
@@ -270,10 +270,10 @@ impl Site for Cluster {
             AdminCommand::Nodes(action) => self.act_on_nodes(action).await,
             AdminCommand::Backup { name } => self.backup(&name).await,
             AdminCommand::Verify { tree, peer } => {
-                self.verify_by_command(&tree, &peer).await.map(VerifyTree::respond)
+                self.repairs().verify_by_command(&tree, &peer).await.map(VerifyTree::respond)
             }
             AdminCommand::Repair { tree, peer, options } => {
-                self.repair_by_command(&tree, &peer, &options).await.map(RepairTree::respond)
+                self.repairs().repair_by_command(&tree, &peer, &options).await.map(RepairTree::respond)
             }
             order @ (AdminCommand::StreamHome { .. }
             | AdminCommand::ConsumerHome { .. }

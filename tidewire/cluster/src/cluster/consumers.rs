@@ -28,7 +28,7 @@ impl Cluster {
 
     pub(super) fn start_webhooks(&self, tree: &Tree) {
         if let Some(service) = &*self.0.webhooks.lock() {
-            tree.serve_webhooks(service.clone());
+            tree.consumer_admin().serve_webhooks(service.clone());
         }
     }
 }
@@ -36,7 +36,7 @@ impl Cluster {
 /// Describes the failing webhooks and the stuck streams of a tree. These replace the vaguer problems in `stalled`.
 pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>) -> Vec<HealthProblem> {
     let (tree_name, mut problems) = (&tree.identity().tree, Vec::new());
-    for (name, streams, webhook) in tree.stuck_consumers(NAMED_CONSUMERS) {
+    for (name, streams, webhook) in tree.consumer_admin().stuck_consumers(NAMED_CONSUMERS) {
         // A worker that hangs in another stream is a problem of its own.
         let is_backing_off = || {
             let info = tree.consumer(&*name).info().ok().flatten();
@@ -52,7 +52,7 @@ pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>)
             problems.push(causes::WEBHOOK_FAILING.problem(subject, &[("error", &error)]));
         }
     }
-    let outdated = tree.consumers_with_outdated_home(NAMED_CONSUMERS);
+    let outdated = tree.consumer_admin().consumers_with_outdated_home(NAMED_CONSUMERS);
     problems.extend(outdated.iter().map(|(name, home)| outdated_home(tree, name, home)));
     problems.append(&mut stalled);
     problems
@@ -93,9 +93,9 @@ fn stuck_stream(tree: &Tree, name: &str, stream: &StuckStream, total: usize) -> 
 
 /// Returns how far the consumers have come with the stream items that a key stands for.
 pub(super) fn trace_consumers(tree: &Tree, key: &[u8]) -> Vec<DeliveryTrace> {
-    let traces = tree.items_of_key(key).into_iter().flat_map(|(path, position)| {
+    let traces = tree.consumer_admin().items_of_key(key).into_iter().flat_map(|(path, position)| {
         // A consumer that cannot be read has a health problem of its own.
-        let names = tree.select_consumers(|_, source| source.has(&path)).unwrap_or_default();
+        let names = tree.consumer_admin().select_consumers(|_, source| source.has(&path)).unwrap_or_default();
         names.into_iter().filter_map(move |name| trace_consumer(&tree.consumer(name), &path, position))
     });
     traces.take(NAMED_CONSUMERS).collect()

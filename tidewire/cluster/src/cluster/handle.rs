@@ -204,16 +204,16 @@ impl Cluster {
     fn open_everything(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             self.recall_shutdowns().await?;
-            self.recall_trees().await?;
+            self.catalog().recall_trees().await?;
             self.0.notices.load(self.0.meta.store().as_ref()).await?;
             let config = self.0.config();
-            self.look_if_restored().await?;
-            self.recall_retirements().await?;
+            self.restoration().look_if_restored().await?;
+            self.retirement().recall_retirements().await?;
             self.0.links.recall_refused_logs().await?;
             self.check_trees_of_last_batches()?;
-            self.rejoin().await?;
-            self.open_trees(&config).await?;
-            self.open_remembered_trees().await?;
+            self.restoration().rejoin().await?;
+            self.catalog().open_trees(&config).await?;
+            self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;
             for name in self.0.stored_trees() {
                 let is_remembered = self.0.tree_roll.lock().remembered.contains(&name);
@@ -225,8 +225,8 @@ impl Cluster {
                 }
             }
             self.0.links.listen(&self.0.tasks, &config.peers).await?;
-            self.announce_damage();
-            self.enforce_retirements().await;
+            self.damage().announce_damage();
+            self.retirement().enforce_retirements().await;
             for tree in self.trees() {
                 self.enroll(&tree).await?;
             }
@@ -243,20 +243,20 @@ impl Cluster {
             for tree in self.trees() {
                 self.0.homes.start(self, &tree).await;
             }
-            self.catch_up();
+            self.restoration().catch_up();
             self.watch_refused_logs();
             self.watch_unread_mail();
             self.watch_first_catch_up();
             self.watch_directory();
             self.watch_progress();
             self.watch_log_ends();
-            self.collect_while_memory_is_full();
-            self.watch_eviction();
+            self.retention().collect_while_memory_is_full();
+            self.eviction().watch_eviction();
             self.start_sinks().await?;
             self.start_configured_sources().await?;
-            self.watch_retirements();
-            self.start_scheduled_comparisons();
-            self.apply_pending_interests().await;
+            self.retirement().watch_retirements();
+            self.repairs().start_scheduled_comparisons();
+            self.interests().apply_pending_interests().await;
             Ok(())
         })
     }
@@ -266,12 +266,12 @@ impl Cluster {
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
         self.0.apply_snapshot_triggers(tree);
-        self.start_evicting(tree);
-        self.keep_readers(tree).await?;
+        self.eviction().start_evicting(tree);
+        self.retention().keep_readers(tree).await?;
         self.accept_destinations(tree);
-        self.let_compare(tree);
+        self.repairs().let_compare(tree);
         self.guard_creation(tree);
-        self.hold_writes(tree);
+        self.restoration().hold_writes(tree);
         self.start_webhooks(tree);
         Ok(())
     }
@@ -298,10 +298,10 @@ impl Cluster {
         self.0.links.status();
         for tree in self.trees() {
             tree.size();
-            tree.show_consumers();
+            tree.consumer_admin().show_consumers();
             self.show_dead_letters(&tree);
             self.show_stability(&tree);
-            self.show_log_limits(&tree);
+            self.retention().show_log_limits(&tree);
             self.show_saturation(&tree);
             self.show_values(&tree);
             tree.show_buffers(&self.0.buffers);
@@ -311,7 +311,7 @@ impl Cluster {
         memory::show(&self.0.limits.memory, &self.0.metrics);
         self.0.links.show_buffers(&self.0.buffers);
         self.show_certificates();
-        self.show_comparisons();
+        self.repairs().show_comparisons();
         self.0.redis.lock().iter().for_each(|port| port.show(&self.0.metrics));
         self.0.links.show_mailboxes(&self.0.metrics);
         self.0.links.show_unknown(&self.0.metrics);
@@ -366,13 +366,13 @@ impl Cluster {
     /// Opens a tree while the site runs, and starts to replicate it.
     fn start_tree(&self, settings: config::TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
         Box::pin(async move {
-            let tree = self.open_tree(&settings).await?;
+            let tree = self.catalog().open_tree(&settings).await?;
             self.enroll(&tree).await?;
             self.0.homes.start(self, &tree).await;
             self.publish_trees();
             self.0.partners.introduce(Some(&tree.identity().tree)).await?;
             self.0.links.connect(&self.0.random).await?;
-            self.watch_pending_interest(&tree.identity().tree);
+            self.interests().watch_pending_interest(&tree.identity().tree);
             Ok(tree)
         })
     }

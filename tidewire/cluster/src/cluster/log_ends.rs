@@ -223,7 +223,7 @@ impl Cluster {
         ends.last_batches.lock().load(name.tag(), &bytes);
         // `discard_damaged_records` reports an end that cannot be decoded.
         let Some(stored) = LogEnd::decode(&bytes) else { return Ok(()) };
-        tree.set_recorded_end(stored.newest_own());
+        tree.partners().set_recorded_end(stored.newest_own());
         let cursor = stored.cursor;
         let Some(end) = stored.loss(&found) else {
             ends.stored.lock().await.insert(name.clone(), Some(cursor));

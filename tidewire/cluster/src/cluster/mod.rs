@@ -15,6 +15,10 @@
 //! 5. The site as a whole: `backup`, `retirement`, `reload`, `stopping`, `site`, `health`, `api`.
 //!
 //! `handle` holds the state of them all, and each may name [`Cluster`] and that state. `tests/tidy` checks the order.
+//!
+//! # Parts
+//!
+//! Like a tree, a cluster hands its work to parts that borrow from it, such as `cluster.catalog()` and `cluster.repairs()`.
 
 #[cfg(feature = "server")]
 mod api;

@@ -148,7 +148,7 @@ impl Cluster {
         let kept = self.0.tree_roll.lock().kept.clone();
         let remembered = self.0.tree_roll.lock().remembered.clone();
         for name in kept.union(&remembered).filter(|name| lists(name)) {
-            self.forget_kept_tree(name).await?;
+            self.catalog().forget_kept_tree(name).await?;
         }
         let running = self.0.config();
         let others: Vec<TreeConfig> =
@@ -217,7 +217,7 @@ impl Cluster {
         let mut attempts = FuturesOrdered::new();
         for tree in wanted {
             if !self.0.is_damaged(&tree.name) && next.trees.iter().any(|known| known.name == tree.name) {
-                attempts.push_back(async move { (tree, self.hold_listed(tree).await) });
+                attempts.push_back(async move { (tree, self.interests().hold_listed(tree).await) });
             }
         }
         let mut first = Ok(());
@@ -244,7 +244,10 @@ impl Cluster {
         let what = format!("holding keys of {name}");
         let hold = async move {
             let Inner { links, random, .. } = &**cluster.0;
-            links.hold(&name, interest, random).await.inspect(|_| cluster.forget_pending_interest(&name))
+            links
+                .hold(&name, interest, random)
+                .await
+                .inspect(|_| cluster.interests().forget_pending_interest(&name))
         };
         self.0.tasks.finish(what, hold).await
     }

@@ -117,7 +117,7 @@ impl Cluster {
         let (budget, began, lone_parts) = (self.0.limits.drain_budget(), Instant::now(), self.lone_parts());
         let left = || budget.saturating_sub(began.elapsed()).max(STEP_MINIMUM.min(budget));
         // Handlers come first, because acknowledging an item is a write.
-        join_all(self.trees().iter().map(|tree| tree.stop_handlers(budget))).await;
+        join_all(self.trees().iter().map(|tree| tree.consumer_admin().stop_handlers(budget))).await;
         self.0.links.begin_stop();
         self.0.sources.stop().await;
         self.0.coordinator.stop(left()).await;

@@ -103,11 +103,11 @@ impl Api {
         })?;
         let mut first = Vec::new();
         let (bytes, export) = if collections {
-            (COLLECTION_PAGE_BYTES, Export::Collections(tree.export_collections()))
+            (COLLECTION_PAGE_BYTES, Export::Collections(tree.transfers().export_collections()))
         } else {
             // Like a digest, the start of an export delays writes.
             let _turn = self.digests.acquire().await.map_err(|_| Error::shutting_down())?;
-            let export = self.tasks.blocking(move || tree.export_streams()).await??;
+            let export = self.tasks.blocking(move || tree.transfers().export_streams()).await??;
             write_line(&mut first, &json!({"cursor": export.position().to_string()}));
             (export.bytes().min(MAX_CHARGED_BYTES), Export::Streams(export))
         };
@@ -134,8 +134,10 @@ impl Api {
             return Ok(self.import_if_newer(tree, bytes).await?);
         }
         let (count, imported) = match self.tasks.blocking(move || parse(&bytes)).await?? {
-            Import::Streams(records) => (records.len(), tree.import_streams(&records).await),
-            Import::Collections(records) => (records.len(), tree.import_collections(records).await),
+            Import::Streams(records) => (records.len(), tree.transfers().import_streams(&records).await),
+            Import::Collections(records) => {
+                (records.len(), tree.transfers().import_collections(records).await)
+            }
         };
         imported.map_err(|(index, error)| in_operation(index, &error))?;
         Ok(json_answer(&json!({"count": count})))

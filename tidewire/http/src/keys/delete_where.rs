@@ -100,7 +100,7 @@ impl Api {
         let wanted = self.replica_wait(tree, headers)?;
         let (count, version) = {
             let deleted = tree.delete_where(keys, filter).await?;
-            (deleted.keys.len(), deleted.version.unwrap_or_else(|| tree.last_local_version()))
+            (deleted.keys.len(), deleted.version.unwrap_or_else(|| tree.stability().last_local_version()))
         };
         // Let other requests continue while this one waits for replicas.
         drop((received, turn));

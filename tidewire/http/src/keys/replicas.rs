@@ -103,7 +103,7 @@ impl Api {
             waited = tree.wait_for_replicas(version, wanted.replicas, wanted.wait) => waited.ok(),
             () = stop.cancelled() => None,
         };
-        waited.unwrap_or_else(|| tree.sites_with(version).len())
+        waited.unwrap_or_else(|| tree.stability().sites_with(version).len())
     }
 
     /// Imports streams and consumers, and waits for the replicas of everything that this site has written by then.
@@ -115,6 +115,6 @@ impl Api {
     ) -> Result<Response, RequestFailure> {
         let wanted = self.replica_wait(tree, headers)?;
         let response = self.import(tree, query, body).await?;
-        Ok(self.confirm(wanted, (tree, tree.last_local_version()), response).await)
+        Ok(self.confirm(wanted, (tree, tree.stability().last_local_version()), response).await)
     }
 }

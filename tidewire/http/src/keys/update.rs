@@ -61,7 +61,7 @@ async fn apply(
     let Some(condition) = condition_of(headers, tagged_version(tree, key)).await? else {
         // Unlike a batch, this can remove a collection of any size.
         let decided = tree.merge(key.clone(), operation).await?;
-        return Ok((decided.version.unwrap_or_else(|| tree.last_local_version()), decided.value));
+        return Ok((decided.version.unwrap_or_else(|| tree.stability().last_local_version()), decided.value));
     };
     let mut batch = Batch::new();
     batch.require(key.clone(), condition).merge(key.clone(), operation);

@@ -26,7 +26,8 @@ impl<'a> SubscriptionPaths<'a> {
         let is_read = |source: &Source| {
             source.paths().iter().any(|path| path == written) || source.has(written) && !source.has(bare)
         };
-        let is_literal = self.tree.stream_path(written) == written || self.source().is_some_and(is_read);
+        let is_literal =
+            self.tree.stream_admin().stream_path(written) == written || self.source().is_some_and(is_read);
         if is_literal { written } else { bare }.to_owned()
     }
 

@@ -27,7 +27,7 @@ pub(crate) fn is_reserved(path: &str) -> bool {
 /// # Errors
 /// Returns `Invalid` for a reserved path, because no URL could reach a stream there.
 pub(crate) fn stream_path<'p>(tree: &Tree, written: &'p str) -> Result<&'p str, Error> {
-    let path = tree.stream_path(written);
+    let path = tree.stream_admin().stream_path(written);
     if is_reserved(path) && tree.stream(path).info()?.is_none() {
         return Err(invalid(format!(
             "paths under {RESERVED} are reserved for consumers; choose another stream path"

@@ -94,8 +94,10 @@ fn memory(session: &Session) -> Vec<String> {
 
 /// Names the closest policy of Redis for the selected database. Job frameworks warn unless it is `noeviction`.
 fn eviction_policy(session: &Session) -> &'static str {
-    let evicts =
-        session.server.find_tree(session.database).is_ok_and(|tree| !tree.evicting_sites().is_empty());
+    let evicts = session
+        .server
+        .find_tree(session.database)
+        .is_ok_and(|tree| !tree.eviction().evicting_sites().is_empty());
     if evicts { "allkeys-lru" } else { "noeviction" }
 }
 
@@ -111,7 +113,7 @@ fn stats(session: &Session) -> Vec<String> {
         format!("total_connections_received:{}", session.server.accepted.load(Ordering::Relaxed)),
         format!("total_commands_processed:{}", metrics.map_or(0, |metrics| metrics.total_commands())),
         format!("rejected_connections:{}", metrics.map_or(0, |metrics| metrics.rejected_connections.get())),
-        format!("evicted_keys:{}", trees.map(|tree| tree.evicted_keys()).sum::<u64>()),
+        format!("evicted_keys:{}", trees.map(|tree| tree.eviction().evicted_keys()).sum::<u64>()),
         format!("keyspace_hits:{}", session.server.key_lookups.hits.load(Ordering::Relaxed)),
         format!("keyspace_misses:{}", session.server.key_lookups.misses.load(Ordering::Relaxed)),
     ]

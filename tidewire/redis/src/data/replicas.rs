@@ -47,8 +47,11 @@ fn wait(
 ) -> Result<BlockedReply, CommandError> {
     let (wanted, timeout) = parse(args)?;
     let deadline = deadline_after(timeout);
-    let writes: Vec<(Version, Tree)> =
-        session.written_trees()?.into_iter().map(|tree| (tree.last_local_version(), tree)).collect();
+    let writes: Vec<(Version, Tree)> = session
+        .written_trees()?
+        .into_iter()
+        .map(|tree| (tree.stability().last_local_version(), tree))
+        .collect();
     Ok(Box::pin(async move {
         let replicated = async {
             for (version, tree) in &writes {
@@ -77,5 +80,5 @@ fn wait(
 }
 
 fn other_sites(tree: &Tree, version: Version) -> usize {
-    tree.sites_with(version).iter().filter(|site| **site != tree.identity().cluster).count()
+    tree.stability().sites_with(version).iter().filter(|site| **site != tree.identity().cluster).count()
 }

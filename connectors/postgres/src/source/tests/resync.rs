@@ -182,7 +182,7 @@ async fn needs_stores_a_large_row_is_named_and_can_be_corrected_or_skipped() {
 async fn needs_stores_positions_keep_format_1_until_all_nodes_are_upgraded() {
     let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
     let (mut rig, common) = (SourceRig::new().await, Latest::new(Vec::new()));
-    rig.tree().declare_node_features(common.follow());
+    rig.tree().upgrades().declare_node_features(common.follow());
     rig.start(database.source()).await;
     rig.wait_until("the position lists the table", |rig| stored_position(rig).tables.len() == 1).await;
     assert_eq!(is_consistent(&rig.position().unwrap()), None);

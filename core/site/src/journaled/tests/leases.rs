@@ -48,7 +48,7 @@ async fn nothing_is_answered_from_memory_without_the_lease() {
         call(tree.fetch_typed_page(b"", None, (10, 1_000))),
         call(tree.element("set", "member")),
         call(tree.elements("set", None, 10)),
-        call(tree.last_write(b"key")),
+        call(tree.tracer().last_write(b"key")),
         call(tree.put_if("key", "new", Condition::Absent)),
         call(tree.transact(|_| Ok(()))),
         call(missing.write(item)),

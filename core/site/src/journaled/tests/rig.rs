@@ -235,7 +235,7 @@ impl TestNode {
             tree_metrics: TreeMetrics::new(&metrics),
         };
         let tree = self.coordinator.open_tree(config).await.unwrap();
-        tree.record_start().await.unwrap();
+        tree.history().record_start().await.unwrap();
         tree
     }
 

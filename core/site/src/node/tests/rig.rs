@@ -239,7 +239,7 @@ impl Machine {
             tree_metrics: TreeMetrics::new(&metrics),
         });
         let tree = Box::pin(tree).await?;
-        tree.record_start().await?;
+        tree.history().record_start().await?;
         Ok(tree)
     }
 

@@ -138,7 +138,7 @@ pub(in crate::tree::consumers) fn serve_call(tree: &Tree, call: Bytes) -> BoxFut
         let served = served.await;
         let mut reply = tree.checked_update(served).await.unwrap_or_else(|error| Reply::failed(&error));
         // The token covers the writes of this site, and none of other sites.
-        let (last, mut frontier) = (tree.last_local_version(), VersionVector::default());
+        let (last, mut frontier) = (tree.stability().last_local_version(), VersionVector::default());
         frontier.raise(last.origin, last.hlc);
         reply.token = Token::new(frontier).to_string();
         reply.encode_to_vec().into()
@@ -231,7 +231,7 @@ impl RemoteHome<'_> {
                 tree.identity().tree
             )
         };
-        let replica = tree.replica(site).map_err(|_| {
+        let replica = tree.comparisons().replica(site).map_err(|_| {
             Error::new(ErrorKind::Unavailable, unreachable("this site does not send the tree to it"))
         })?;
         let reply = replica.call_consumer(call.encode_to_vec().into()).await.map_err(|error| {

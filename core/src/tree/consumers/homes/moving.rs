@@ -36,7 +36,7 @@ impl Consumer {
                 }
                 this.check_loaded()?;
                 if record.retries_forever {
-                    this.tree.check_retry_support(cluster.as_str(), &this.name)?;
+                    this.tree.consumer_admin().check_retry_support(cluster.as_str(), &this.name)?;
                 }
                 if !this.repeat_inherited_checkpoints(&bytes).await? {
                     continue;

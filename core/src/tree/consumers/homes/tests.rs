@@ -50,8 +50,8 @@ async fn a_failover_keeps_the_progress_ends_the_leases_and_is_exported() {
         assert_eq!(tree.consumers("", None, 9).expect("readable").len(), 1);
 
         leased(&consumer, "a worker of the source").await;
-        let mut export = tree.export_streams().expect("exported");
-        target.import_streams(&export.next_page().expect("readable")).await.expect("imported");
+        let mut export = tree.transfers().export_streams().expect("exported");
+        target.transfers().import_streams(&export.next_page().expect("readable")).await.expect("imported");
         assert_eq!(target.consumer("c").skipped(9).expect("readable").len(), 1);
         assert_eq!(drain(&target.consumer("c")).await, ["s:4"]);
     }
@@ -99,7 +99,7 @@ async fn items_without_a_worker_are_reported_with_the_worker_that_left() {
         append(&tree, "s", 0..3).await;
         let consumer = created(&tree, source).await;
         let waiting = || {
-            tree.show_consumers();
+            tree.consumer_admin().show_consumers();
             let info = tree.consumers_without_worker(9).pop();
             let items = info.as_ref().map_or(0, |info| info.items_without_worker);
             assert_eq!(u64::try_from(tree.0.consumers.gauges.without_worker.get()), Ok(items));

@@ -70,7 +70,7 @@ impl Consumer {
         let is_outdated = record.retries_forever
             && record.home != self.tree.identity().cluster.as_str()
             && (self.lacks_options(&stored)
-                || self.tree.check_retry_support(&record.home, &self.name).is_err());
+                || self.tree.consumer_admin().check_retry_support(&record.home, &self.name).is_err());
         is_outdated.then_some(record.home)
     }
 }

@@ -40,14 +40,17 @@ async fn dropped_options_are_reported_until_a_new_home_restores_them() {
         rewrite(&consumer, |record| "old".clone_into(&mut record.home)).await;
         // An idle consumer would no longer be examined after this time.
         sleep(Duration::from_secs(100)).await;
-        assert_eq!(tree.consumers_with_outdated_home(9), [("c".to_owned(), "old".to_owned())]);
+        assert_eq!(
+            tree.consumer_admin().consumers_with_outdated_home(9),
+            [("c".to_owned(), "old".to_owned())]
+        );
 
         rewrite(&consumer, |record| "a".clone_into(&mut record.home)).await;
         sleep(Duration::from_secs(40)).await;
         let stored: ConsumerRecord =
             read("c", &tree.get(consumer.key()).expect("stored").value).expect("readable");
         assert_eq!(stored.options().source, source.retry_forever());
-        assert!(tree.consumers_with_outdated_home(9).is_empty());
+        assert!(tree.consumer_admin().consumers_with_outdated_home(9).is_empty());
     }
 }
 

@@ -96,7 +96,7 @@ async fn a_worker_that_hangs_is_reported_and_skipped_although_others_advance() {
         append(&tree, "s2", [item]).await;
         assert!(!drain(&consumer).await.is_empty());
     }
-    let stalled = tree.stalled_consumers(Duration::from_secs(50));
+    let stalled = tree.consumer_admin().stalled_consumers(Duration::from_secs(50));
     assert!(
         matches!(&stalled[..], [(_, _, ConsumerState::Leased(worker))] if worker == "hung"),
         "{stalled:?}"

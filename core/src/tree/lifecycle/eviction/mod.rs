@@ -38,55 +38,64 @@ impl Default for Evictor {
     }
 }
 
+/// The part of a tree that evicts keys when memory runs short.
+#[derive(Clone, Copy)]
+pub struct Eviction<'a> {
+    tree: &'a Tree,
+    evictor: &'a Evictor,
+}
+
 impl Tree {
+    #[doc(hidden)]
+    pub fn eviction(&self) -> Eviction<'_> {
+        Eviction { tree: self, evictor: &self.0.evictor }
+    }
+}
+
+impl Eviction<'_> {
     /// Sets this site's budget, and whether it has sources and sinks, and reports that to the other sites.
     ///
     /// # Errors
     /// Returns `TooLarge`, and keeps the former terms, if the report has no room.
-    #[doc(hidden)]
-    pub fn set_eviction_terms(&self, terms: EvictionTerms) -> Result<(), Error> {
-        if self.0.evictor.terms.get() != terms {
-            self.0.reports.attach(policy::ATTACHMENT, &terms)?;
-            self.0.evictor.terms.set(terms);
+    pub fn set_eviction_terms(self, terms: EvictionTerms) -> Result<(), Error> {
+        if self.evictor.terms.get() != terms {
+            self.tree.0.reports.attach(policy::ATTACHMENT, &terms)?;
+            self.evictor.terms.set(terms);
         }
         Ok(())
     }
 
     /// Returns the name and the budget of each site that evicts keys of this tree.
-    #[doc(hidden)]
-    pub fn evicting_sites(&self) -> Vec<(String, u64)> {
-        policy::evicting_sites(self)
+    pub fn evicting_sites(self) -> Vec<(String, u64)> {
+        policy::evicting_sites(self.tree)
             .into_iter()
             .map(|(site, terms)| (site.to_string(), terms.budget))
             .collect()
     }
 
     /// If this site has a budget, returns the peers that have no way to report their sources and sinks.
-    #[doc(hidden)]
-    pub fn peers_unchecked_by_eviction(&self) -> Vec<String> {
-        if self.0.evictor.terms.get().budget == 0 {
+    pub fn peers_unchecked_by_eviction(self) -> Vec<String> {
+        if self.evictor.terms.get().budget == 0 {
             return Vec::new();
         }
-        self.0.reports.unheard_peers().iter().map(ToString::to_string).collect()
+        self.tree.0.reports.unheard_peers().iter().map(ToString::to_string).collect()
     }
 
     /// Returns the number of keys that this site has evicted since it started.
-    #[doc(hidden)]
-    pub fn evicted_keys(&self) -> u64 {
-        self.gc_metrics().evicted.get()
+    pub fn evicted_keys(self) -> u64 {
+        self.tree.gc_metrics().evicted.get()
     }
 
     /// Returns why this site cannot evict although the tree exceeds its budget.
-    #[doc(hidden)]
-    pub fn eviction_obstacle(&self) -> Option<String> {
-        self.0.evictor.obstacle.lock().clone()
+    pub fn eviction_obstacle(self) -> Option<String> {
+        self.evictor.obstacle.lock().clone()
     }
 
     /// Evicts whenever the tree exceeds its budget, until the future is dropped.
-    #[doc(hidden)]
-    pub async fn keep_evicting(&self) {
-        let (mut terms, mut reports) = (self.0.evictor.terms.follow(), self.0.reports.follow_reports());
-        let (mut writes, mut home, mut position) = (self.0.applied.moved.follow(), self.follow_home(), 0);
+    pub async fn keep_evicting(self) {
+        let (mut terms, mut reports) = (self.evictor.terms.follow(), self.tree.0.reports.follow_reports());
+        let (mut writes, mut home, mut position) =
+            (self.tree.0.applied.moved.follow(), self.tree.follow_home(), 0);
         // This creates the metric.
         self.evicted_keys();
         loop {
@@ -95,8 +104,8 @@ impl Tree {
             writes.mark_seen();
             home.mark_seen();
             let has_budget = own.budget > 0;
-            let outcome = if has_budget { evict(self, &own, &mut position).await } else { Ok(false) };
-            *self.0.evictor.obstacle.lock() = outcome.clone().err();
+            let outcome = if has_budget { evict(self.tree, &own, &mut position).await } else { Ok(false) };
+            *self.evictor.obstacle.lock() = outcome.clone().err();
             match outcome {
                 Ok(true) => tokio::task::yield_now().await,
                 Ok(false) => {

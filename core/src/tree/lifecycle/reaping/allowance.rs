@@ -59,7 +59,7 @@ impl Tree {
         let is_refused = self.0.reaper.allowance.is_wanted.load(Ordering::Relaxed);
         // Other trees keep the strict limit that their operators have planned for.
         let may_exceed = self.has_merge_feature() || self.0.limits.memory.covers_plain_trees();
-        may_exceed && (is_refused || self.seed_memory_shortage().is_some())
+        may_exceed && (is_refused || self.seeds().seed_memory_shortage().is_some())
     }
 
     /// Sets the allowance to the memory of what a pass had to leave behind. Scans the entries only if it is wanted.

@@ -131,7 +131,7 @@ impl Tree {
                 }
                 expired_by = *mark;
             }
-            let may_go = !terms.dry_run && self.forget_outlived().await;
+            let may_go = !terms.dry_run && self.letters().forget_outlived().await;
             let mut gone =
                 if may_go { self.take_out_dead(terms.filled, expired_by).await? } else { Graves::default() };
             let merged = if may_go { self.reap_merged(terms).await? } else { MergedOutcome::default() };
@@ -174,7 +174,7 @@ impl Tree {
     /// and the HLC up to which all writes have been applied.
     fn raise_reaped(&self, horizon: &mut Horizon, terms: &ReapTerms, closed: Hlc) -> (ReapHold, Hlc) {
         let age = (!self.0.limits.reap_after.is_zero()).then(|| Hlc::from_millis(self.oldest_kept()));
-        let is_pinned = self.has_resumable_seed();
+        let is_pinned = self.seeds().has_resumable_seed();
         // Hold the state lock, so that a site that becomes a member later sees the raised HLC and has its first record
         // checked against it.
         let mut state = self.0.applied.decide();
@@ -403,7 +403,7 @@ impl Tree {
             covered,
             rule: self.repeat_rule(&members),
             members,
-            dropped: self.dropped_contributions(),
+            dropped: self.letters().dropped_contributions(),
             ..ContributionScan::default()
         };
         let mut from = self.0.applied.read().has_removals().then_some(0);

@@ -73,10 +73,11 @@ async fn an_import_replaces_a_large_collection_of_another_type_unless_its_record
         deadline_ms: None,
     };
     for invalid in ["high", "NaN"] {
-        let (_, error) = tree.import_collections(vec![member(invalid)]).await.expect_err("not a score");
+        let (_, error) =
+            tree.transfers().import_collections(vec![member(invalid)]).await.expect_err("not a score");
         assert_eq!((error.kind(), count(&tree, "large")), (ErrorKind::Invalid, 2_000));
     }
-    tree.import_collections(vec![member("1")]).await.expect("imported");
+    tree.transfers().import_collections(vec![member("1")]).await.expect("imported");
     assert_eq!((count(&tree, "large"), tree.contribution_counts().live), (1, 1));
 }
 

@@ -87,7 +87,7 @@ async fn an_old_instance_continues_only_after_all_peers_were_heard() {
         let tree = site.open(disk.clone()).await.expect("opens");
         if is_heard {
             let peer = crate::id::ClusterId::new("b").expect("a name");
-            tree.declare_receivers([peer.clone()].into());
+            tree.stream_admin().declare_receivers([peer.clone()].into());
             tree.meet(&peer, true);
         }
         assert_eq!(tree.increment("k", 1).await.expect("counted").value, value);

@@ -18,7 +18,7 @@ async fn try_write(tree: &Tree, batches: Vec<Vec<Mutation>>) -> (usize, Option<E
         })
     });
     let key = SourceKeys::new("orders").record(&tree.identity().cluster);
-    let (versions, error) = tree.write_for_source(&key, writes.collect()).await;
+    let (versions, error) = tree.source_access().write_for_source(&key, writes.collect()).await;
     (versions.len(), error.map(|error| error.kind()))
 }
 

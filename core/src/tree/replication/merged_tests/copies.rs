@@ -88,7 +88,7 @@ async fn a_total_is_continued_after_a_restart_only_once_all_peers_have_answered(
     a.increment("n", 1).await;
     for (has_answered, instances) in [(true, 1), (false, 2)] {
         a.crash().await;
-        a.tree.declare_receivers([peer.clone()].into());
+        a.tree.stream_admin().declare_receivers([peer.clone()].into());
         if has_answered {
             a.tree.meet(&peer, true);
         }
@@ -104,7 +104,7 @@ async fn a_copy_does_not_repeat_removed_writes_that_were_sent_after_it_was_taken
     for has_plain_proof in [false, true] {
         let [mut a, b, c] = three_nodes().await;
         a.crash().await;
-        a.tree.record_start().await.expect("recorded");
+        a.tree.history().record_start().await.expect("recorded");
         a.increment("n", 5).await;
         // This write survives on the peer, and shows that the peer has received the writes of this run.
         if has_plain_proof {
@@ -126,7 +126,7 @@ async fn a_copy_does_not_repeat_removed_writes_that_were_sent_after_it_was_taken
         exchange(&[&a, &b, &c]).await;
         assert_eq!(b.reap().await, 0);
         a.reopen(copy).await;
-        a.tree.record_start().await.expect("recorded");
+        a.tree.history().record_start().await.expect("recorded");
         let rewritten = seed(&a.tree, &b.tree).await.expect("seeded").rewritten;
         assert_eq!((a.text("n"), a.text("plain"), rewritten), (String::new(), String::new(), 0));
         assert_same(&[&a, &b]);

@@ -124,7 +124,9 @@ async fn a_site_repeats_a_removal_that_a_seed_has_kept_from_the_site_of_the_tota
         seed(&a.tree, &b.tree).await.expect("seeded");
         exchange(&[&a, &b, &c]).await;
         assert_eq!([&a, &b, &c].map(|node| node.text("k")), ["7", "7", "2"]);
-        c.tree.declare_receivers([&a, &b].map(|node| node.tree.identity().cluster.clone()).into());
+        c.tree
+            .stream_admin()
+            .declare_receivers([&a, &b].map(|node| node.tree.identity().cluster.clone()).into());
         let members: &[&Node] = if stays { &[&a, &b, &c] } else { &[&a, &c] };
         if !stays {
             members.iter().for_each(|survivor| seal(survivor, &[&b]));

@@ -119,7 +119,7 @@ async fn a_stream_keeps_its_last_id_while_it_is_deleted_in_steps() {
 async fn the_first_stream_needs_the_support_of_every_node_of_its_site() {
     let ([a, ..], of_nodes) = (three_nodes().await, Latest::new(vec![Feature::Merge]));
     a.tree.set_home(TreeHome::Here);
-    a.tree.declare_node_features(of_nodes.follow());
+    a.tree.upgrades().declare_node_features(of_nodes.follow());
     assert_eq!(add(&a, 1).await.expect_err("an older standby").kind(), ErrorKind::Conflict);
     of_nodes.set(Feature::all().collect());
     add(&a, 1).await.expect("added");

@@ -5,23 +5,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::WriteHistory;
 use crate::causal::OriginMarks;
 use crate::error::Error;
 use crate::id::{Hlc, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Block, Interest};
 use crate::small_map::SmallMap;
-use crate::tree::Tree;
 use crate::tree::store::Entry;
 
 /// The number of entries that are checked each time the state is locked.
 const ENTRIES_PER_STEP: usize = 4_096;
 
-impl Tree {
+impl WriteHistory<'_> {
     /// Makes later local writes newer than a timestamp that this site has closed, according to a peer. Returns whether
     /// the clock was behind it. A timestamp that exceeds the allowed skew is ignored.
-    pub(in crate::tree) fn advance_clock_to(&self, closed: Hlc) -> bool {
-        let clock = &self.0.clock;
+    pub(in crate::tree) fn advance_clock_to(self, closed: Hlc) -> bool {
+        let clock = &self.tree.0.clock;
         let is_behind = clock.last() < closed && clock.excess_skew(closed).is_none();
         if is_behind {
             clock.observe(closed);
@@ -31,13 +31,13 @@ impl Tree {
 
     /// Returns the timestamp of the first local write at or after `from` that `held` does not cover.
     pub(super) async fn first_own_write(
-        &self,
+        self,
         mut from: Lsn,
         held: Option<&OriginMarks>,
     ) -> Result<Option<Hlc>, Error> {
-        let (own, end) = (self.0.identity.origin(), self.0.applied.shown().next_lsn);
+        let (own, end) = (self.identity.origin(), self.applied.shown().next_lsn);
         while from < end {
-            let groups = self.0.applied.log.read(from, self.0.limits.read_bytes).await?;
+            let groups = self.applied.log.read(from, self.tree.0.limits.read_bytes).await?;
             let blocks = groups.iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);
             let first =
                 blocks.filter(|block| block.origin() == own).find_map(|block| first_uncovered(block, held));
@@ -54,14 +54,14 @@ impl Tree {
     ///
     /// Deletes need no check, because the receiver of a seed applies its tombstones whatever their age.
     pub(in crate::tree) async fn backdated_partitions(
-        &self,
+        self,
         held: Option<&OriginMarks>,
         closed: Hlc,
         interest: &Interest,
     ) -> Result<BTreeSet<PartitionId>, Error> {
         // For each partition in which the peer lacks writes, the timestamp of the last one that it has.
         let mut behind = SmallMap::new();
-        for (partition, here) in self.own_marks().iter() {
+        for (partition, here) in self.tree.own_marks().iter() {
             let theirs = held.map(|marks| marks.get(partition)).unwrap_or_default();
             let is_known = theirs.hlc != Hlc::ZERO || theirs.next == Offset::ZERO;
             if is_known && theirs.next < here.next && theirs.hlc < closed {
@@ -71,9 +71,9 @@ impl Tree {
         if behind.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let (own, partitions) = (self.0.identity.origin(), self.0.identity.partitions);
-        let (applied, interest) = (self.0.applied.clone(), interest.clone());
-        let scan = self.0.tasks.blocking(move || {
+        let (own, partitions) = (self.identity.origin(), self.identity.partitions);
+        let (applied, interest) = (self.applied.clone(), interest.clone());
+        let scan = self.tasks.blocking(move || {
             let (mut found, mut after) = (BTreeSet::new(), None::<Vec<u8>>);
             loop {
                 applied.settle();

@@ -12,25 +12,58 @@ mod history;
 mod runs;
 mod split_batches;
 
+use std::sync::Arc;
+
 pub(crate) use runs::RunFile;
 
 use crate::causal::OriginMarks;
-use crate::contract::{Located, LogView};
+use crate::contract::{Located, LogView, TreeIdentity};
 use crate::error::Error;
 use crate::id::Hlc;
 use crate::record::Interest;
+use crate::tasks::Tasks;
 use crate::tree::Tree;
+use crate::tree::replication::seed::SeedBook;
+use crate::tree::write::applied_state::AppliedState;
+use crate::wal::WalStorage;
+
+/// The part of a tree that checks its own past writes against those that a peer has seen.
+#[derive(Clone, Copy)]
+pub struct WriteHistory<'a> {
+    pub(super) tree: &'a Tree,
+    pub(super) runs: &'a RunFile,
+    pub(super) identity: &'a TreeIdentity,
+    pub(super) storage: &'a Arc<dyn WalStorage>,
+    pub(super) applied: &'a Arc<AppliedState>,
+    pub(super) seeds: &'a Arc<SeedBook>,
+    pub(super) tasks: &'a Tasks,
+}
 
 impl Tree {
+    #[doc(hidden)]
+    pub fn history(&self) -> WriteHistory<'_> {
+        WriteHistory {
+            tree: self,
+            runs: &self.0.runs,
+            identity: &self.0.identity,
+            storage: &self.0.storage,
+            applied: &self.0.applied,
+            seeds: &self.0.seeds,
+            tasks: &self.0.tasks,
+        }
+    }
+}
+
+impl WriteHistory<'_> {
     /// Implements [`LogView::locate_peer`].
     pub(super) async fn check_peer(
-        &self,
+        self,
         held: Option<&OriginMarks>,
         closed: Hlc,
         interest: &Interest,
     ) -> Result<Located, Error> {
         self.advance_clock_to(closed);
-        let mut located = self.locate(self.0.identity.origin(), held).await?;
+        let mut located = self.tree.locate(self.identity.origin(), held).await?;
         if matches!(located, Located::WentBack { .. }) {
             return Ok(located);
         }
@@ -40,20 +73,20 @@ impl Tree {
             && self.first_own_write(cursor.lsn, held).await?.is_some_and(|first| first <= closed)
         {
             // The peer would refuse this record. A seed replaces it, unless the seed has backdated values too.
-            located = Located::FellOff { lowest: self.0.storage.bounds().first };
+            located = Located::FellOff { lowest: self.storage.bounds().first };
         }
         if conflicts.is_empty() && matches!(located, Located::FellOff { .. }) {
             conflicts = self.backdated_partitions(held, closed, interest).await?;
         }
         if let Some(&partition) = conflicts.first() {
             let held = held.map(|marks| marks.get(partition)).unwrap_or_default();
-            return Ok(Located::WentBack { partition, held, here: self.own_marks().get(partition) });
+            return Ok(Located::WentBack { partition, held, here: self.tree.own_marks().get(partition) });
         }
         let last_held = held.map(history::newest).unwrap_or_default();
         if matches!(located, Located::FellOff { .. }) {
             self.note_unchecked_peer(last_held).await?;
         }
-        self.confirm_own_writes(closed.max(last_held), interest);
+        self.tree.partners().confirm_own_writes(closed.max(last_held), interest);
         self.record_sending().await?;
         Ok(located)
     }

@@ -8,24 +8,24 @@
 //! - Those that the copy lacks. If a peer got one part ahead of the others, the rest exists nowhere. Only the newest
 //!   version that the seed brings back is known.
 
+use super::WriteHistory;
 use crate::causal::OriginMarks;
 use crate::error::Error;
 use crate::id::Hlc;
-use crate::tree::Tree;
 
 /// The number of batches that get a log line of their own.
 const NAMED_BATCHES: u64 = 100;
 
-impl Tree {
+impl WriteHistory<'_> {
     /// Logs the batches that are affected by a seed whose sender has the watermarks `held` for this site. The local
     /// writes up to `line` are repeated. `unshared` is where the sender may begin to lack them despite its watermarks.
     pub(in crate::tree) async fn log_split_batches(
-        &self,
+        self,
         held: Option<&OriginMarks>,
         unshared: Option<Hlc>,
         line: Hlc,
     ) {
-        let (tree, site) = (&self.0.identity.tree, &self.0.identity.cluster);
+        let (tree, site) = (&self.identity.tree, &self.identity.cluster);
         let newest = held.and_then(|marks| marks.iter().map(|(_, mark)| mark.hlc).max()).unwrap_or_default();
         if newest > Hlc::ZERO {
             tracing::warn!(
@@ -49,11 +49,11 @@ impl Tree {
     }
 
     /// Logs this site's first batches across trees with an HLC in `from..=to`, and returns how many there are in all.
-    async fn log_own_batches(&self, from: Hlc, to: Hlc) -> Result<u64, Error> {
-        let (identity, end) = (&self.0.identity, self.0.applied.shown().next_lsn);
-        let (own, mut at, mut count) = (identity.origin(), self.0.storage.bounds().first, 0);
+    async fn log_own_batches(self, from: Hlc, to: Hlc) -> Result<u64, Error> {
+        let (identity, end) = (self.identity, self.applied.shown().next_lsn);
+        let (own, mut at, mut count) = (identity.origin(), self.storage.bounds().first, 0);
         while at < end {
-            let groups = self.0.applied.log.read(at, self.0.limits.read_bytes).await?;
+            let groups = self.applied.log.read(at, self.tree.0.limits.read_bytes).await?;
             for framed in groups.iter().flat_map(|group| group.blocks()) {
                 if framed.block.origin() != own || framed.block.last_hlc() < from {
                     continue;
@@ -64,7 +64,7 @@ impl Tree {
                         tracing::warn!(
                             tree = %identity.tree,
                             version = format!("{hlc}@{}", identity.cluster),
-                            trees = self.tree_list(trees),
+                            trees = self.tree.tree_list(trees),
                             "a batch across trees that was written on an older copy is repeated as separate writes"
                         );
                     }

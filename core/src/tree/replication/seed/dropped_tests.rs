@@ -166,7 +166,7 @@ async fn a_sealed_site_keeps_the_writes_that_a_widened_site_went_without() {
     b.hold(Interest::all()).await.expect("widened");
     b.declare_members(Members { sealed: [a.identity().cluster.clone()].into(), ..Members::default() });
     seed(&b, &c).await.expect("seeded");
-    let listed = |interest: Interest| !b.give_seed(&interest).expect("given").dropped().is_empty();
+    let listed = |interest: Interest| !b.seeds().give_seed(&interest).expect("given").dropped().is_empty();
     assert!(listed(Interest::all()) && !listed(Interest::new(["x"]).expect("a prefix")));
     for other in [&b, &c] {
         a.enroll(&other.identity().cluster, other.identity().incarnation).await.expect("enrolls");
@@ -187,9 +187,9 @@ async fn a_seed_spares_a_dropped_write_whose_loss_was_accepted() {
     let a = origin(&mut at_a).await;
     let b = open(&mut at_b, &MemDisk::new(), &[&a]).await;
     drop_big(&b, &a, |letter| letter).await;
-    assert_eq!(b.unaccepted_drops().len(), 1);
-    b.accept_drops(&b.unaccepted_drops()).await.expect("accepted");
-    assert!(b.unaccepted_drops().is_empty());
+    assert_eq!(b.letters().unaccepted_drops().len(), 1);
+    b.letters().accept_drops(&b.letters().unaccepted_drops()).await.expect("accepted");
+    assert!(b.letters().unaccepted_drops().is_empty());
     a.enroll(&b.identity().cluster, b.identity().incarnation).await.expect("enrolls");
     seed(&a, &b).await.expect("seeded");
     assert!(a.get("big").is_some() && dropped(&b) == 1);
@@ -212,7 +212,7 @@ async fn writes_that_a_returning_site_will_not_send_again_are_reported() {
         .expect("stored");
     b.let_return(&a.identity().cluster).await.expect("stored");
     assert!(has_note(&b, loss_causes::INHERITED_DROP.id));
-    b.accept_drops(&b.unaccepted_drops()).await.expect("accepted");
+    b.letters().accept_drops(&b.letters().unaccepted_drops()).await.expect("accepted");
     b.loss_notes().accept_all(b.size().log.next).await.expect("accepted");
     b.let_return(&a.identity().cluster).await.expect("stored");
     assert!(!has_note(&b, loss_causes::INHERITED_DROP.id));
@@ -225,7 +225,7 @@ async fn incomplete_batches_that_do_not_fit_in_a_seed_are_reported() {
         let a = origin(&mut at_a).await;
         let b = open(&mut at_b, &MemDisk::new(), &[&a]).await;
         for tag in 1..=count {
-            a.note_lone_part(a.identity().origin(), TreeTag::new(tag), Hlc::MAX);
+            a.partners().note_lone_part(a.identity().origin(), TreeTag::new(tag), Hlc::MAX);
         }
         seed(&b, &a).await.expect("seeded");
         assert_eq!((has_note(&b, loss_causes::UNLISTED_BATCHES.id), dropped(&b)), (count > 256, 0));
@@ -237,7 +237,7 @@ async fn partners_that_do_not_fit_in_a_seed_are_reported() {
     let mut site = Site::new("a", 1);
     let tree = origin(&mut site).await;
     for count in [4_095, 4_097] {
-        tree.note_partners(&(1..=count).map(TreeTag::new).collect()).await.expect("noted");
+        tree.partners().note_partners(&(1..=count).map(TreeTag::new).collect()).await.expect("noted");
         assert_eq!(has_note(&tree, loss_causes::TOO_MANY_PARTNERS.id), count > 4_096);
     }
 }

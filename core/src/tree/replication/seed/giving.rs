@@ -12,6 +12,7 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use xxhash_rust::xxh3::Xxh3;
 
+use super::Seeds;
 use super::outgoing::{SealedRows, SeedScan, SpoolHead, SpoolReader};
 use super::resume::pins::TombstonePin;
 use super::resume::token::{ResumeToken, SeedBasis};
@@ -66,45 +67,48 @@ pub(in crate::tree) struct Giving {
     _reading: ReapGuard,
 }
 
-impl Tree {
+impl Seeds<'_> {
     /// Starts a seed at the current position, limited to the receiver's interest.
-    pub(in crate::tree) fn give_seed(&self, interest: &Interest) -> Result<Giving, Error> {
+    pub(in crate::tree) fn give_seed(self, interest: &Interest) -> Result<Giving, Error> {
         self.give_seed_for(interest, None)
     }
 
     /// Like [`give_seed`](Self::give_seed). `own` has the receiver's origin and its watermarks for its own writes.
     pub(in crate::tree) fn give_seed_for(
-        &self,
+        self,
         interest: &Interest,
         own: Option<(OriginTag, &OriginMarks)>,
     ) -> Result<Giving, Error> {
-        if !self.0.seeds.holes().is_empty() {
+        if !self.book.holes().is_empty() {
             // The seed would claim to cover local writes that this site has lost.
             let said = "this log was restored from an older copy and is waiting for a seed itself";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
-        let epoch = self.0.seeds.epoch();
-        let kept =
-            own.map(|(origin, marks)| KeptLetters::of(self, origin, marks, interest)).unwrap_or_default();
-        let (mut header, (reading, scan)) = self
-            .snapshot_header_with(0, |state| (state.begin_reading(), SeedScan::begin(self, state, interest)));
-        let newest_write = self.own_marks().iter().max_by_key(|(_, mark)| mark.hlc);
-        let had_freed_early = self.has_freed_early();
+        let epoch = self.book.epoch();
+        let kept = own
+            .map(|(origin, marks)| KeptLetters::of(self.tree, origin, marks, interest))
+            .unwrap_or_default();
+        let (mut header, (reading, scan)) = self.tree.snapshot_header_with(0, |state| {
+            (state.begin_reading(), SeedScan::begin(self.tree, state, interest))
+        });
+        let newest_write = self.tree.own_marks().iter().max_by_key(|(_, mark)| mark.hlc);
+        let had_freed_early = self.tree.has_freed_early();
         let dropped = {
             // The seed does not cover dead letters: the receiver gets their records from the log.
-            let state = self.0.applied.read();
+            let state = self.applied.read();
             let parked = state.parked().without(&kept.letters);
             header.progress.frontier = parked.claimed(&header.progress.frontier);
             header.progress.watermarks = parked.covered(&header.progress.watermarks);
             // The seed covers dropped writes, so it has to list them.
-            self.with_gaps(kept.added_to(self.dropped_for(&state, interest)), &state, interest).encode()
+            self.with_gaps(kept.added_to(self.tree.letters().dropped_for(&state, interest)), &state, interest)
+                .encode()
         };
         // The bounds of a deleted range may be keys that the receiver must not see.
         let clipped = header.ranges.iter().filter_map(|range| {
             interest.clip(&range.from, &range.to).map(|(from, to)| RangeImage { from, to, ..range.clone() })
         });
         header.ranges = clipped.collect();
-        let partners = self.seed_partners();
+        let partners = self.tree.partners().seed_partners();
         let basis = SeedBasis {
             fingerprint: self.seed_fingerprint(interest, &dropped, &partners),
             position: header.covered,
@@ -117,13 +121,13 @@ impl Tree {
                 .collect(),
         };
         let mut giving = Giving {
-            tree: self.clone(),
+            tree: self.tree.clone(),
             epoch,
             footer: SnapshotFooter::new(header.covered),
             basis,
             resumed: (0, 0),
             points: VecDeque::new(),
-            pin: self.0.seeds.pins.add(header.covered),
+            pin: self.book.pins.add(header.covered),
             interest: interest.clone(),
             dropped,
             partners,
@@ -143,8 +147,8 @@ impl Tree {
 
     /// Hashes what all sessions of one seed must agree on. The seed number changes whenever the state changes without
     /// a log record, for example by a seed, a restore or a replayed dead letter.
-    fn seed_fingerprint(&self, interest: &Interest, dropped: &Bytes, partners: &SeedPartners) -> u64 {
-        let mut words = vec![self.0.identity.incarnation.get(), self.0.seeds.joined().get()];
+    fn seed_fingerprint(self, interest: &Interest, dropped: &Bytes, partners: &SeedPartners) -> u64 {
+        let mut words = vec![self.identity.incarnation.get(), self.book.joined().get()];
         words.push(partners.trees.len() as u64);
         words.extend(partners.trees.iter().map(|tree| tree.get()));
         words.extend(partners.partially_seeded.iter().flat_map(|(origin, hlc)| [origin.get(), hlc.get()]));
@@ -212,7 +216,7 @@ impl Giving {
                 "this tree has just freed expired values because memory is full; the seed starts over";
             return Err(Error::new(ErrorKind::Unavailable, message));
         }
-        if self.tree.partners() != self.partners.trees {
+        if self.tree.partners().trees() != self.partners.trees {
             // The receiver would not know that the later rows contain parts of batches with a new partner.
             let said = "this tree has just shared its first batch with another tree; the seed starts over";
             return Err(Error::new(ErrorKind::Unavailable, said));
@@ -235,13 +239,13 @@ impl Giving {
             let (rows, chunk) = match self.rows.take() {
                 Some(Rows::New(scan)) => {
                     // Otherwise each attempt would send everything up to the damaged value before it fails.
-                    for (_, value) in self.tree.damaged_values(&self.interest).await? {
+                    for (_, value) in self.tree.comparisons().damaged_values(&self.interest).await? {
                         value.fetch().await?;
                     }
                     let SeedBasis { position, fingerprint, .. } = self.basis;
                     let head = SpoolHead { receiver: self.receiver, position, fingerprint };
                     // So far, only the header has been generated.
-                    let spooled = self.tree.spool(scan, head, &self.made).await;
+                    let spooled = self.tree.seeds().spool(scan, head, &self.made).await;
                     self.rows = Some(spooled.map_or_else(Rows::Direct, Rows::Spooled));
                     continue;
                 }

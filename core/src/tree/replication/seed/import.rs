@@ -1,4 +1,4 @@
-//! [`Tree::import_seed`]: merges a complete seed into the tree.
+//! `Seeds::import_seed`: merges a complete seed into the tree.
 //!
 //! A crash at any step leaves the tree in its state either before or after the import. The steps are:
 //!
@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::Seeds;
 use super::findings::{DeleteHorizons, SeedReview, lists_early_expiry};
 use super::floors::Floors;
 use super::join::{Join, JoinedKey, stand};
@@ -33,7 +34,7 @@ use crate::tree::snapshot::{
     SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
 use crate::tree::store::{EntryImage, NewEntry, RangeImage, RangeTombstones, State};
-use crate::tree::{Imported, SeedPartners, Tree};
+use crate::tree::{Imported, SeedPartners};
 
 /// The number of merged chunks to write before syncing and yielding.
 const CHUNKS_PER_STEP: usize = 4;
@@ -44,10 +45,10 @@ pub(super) const LOOK: Duration = Duration::from_millis(5);
 /// The delay before retrying a step that must not be left incomplete.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 
-impl Tree {
+impl Seeds<'_> {
     /// Imports the staged seed, whose size is `bytes` and whose transfer began at `began`.
     pub(super) async fn import_seed(
-        &self,
+        self,
         bytes: u64,
         mut dropped: DroppedWrites,
         partners: &SeedPartners,
@@ -55,27 +56,28 @@ impl Tree {
     ) -> Result<Imported, Error> {
         let (file, theirs) = self.survey().await?;
         let theirs = Arc::new(theirs);
-        let one = self.0.snapshots.writing.lock().await;
-        let _reading = self.0.applied.read().begin_reading();
+        let one = self.tree.0.snapshots.writing.lock().await;
+        let _reading = self.applied.read().begin_reading();
         let inherited = if lists_early_expiry(&dropped) {
-            Some(self.inherit_early_expiry(theirs.progress.reaped, theirs.newest).await?)
+            Some(self.tree.inherit_early_expiry(theirs.progress.reaped, theirs.newest).await?)
         } else {
             None
         };
         let lacking_trees = self.trees_lacking_own_parts(&dropped, partners, &theirs.progress);
         let mut lone_parts = self.split_lone_parts(&mut dropped, &theirs.progress);
         let rules = Arc::new(self.rules(&file, &theirs, dropped).await?);
-        let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
+        let repeats_recovered =
+            self.tree.history().has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
         for feature in &theirs.features {
-            self.adopt_feature(*feature).await?;
+            self.tree.upgrades().adopt_feature(*feature).await?;
         }
-        let earlier = self.earlier_seeds();
+        let earlier = self.tree.partners().earlier_seeds();
         let own_writes = (!rules.gone_back.is_empty()).then_some(theirs.newest);
         // An older release sends rows that are newer than the position, and says so in the footer.
         let is_exact = file.footer.end == file.header.covered;
-        self.adopt_partners(partners, &theirs.observed, own_writes, is_exact).await?;
-        self.0.merging.instances.await_seed(self.0.clock.last());
+        self.tree.partners().adopt_partners(partners, &theirs.observed, own_writes, is_exact).await?;
+        self.tree.0.merging.instances.await_seed(self.clock.last());
         let line = self.step_above(&theirs, &rules).await?;
         let rewritten = if rules.gone_back.is_empty() {
             0
@@ -86,35 +88,35 @@ impl Tree {
         };
         let has_reused_offsets = rewritten > 0 || rules.has_written_on_copy();
         if has_reused_offsets {
-            self.tell_sinks_of_reused_offsets().await?;
+            self.tree.tell_sinks_of_reused_offsets().await?;
         }
         for (origin, tree, up_to) in lone_parts {
-            self.note_lone_part(origin, tree, up_to);
+            self.tree.partners().note_lone_part(origin, tree, up_to);
         }
-        self.store_lone_parts().await?;
+        self.tree.partners().store_lone_parts().await?;
         self.take_dropped(&rules).await?;
         self.keep_joined(&file, &theirs, &rules, &earlier).await?;
         let changed = self.join_in_memory(&file, &theirs, &rules, reservation).await?;
-        self.examine_seeded_writes(inherited).await;
+        self.tree.examine_seeded_writes(inherited).await;
         self.settle_dropped(&rules).await;
         drop(one);
         self.take_another_snapshot();
-        if self.0.limits.values_on_disk {
+        if self.limits.values_on_disk {
             // Two snapshots are kept, and the joined one has a second copy of every value that the seed has brought.
             self.take_another_snapshot();
         }
         if has_reused_offsets {
             // The seed may have revealed a newer owner, whose progress would end the first report.
-            self.tell_sinks_of_reused_offsets().await?;
+            self.tree.tell_sinks_of_reused_offsets().await?;
         }
         Ok(Imported { rows: theirs.rows, bytes, changed, rewritten })
     }
 
     /// Takes a second snapshot in the background, so that the tree survives damage to the first.
-    pub(in crate::tree) fn take_another_snapshot(&self) {
-        let tree = self.clone();
-        let name = format!("snapshot after a seed of {}", self.0.identity.tree);
-        self.0.tasks.spawn(name, async move {
+    pub(in crate::tree) fn take_another_snapshot(self) {
+        let tree = self.tree.clone();
+        let name = format!("snapshot after a seed of {}", self.identity.tree);
+        self.tasks.spawn(name, async move {
             if let Err(error) = tree.snapshot().await {
                 tracing::warn!(
                     tree = %tree.0.identity.tree,
@@ -125,8 +127,8 @@ impl Tree {
         });
     }
 
-    pub(super) fn unusable(&self, fault: &SnapshotFault) -> Error {
-        let tree = &self.0.identity.tree;
+    pub(super) fn unusable(self, fault: &SnapshotFault) -> Error {
+        let tree = &self.identity.tree;
         Error::new(
             ErrorKind::Corrupt,
             format!("a seed of {tree} arrived damaged: {fault}; it will be requested again"),
@@ -134,28 +136,30 @@ impl Tree {
     }
 
     async fn rules(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         theirs: &SeedSummary,
         dropped_there: DroppedWrites,
     ) -> Result<MergeRules, Error> {
-        let own = self.0.identity.origin();
-        let mine = self.0.applied.read().claimed();
+        let own = self.identity.origin();
+        let mine = self.applied.read().claimed();
         let held = theirs.progress.watermarks.origin(own);
-        let differences = self.differences(own, held).await?;
+        let differences = self.tree.history().differences(own, held).await?;
         let mut gone_back: BTreeSet<PartitionId> =
             differences.into_iter().map(|(partition, ..)| partition).collect();
-        gone_back.append(&mut self.0.seeds.holes());
-        gone_back.append(&mut self.trimmed_conflicts(held));
+        gone_back.append(&mut self.book.holes());
+        gone_back.append(&mut self.tree.history().trimmed_conflicts(held));
         let closed = theirs.progress.frontier.get(own);
-        if self.advance_clock_to(closed) {
+        if self.tree.history().advance_clock_to(closed) {
             self.await_own_writes(closed).await;
         }
-        gone_back.append(&mut self.backdated_partitions(held, closed, &self.interest()).await?);
+        gone_back.append(
+            &mut self.tree.history().backdated_partitions(held, closed, &self.tree.interest()).await?,
+        );
         if !gone_back.is_empty() {
             // Another peer may be complete up to a later time than the sender, so repeat all writes of the copy.
             let sent = |partition| held.map(|marks| marks.get(partition).next).unwrap_or_default();
-            let marks = self.own_marks();
+            let marks = self.tree.own_marks();
             let ahead = marks.iter().filter(|(partition, mark)| mark.next > sent(*partition));
             gone_back.extend(ahead.map(|(partition, _)| partition));
         }
@@ -165,19 +169,19 @@ impl Tree {
             progress.reaped = progress.reaped.min(Hlc::new(first.get().saturating_sub(1)));
         }
         let mut ranges = theirs.cuts.clone();
-        for range in self.0.applied.read().ranges() {
+        for range in self.applied.read().ranges() {
             range.add_to(&mut ranges);
         }
         Ok(MergeRules {
             own,
-            partitions: self.0.identity.partitions,
+            partitions: self.identity.partitions,
             mine,
             theirs: progress,
-            horizons: DeleteHorizons::of(self, theirs, !gone_back.is_empty()),
+            horizons: DeleteHorizons::of(self.tree, theirs, !gone_back.is_empty()),
             gone_back,
             ranges,
-            widening: self.0.seeds.widening(),
-            dropped_here: self.0.letters.as_ref().map(|own| own.dropped().get()).unwrap_or_default(),
+            widening: self.book.widening(),
+            dropped_here: self.tree.0.letters.as_ref().map(|own| own.dropped().get()).unwrap_or_default(),
             dropped_there,
         })
     }
@@ -185,7 +189,7 @@ impl Tree {
     /// Orders all later local writes after the contents of the seed. This advances the clock and the observed versions,
     /// and also the offsets if the sender has more of this site's writes. Returns an HLC that separates earlier local
     /// writes from later ones.
-    async fn step_above(&self, theirs: &SeedSummary, rules: &MergeRules) -> Result<Hlc, Error> {
+    async fn step_above(self, theirs: &SeedSummary, rules: &MergeRules) -> Result<Hlc, Error> {
         let own = rules.own;
         let held = theirs.progress.watermarks.origin(own);
         let mut floors = Floors::default();
@@ -196,39 +200,39 @@ impl Tree {
         }
         if !floors.is_empty() {
             // Make the hole durable and visible to readers of the log before any record is written after it.
-            let stored = self.0.seeds.change(move |record| {
+            let stored = self.book.change(move |record| {
                 record.holes.extend(floors.iter().map(|((_, partition), _)| partition));
                 record.floors.join(&floors);
             });
             stored.await?;
-            self.0.seeds.next_epoch();
+            self.book.next_epoch();
         }
-        self.0.clock.observe(theirs.newest);
+        self.clock.observe(theirs.newest);
         let offsets: Vec<_> = held
             .into_iter()
             .flat_map(|held| held.iter())
             .map(|(partition, mark)| (partition, mark.next))
             .collect();
-        self.0.writer.step_above_when_open(&offsets, &theirs.observed).await;
-        tick(&self.0.clock).await
+        self.writer.step_above_when_open(&offsets, &theirs.observed).await;
+        tick(self.clock).await
     }
 
     /// Waits until the local writes up to `line` are applied. Later writes cannot prolong the wait.
-    async fn await_own_writes(&self, line: Hlc) {
-        while !self.0.writer.has_applied(line) {
+    async fn await_own_writes(self, line: Hlc) {
+        while !self.writer.has_applied(line) {
             tokio::time::sleep(LOOK).await;
         }
     }
 
     /// Writes the merged snapshot and names it in the seed record. This step commits the import.
     async fn keep_joined(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         theirs: &SeedSummary,
         rules: &Arc<MergeRules>,
         earlier: &EarlierSeeds,
     ) -> Result<(), Error> {
-        let (snapshots, seeds, tasks) = (self.0.snapshots.clone(), self.0.seeds.clone(), &self.0.tasks);
+        let (snapshots, seeds, tasks) = (self.tree.0.snapshots.clone(), self.book.clone(), self.tasks);
         let number = snapshots.next_number();
         let header = self.joined_header(number, theirs, rules);
         let mut floors = seeds.floors();
@@ -248,7 +252,7 @@ impl Tree {
         seeds.change(begin).await?;
         let written = async {
             let info = self.write_joined(file, rules, header).await?;
-            self.store_snapshots().await?;
+            self.tree.store_snapshots().await?;
             Ok::<_, Error>(info)
         };
         match written.await {
@@ -267,24 +271,24 @@ impl Tree {
                 let remove =
                     move || snapshots.take_back(number).map_err(|error| cannot_write(&snapshots, error));
                 tasks.blocking(remove).await??;
-                self.store_snapshots().await?;
+                self.tree.store_snapshots().await?;
                 seeds.change(|record| record.pending = None).await?;
-                self.forget_failed_seed(earlier).await;
+                self.tree.partners().forget_failed_seed(earlier).await;
                 Err(error)
             }
         }
     }
 
     /// Marks the pending seed as complete. The snapshot already exists, so this retries until it succeeds.
-    async fn settle(&self) -> Result<(), Error> {
+    async fn settle(self) -> Result<(), Error> {
         let retries = RetryLog::default();
         loop {
-            match self.0.seeds.change(SeedRecord::settle).await {
+            match self.book.change(SeedRecord::settle).await {
                 Ok(()) => return Ok(()),
                 Err(error) if error.is_shutting_down() => return Err(error),
                 Err(error) => {
                     log_at!(
-                        retries.failed(), tree = %self.0.identity.tree, %error,
+                        retries.failed(), tree = %self.identity.tree, %error,
                         "cannot complete a seed; retrying"
                     );
                     tokio::time::sleep(PAUSE).await;
@@ -293,8 +297,8 @@ impl Tree {
         }
     }
 
-    fn joined_header(&self, number: u64, theirs: &SeedSummary, rules: &MergeRules) -> SnapshotHeader {
-        let (header, _reading) = self.snapshot_header(number);
+    fn joined_header(self, number: u64, theirs: &SeedSummary, rules: &MergeRules) -> SnapshotHeader {
+        let (header, _reading) = self.tree.snapshot_header(number);
         let mut ranges = rules.ranges.clone();
         for range in &header.ranges {
             range.add_to(&mut ranges);
@@ -307,24 +311,24 @@ impl Tree {
     }
 
     async fn write_joined(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         rules: &Arc<MergeRules>,
         header: SnapshotHeader,
     ) -> Result<SnapshotInfo, Error> {
-        let tasks = &self.0.tasks;
+        let tasks = self.tasks;
         let (snapshots, first, chunk) =
-            (self.0.snapshots.clone(), header.clone(), self.0.limits.snapshot_chunk_bytes);
+            (self.tree.0.snapshots.clone(), header.clone(), self.limits.snapshot_chunk_bytes);
         let begun = tasks.blocking(move || snapshots.begin(&first, chunk)).await?;
-        let mut writer = begun.map_err(|error| self.failed(error))?;
-        let mut join = Join::new(file, &self.interest());
-        let mut review = SeedReview::new(self);
+        let mut writer = begun.map_err(|error| self.tree.failed(error))?;
+        let mut join = Join::new(file, &self.tree.interest());
+        let mut review = SeedReview::new(self.tree);
         // A start replays the range deletes that follow the header, so the rows only need to reflect these.
         let mut ranges = RangeTombstones::default();
         header.ranges.iter().for_each(|range| range.add_to(&mut ranges));
         let ranges = Arc::new(ranges);
         loop {
-            let (applied, rules, ranges) = (self.0.applied.clone(), rules.clone(), ranges.clone());
+            let (applied, rules, ranges) = (self.applied.clone(), rules.clone(), ranges.clone());
             let step = tasks.blocking(move || {
                 let (pairs, bytes) = join.some(&applied, chunk * CHUNKS_PER_STEP)?;
                 pairs.iter().for_each(|pair| add(&mut writer, &rules, &ranges, pair));
@@ -340,7 +344,7 @@ impl Tree {
             self.rest(bytes).await;
         }
         review.store().await?;
-        let applied = self.0.applied.clone();
+        let applied = self.applied.clone();
         let finished = tasks.blocking(move || {
             let (end, superseded) = {
                 let state = applied.read();
@@ -349,62 +353,62 @@ impl Tree {
             let (footer, bytes) = writer.finish(end, superseded)?;
             Ok(SnapshotInfo::of(&header, &footer, bytes))
         });
-        finished.await?.map_err(|error| self.failed(error))
+        finished.await?.map_err(|error| self.tree.failed(error))
     }
 
     /// Pauses to leave the disk and the state to writers. A seed is merged a few times faster than a snapshot is
     /// written.
-    async fn rest(&self, bytes: u64) {
-        let pace = self.0.limits.snapshot_bytes_per_second.saturating_mul(FASTER);
+    async fn rest(self, bytes: u64) {
+        let pace = self.limits.snapshot_bytes_per_second.saturating_mul(FASTER);
         match bytes.saturating_mul(1_000_000).checked_div(pace) {
             Some(micros) => tokio::time::sleep(Duration::from_micros(micros)).await,
             None => tokio::task::yield_now().await,
         }
     }
 
-    fn unkept(&self, fault: SnapshotFault) -> Error {
+    fn unkept(self, fault: SnapshotFault) -> Error {
         match fault {
-            SnapshotFault::Io(error) => self.failed(error),
+            SnapshotFault::Io(error) => self.tree.failed(error),
             fault => self.unusable(&fault),
         }
     }
 
     /// Applies to the in-memory state the merge that the snapshot already contains.
     async fn join_in_memory(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         theirs: &Arc<SeedSummary>,
         rules: &Arc<MergeRules>,
         mut reservation: SeedReservation,
     ) -> Result<u64, Error> {
-        self.0.seeds.set_joining(true);
-        self.0.seeds.status.begin_merge();
+        self.book.set_joining(true);
+        self.book.status.begin_merge();
         let mut changed = 0;
         if reservation.frees_first {
             changed += self.merge_keys(file, rules, |change| change.freed > 0, &mut reservation).await?;
         }
         changed += self.merge_keys(file, rules, |_| true, &mut reservation).await?;
         self.finish_joining(theirs, rules.partitions);
-        self.0.seeds.status.end_merge();
-        self.0.consumers.wake_all();
-        self.0.merging.watchers.wake_all();
+        self.book.status.end_merge();
+        self.tree.0.consumers.wake_all();
+        self.tree.0.merging.watchers.wake_all();
         Ok(changed)
     }
 
     /// Merges the keys whose effect on memory is `wanted` into the state. Returns how many of them changed.
     async fn merge_keys(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         rules: &Arc<MergeRules>,
         wanted: fn(MemoryChange) -> bool,
         reservation: &mut SeedReservation,
     ) -> Result<u64, Error> {
-        let (mut join, mut changed) = (Join::new(file, &self.interest()), 0);
+        let (mut join, mut changed) = (Join::new(file, &self.tree.interest()), 0);
         let retries = RetryLog::default();
         loop {
-            let (applied, rules) = (self.0.applied.clone(), rules.clone());
-            let (most, spills) = (self.0.limits.snapshot_chunk_bytes, self.0.limits.values_on_disk);
-            let step = self.0.tasks.blocking(move || {
+            let (applied, rules) = (self.applied.clone(), rules.clone());
+            let (most, spills) = (self.limits.snapshot_chunk_bytes, self.limits.values_on_disk);
+            let step = self.tasks.blocking(move || {
                 let (mut pairs, bytes) = join.some(&applied, most)?;
                 pairs.retain(|pair| wanted(MemoryChange::of(&rules, std::slice::from_ref(pair), spills)));
                 let added = MemoryChange::of(&rules, &pairs, spills).added;
@@ -423,26 +427,26 @@ impl Tree {
                 }
                 // The import cannot be undone, and merging a row twice is harmless, so start over.
                 Err(fault) => {
-                    log_at!(retries.failed(), tree = %self.0.identity.tree, %fault, "cannot read a seed; retrying");
+                    log_at!(retries.failed(), tree = %self.identity.tree, %fault, "cannot read a seed; retrying");
                     tokio::time::sleep(PAUSE).await;
-                    join = Join::new(file, &self.interest());
+                    join = Join::new(file, &self.tree.interest());
                 }
             }
         }
     }
 
-    fn finish_joining(&self, theirs: &SeedSummary, partitions: u16) {
+    fn finish_joining(self, theirs: &SeedSummary, partitions: u16) {
         {
-            let mut state = self.0.applied.decide();
+            let mut state = self.applied.decide();
             theirs.ranges.iter().for_each(|range| state.install_range(range));
             let progress = joined(state.progress(), &theirs.progress, partitions);
             state.set_progress(progress);
-            self.0.seeds.has_joined();
+            self.book.has_joined();
             // Advance the epoch together with the marks, so that an earlier reader never sees a later record.
-            self.0.seeds.next_epoch();
+            self.book.next_epoch();
         }
-        self.0.seeds.set_joining(false);
-        self.0.applied.moved.modify(|(_, count)| *count += 1);
+        self.book.set_joining(false);
+        self.applied.moved.modify(|(_, count)| *count += 1);
     }
 }
 

@@ -12,6 +12,7 @@
 
 use futures::future::BoxFuture;
 
+use super::Seeds;
 use super::book::Owed;
 use crate::causal::{OriginMarks, Watermarks};
 use crate::error::{Error, ErrorKind};
@@ -62,23 +63,45 @@ pub(super) fn covered_by(header: &SnapshotHeader, own: OriginTag, incarnation: I
 }
 
 impl Tree {
-    /// Checks from the header of a seed that its sender covers all required writes.
-    pub(super) fn check_served(&self, header: &SnapshotHeader) -> Result<(), Error> {
-        let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
+    /// Returns the writes that the senders of a seed must receive first, excluding those from sealed origins.
+    #[doc(hidden)]
+    pub fn seed_lacks(&self) -> Vec<SeedLack> {
         let sealed = self.sealed_origins();
+        let lacks = self.0.seeds.lacking().into_iter().filter(|(_, owed, _)| !sealed.contains(&owed.origin));
+        lacks.map(|(giver, owed, since_ms)| self.seeds().lack(giver, &owed, since_ms)).collect()
+    }
+
+    /// Prepares for the return of a sealed site, and returns whether another seed is needed.
+    ///
+    /// A seed is requested if the interest was widened and no seed has brought all of that site's writes since. The
+    /// request is durable when this returns. Call this before accepting writes from the site again.
+    ///
+    /// # Errors
+    /// Fails if the request cannot be stored.
+    #[doc(hidden)]
+    pub async fn let_return(&self, cluster: &ClusterId) -> Result<bool, Error> {
+        self.seeds().let_return_boxed(cluster).await
+    }
+}
+
+impl<'a> Seeds<'a> {
+    /// Checks from the header of a seed that its sender covers all required writes.
+    pub(super) fn check_served(self, header: &SnapshotHeader) -> Result<(), Error> {
+        let (own, known) = (self.identity.origin(), self.identity.incarnation);
+        let sealed = self.tree.sealed_origins();
         let (giver, theirs) = (self.giver_of(header), covered_by(header, own, known));
-        let mut owed = self.0.seeds.owes(&theirs);
+        let mut owed = self.book.owes(&theirs);
         owed.retain(|owed| !sealed.contains(&owed.origin));
         if owed.iter().any(|owed| owed.origin == own) && self.may_lack_own_writes(&giver, theirs.origin(own))
         {
             owed.retain(|owed| owed.origin != own);
         }
-        let new = self.0.seeds.lacks(&giver, &owed, self.0.clock.wall_millis());
+        let new = self.book.lacks(&giver, &owed, self.clock.wall_millis());
         let Some(first) = owed.first() else { return Ok(()) };
-        let lack = self.lack(giver, first, self.0.clock.wall_millis());
+        let lack = self.lack(giver, first, self.clock.wall_millis());
         if new {
             tracing::info!(
-                tree = %self.0.identity.tree,
+                tree = %self.identity.tree,
                 giver = lack.giver,
                 origin = lack.origin,
                 partition = %lack.partition,
@@ -92,16 +115,16 @@ impl Tree {
 
     /// Returns whether to accept a seed from a sender that has this site's writes only up to `held`. Remembers the
     /// sender if an operator has to decide.
-    fn may_lack_own_writes(&self, giver: &str, held: Option<&OriginMarks>) -> bool {
-        let (own, seeds) = (self.0.identity.origin(), &self.0.seeds);
+    fn may_lack_own_writes(self, giver: &str, held: Option<&OriginMarks>) -> bool {
+        let (own, seeds) = (self.identity.origin(), self.book);
         // Writes below a floor came back in a seed after a restore, and that seed was limited to the old interest.
-        let has_recovered_writes = (0..self.0.identity.partitions).map(PartitionId::new).all(|partition| {
+        let has_recovered_writes = (0..self.identity.partitions).map(PartitionId::new).all(|partition| {
             seeds.floor(own, partition).next <= held.map_or(Offset::ZERO, |marks| marks.get(partition).next)
         });
         if seeds.never_narrowed() && has_recovered_writes {
             return true;
         }
-        if !self.lacks_trimmed(own, held) {
+        if !self.tree.lacks_trimmed(own, held) {
             // The link will deliver them.
             seeds.stranded.lock().remove(giver);
             return false;
@@ -111,22 +134,20 @@ impl Tree {
 
     /// Accepts the next seed from `giver` although it lacks trimmed writes of this site. Has no effect unless such a
     /// seed has been refused, so that the operator has had the chance to read what may be lost.
-    #[doc(hidden)]
-    pub fn confirm_seed_from(&self, giver: &ClusterId) {
-        if let Some(is_confirmed) = self.0.seeds.stranded.lock().get_mut(giver.as_str()) {
+    pub fn confirm_seed_from(self, giver: &ClusterId) {
+        if let Some(is_confirmed) = self.book.stranded.lock().get_mut(giver.as_str()) {
             *is_confirmed = true;
         }
     }
 
     /// Describes what the sender of a seed lacks, and what to do about it.
-    #[doc(hidden)]
-    pub fn explain_lack(&self, lack: &SeedLack) -> String {
+    pub fn explain_lack(self, lack: &SeedLack) -> String {
         let SeedLack { giver, origin, partition, owed, there, .. } = lack;
-        if origin != self.0.identity.cluster.as_str() {
+        if origin != self.identity.cluster.as_str() {
             return lack.to_string();
         }
         let behind = format!("(partition {partition}: it has {there} of {owed})");
-        if !self.0.seeds.stranded.lock().contains_key(giver) {
+        if !self.book.stranded.lock().contains_key(giver) {
             return format!(
                 "{giver} has not yet received writes from {origin} that the seed for its wider interest must \
                  include {behind}. The seed will be requested again. If this persists, check the link from \
@@ -142,35 +163,15 @@ impl Tree {
         )
     }
 
-    /// Returns the writes that the senders of a seed must receive first, excluding those from sealed origins.
-    #[doc(hidden)]
-    pub fn seed_lacks(&self) -> Vec<SeedLack> {
-        let sealed = self.sealed_origins();
-        let lacks = self.0.seeds.lacking().into_iter().filter(|(_, owed, _)| !sealed.contains(&owed.origin));
-        lacks.map(|(giver, owed, since_ms)| self.lack(giver, &owed, since_ms)).collect()
-    }
-
-    /// Prepares for the return of a sealed site, and returns whether another seed is needed.
-    ///
-    /// A seed is requested if the interest was widened and no seed has brought all of that site's writes since. The
-    /// request is durable when this returns. Call this before accepting writes from the site again.
-    ///
-    /// # Errors
-    /// Fails if the request cannot be stored.
-    #[doc(hidden)]
-    pub async fn let_return(&self, cluster: &ClusterId) -> Result<bool, Error> {
-        self.let_return_boxed(cluster).await
-    }
-
     #[inline(never)]
-    fn let_return_boxed<'a>(&'a self, cluster: &'a ClusterId) -> BoxFuture<'a, Result<bool, Error>> {
+    fn let_return_boxed(self, cluster: &'a ClusterId) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
-            let covered = self.0.applied.read().progress().watermarks.clone();
-            let wanted = self.0.seeds.let_return(cluster.tag(), &covered).await?;
+            let covered = self.applied.read().progress().watermarks.clone();
+            let wanted = self.book.let_return(cluster.tag(), &covered).await?;
             self.remove_open_span(cluster).await?;
             if wanted {
                 tracing::info!(
-                    tree = %self.0.identity.tree,
+                    tree = %self.identity.tree,
                     %cluster,
                     "requesting a seed, because writes that the returning site made before it was sealed may be missing"
                 );
@@ -179,14 +180,14 @@ impl Tree {
         })
     }
 
-    fn lack(&self, giver: String, owed: &Owed, since_ms: u64) -> SeedLack {
-        let origin = self.origin_name(owed.origin);
+    fn lack(self, giver: String, owed: &Owed, since_ms: u64) -> SeedLack {
+        let origin = self.tree.origin_name(owed.origin);
         SeedLack { giver, origin, partition: owed.partition, owed: owed.owed, there: owed.there, since_ms }
     }
 
     /// Identifies the sender of a seed by the incarnation of its log.
-    fn giver_of(&self, header: &SnapshotHeader) -> String {
-        let known_log = self.0.known.get();
+    fn giver_of(self, header: &SnapshotHeader) -> String {
+        let known_log = self.tree.0.known.get();
         let found = known_log.origins.values().find(|(_, incarnation)| *incarnation == header.incarnation);
         found.map_or_else(|| "the sender of the seed".to_owned(), |(name, _)| name.to_string())
     }

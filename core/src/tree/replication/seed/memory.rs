@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::Seeds;
 use super::contributions::needed_bytes;
 use super::import::PAUSE;
 use super::join::{Join, JoinedKey, stand};
@@ -20,7 +21,6 @@ use crate::error::{Error, StorageError, StorageErrorKind};
 use crate::limits::MemoryBound;
 use crate::logging::{RetryLog, log_at};
 use crate::record::merged::is_merged_key;
-use crate::tree::Tree;
 use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::store::{EntryImage, REFERENCE_BYTES, is_movable};
 
@@ -103,20 +103,19 @@ impl MemoryChange {
     }
 }
 
-impl Tree {
+impl Seeds<'_> {
     /// Returns why the last seed was not merged, if that was for lack of memory and no seed has been merged since.
-    #[doc(hidden)]
-    pub fn seed_memory_shortage(&self) -> Option<String> {
-        let wait = *self.0.seeds.memory_wait.lock();
+    pub fn seed_memory_shortage(self) -> Option<String> {
+        let wait = *self.book.memory_wait.lock();
         wait.map(|wait| self.shortage(wait.growth))
     }
 
     /// Refuses to receive another seed shortly after one that did not fit, unless that one would fit now.
-    pub(super) fn check_memory_wait(&self) -> Result<(), Error> {
-        let (wait, memory) = (*self.0.seeds.memory_wait.lock(), &self.0.limits.memory);
+    pub(super) fn check_memory_wait(self) -> Result<(), Error> {
+        let (wait, memory) = (*self.book.memory_wait.lock(), &self.limits.memory);
         match wait {
             Some(MemoryWait { growth, until })
-                if Instant::now() < until && growth > memory.room_with(self.memory_allowance()) =>
+                if Instant::now() < until && growth > memory.room_with(self.tree.memory_allowance()) =>
             {
                 Err(Error::memory_full(self.shortage(growth)))
             }
@@ -126,58 +125,58 @@ impl Tree {
 
     /// Reserves the memory for a staged seed whose transfer began at `began`.
     pub(super) async fn reserve_for_seed(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         rules: &Arc<MergeRules>,
         began: Instant,
     ) -> Result<SeedReservation, Error> {
-        let memory = &self.0.limits.memory;
-        let is_unlimited = memory.most() == 0 && !self.0.limits.values_on_disk;
+        let memory = &self.limits.memory;
+        let is_unlimited = memory.most() == 0 && !self.limits.values_on_disk;
         let change = if is_unlimited { MemoryChange::default() } else { self.dry_run(file, rules).await? };
         self.check_room_to_spill(change.spilled, change.added).await?;
         let growth = change.added.saturating_sub(change.freed);
         for (bytes, frees_first) in [(change.added, false), (growth, true)] {
-            if memory.reserve(bytes, self.memory_allowance()) {
-                *self.0.seeds.memory_wait.lock() = None;
+            if memory.reserve(bytes, self.tree.memory_allowance()) {
+                *self.book.memory_wait.lock() = None;
                 return Ok(SeedReservation { memory: memory.clone(), bytes, frees_first });
             }
         }
         let until = Instant::now() + (began.elapsed() * WAIT_FACTOR).max(SHORTEST_WAIT);
-        *self.0.seeds.memory_wait.lock() = Some(MemoryWait { growth, until });
-        self.note_memory_shortage();
+        *self.book.memory_wait.lock() = Some(MemoryWait { growth, until });
+        self.tree.note_memory_shortage();
         Err(Error::memory_full(self.shortage(growth)))
     }
 
     /// Checks that the disk has room to merge a seed that adds `spilled` bytes to the value files and `resident` bytes to
     /// the state. The new values are also in the joined snapshot, until two later snapshots have replaced it.
-    async fn check_room_to_spill(&self, spilled: u64, resident: u64) -> Result<(), Error> {
+    async fn check_room_to_spill(self, spilled: u64, resident: u64) -> Result<(), Error> {
         if spilled == 0 {
             return Ok(());
         }
-        let reserve = self.0.limits.value_reserve_bytes.max(ROOM_LEFT);
-        let needed = reserve.saturating_add(2 * spilled + 3 * (self.bytes_of_entries() + resident));
-        let seeds = self.0.seeds.clone();
-        let free = self.0.tasks.blocking(move || seeds.disk().available(seeds.dir())).await?;
+        let reserve = self.limits.value_reserve_bytes.max(ROOM_LEFT);
+        let needed = reserve.saturating_add(2 * spilled + 3 * (self.tree.bytes_of_entries() + resident));
+        let seeds = self.book.clone();
+        let free = self.tasks.blocking(move || seeds.disk().available(seeds.dir())).await?;
         let Some(free) = free.ok().flatten().filter(|free| *free < needed) else { return Ok(()) };
         let message = format!(
             "not enough space to merge a seed in {}: it needs {needed} more bytes, and {free} are free; free some space \
              or enlarge the disk",
-            self.0.seeds.dir().display()
+            self.book.dir().display()
         );
         Err(StorageError::new(StorageErrorKind::Full, message).into())
     }
 
     /// Waits until there is memory for the next rows. The merge cannot be undone, so this retries until it succeeds.
-    pub(super) async fn make_room_for_rows(&self) -> Result<(), Error> {
+    pub(super) async fn make_room_for_rows(self) -> Result<(), Error> {
         let retries = RetryLog::default();
         loop {
-            match self.await_value_room().await {
+            match self.tree.await_value_room().await {
                 Err(error) if !error.is_shutting_down() => {
                     log_at!(
-                        retries.failed(), tree = %self.0.identity.tree, %error,
+                        retries.failed(), tree = %self.identity.tree, %error,
                         "cannot store the values of a seed; retrying"
                     );
-                    let stop = self.0.tasks.stop_token();
+                    let stop = self.tasks.stop_token();
                     stop.run_until_cancelled(tokio::time::sleep(PAUSE))
                         .await
                         .ok_or_else(Error::shutting_down)?;
@@ -187,17 +186,13 @@ impl Tree {
         }
     }
 
-    async fn dry_run(
-        &self,
-        file: &Arc<SnapshotFile>,
-        rules: &Arc<MergeRules>,
-    ) -> Result<MemoryChange, Error> {
-        let (mut join, mut total) = (Join::new(file, &self.interest()), MemoryChange::default());
-        let spills = self.0.limits.values_on_disk;
+    async fn dry_run(self, file: &Arc<SnapshotFile>, rules: &Arc<MergeRules>) -> Result<MemoryChange, Error> {
+        let (mut join, mut total) = (Join::new(file, &self.tree.interest()), MemoryChange::default());
+        let spills = self.limits.values_on_disk;
         loop {
             let (applied, rules, most) =
-                (self.0.applied.clone(), rules.clone(), self.0.limits.snapshot_chunk_bytes);
-            let step = self.0.tasks.blocking(move || {
+                (self.applied.clone(), rules.clone(), self.limits.snapshot_chunk_bytes);
+            let step = self.tasks.blocking(move || {
                 let (pairs, bytes) = join.some(&applied, most)?;
                 Ok::<_, SnapshotFault>((join, MemoryChange::of(&rules, &pairs, spills), bytes))
             });
@@ -213,8 +208,8 @@ impl Tree {
         }
     }
 
-    fn shortage(&self, growth: u64) -> String {
-        let memory = &self.0.limits.memory;
+    fn shortage(self, growth: u64) -> String {
+        let memory = &self.limits.memory;
         format!(
             "the last snapshot was not merged, because memory is full: it needs {} MiB more, the process uses {} MiB, \
              and limits.max_memory_bytes is {} MiB; raise the limit on {}, or delete keys or streams there or on the \
@@ -222,7 +217,7 @@ impl Tree {
             growth.div_ceil(1 << 20),
             memory.look() >> 20,
             memory.most() >> 20,
-            self.0.identity.cluster,
+            self.identity.cluster,
         )
     }
 }

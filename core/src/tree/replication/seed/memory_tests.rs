@@ -53,13 +53,15 @@ async fn a_seed_that_does_not_fit_changes_nothing_and_is_taken_once_the_sender_h
     let refused = seed(&tree, &sender).await.expect_err("it is twice the limit");
     assert!(refused.is_memory_full(), "{refused}");
     assert!(tree.size().entries == 0 && tree.seed_wish().is_some());
-    assert!(tree.seed_memory_shortage().is_some_and(|reason| reason.contains("limits.max_memory_bytes")));
-    assert!(tree.stage_seed().await.is_err(), "the next transfer does not start at once");
+    assert!(
+        tree.seeds().seed_memory_shortage().is_some_and(|reason| reason.contains("limits.max_memory_bytes"))
+    );
+    assert!(tree.seeds().stage_seed().await.is_err(), "the next transfer does not start at once");
 
     sender.delete_range("k020", "l").await.expect("deleted");
     tokio::time::sleep(Duration::from_secs(60)).await;
     seed(&tree, &sender).await.expect("it fits");
-    assert_eq!((tree.digest().digest, tree.seed_memory_shortage()), (sender.digest().digest, None));
+    assert_eq!((tree.digest().digest, tree.seeds().seed_memory_shortage()), (sender.digest().digest, None));
     tree.put("own", "v").await.expect("the reservation was released");
     MEASURED.take();
 }

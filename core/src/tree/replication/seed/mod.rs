@@ -41,6 +41,16 @@ mod rescue_tests;
 #[cfg(test)]
 pub(in crate::tree) mod tests;
 
+use std::sync::Arc;
+
+use crate::clock::HybridClock;
+use crate::contract::TreeIdentity;
+use crate::limits::Limits;
+use crate::tasks::Tasks;
+use crate::tree::Tree;
+use crate::tree::write::applied_state::AppliedState;
+use crate::wal::Writer;
+
 pub(crate) use book::SeedBook;
 #[cfg(any(test, feature = "test-util"))]
 pub(crate) use decoders::DECODERS;
@@ -50,3 +60,32 @@ pub use lacking::SeedLack;
 pub use late::LateRows;
 pub(super) use merged_rescue::removal_alone;
 pub(crate) use record::SeedRecord;
+
+/// The part of a tree that gives seeds to other sites, and stages and imports theirs.
+#[derive(Clone, Copy)]
+pub struct Seeds<'a> {
+    tree: &'a Tree,
+    book: &'a Arc<SeedBook>,
+    identity: &'a TreeIdentity,
+    limits: &'a Limits,
+    clock: &'a Arc<HybridClock>,
+    writer: &'a Writer,
+    applied: &'a Arc<AppliedState>,
+    tasks: &'a Tasks,
+}
+
+impl Tree {
+    #[doc(hidden)]
+    pub fn seeds(&self) -> Seeds<'_> {
+        Seeds {
+            tree: self,
+            book: &self.0.seeds,
+            identity: &self.0.identity,
+            limits: &self.0.limits,
+            clock: &self.0.clock,
+            writer: &self.0.writer,
+            applied: &self.0.applied,
+            tasks: &self.0.tasks,
+        }
+    }
+}

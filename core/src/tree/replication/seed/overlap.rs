@@ -6,31 +6,31 @@
 
 use std::sync::Arc;
 
+use super::Seeds;
 use super::floors::Floors;
 use super::join::{Join, JoinedKey};
 use crate::causal::OriginMarks;
 use crate::error::Error;
 use crate::id::{Hlc, Lsn, OriginTag, PartitionId};
 use crate::record::merged::is_merged_key;
-use crate::tree::Tree;
 use crate::tree::replication::contribution_pairs::pairs;
 use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
 
-impl Tree {
+impl Seeds<'_> {
     /// Returns a timestamp from which the sender of a seed may lack the writes in this log, although its watermarks
     /// `held` show newer writes from this site.
     pub(super) async fn first_unshared_write(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         held: Option<&OriginMarks>,
     ) -> Result<Option<Hlc>, Error> {
-        if self.unsent_since(held, Hlc::ZERO).await?.is_none() {
+        if self.tree.history().unsent_since(held, Hlc::ZERO).await?.is_none() {
             return Ok(None);
         }
-        let (own, partitions) = (self.0.identity.origin(), self.0.identity.partitions);
-        let (applied, floors) = (self.0.applied.clone(), self.0.seeds.floors());
-        let mut join = Join::new(file, &self.interest());
-        let scan = self.0.tasks.blocking(move || {
+        let (own, partitions) = (self.identity.origin(), self.identity.partitions);
+        let (applied, floors) = (self.applied.clone(), self.book.floors());
+        let mut join = Join::new(file, &self.tree.interest());
+        let scan = self.tasks.blocking(move || {
             let mut newest = None;
             while let Some(pair) = join.next(&applied)? {
                 newest = newest.max(shared_write(&pair, own, partitions, &floors));
@@ -38,7 +38,7 @@ impl Tree {
             Ok::<_, SnapshotFault>(newest.unwrap_or_default())
         });
         let shared = scan.await?.map_err(|fault| self.unusable(&fault))?;
-        self.unsent_since(held, shared).await
+        self.tree.history().unsent_since(held, shared).await
     }
 }
 

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use futures::future::try_join_all;
 
+use super::Seeds;
 use super::import::LOOK;
 use super::join::{Join, JoinedKey, stand};
 use super::merged_rescue::{extension_of, repeating_record, to_repeat};
@@ -29,7 +30,6 @@ use crate::record::Mutation;
 use crate::record::merged::{
     ContributionKind, Deadline, HiddenKey, NEVER, Part, contributions, is_merged_key,
 };
-use crate::tree::Tree;
 use crate::tree::merged::Transaction;
 use crate::tree::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::store::{EntryImage, RangeImage, RangeTombstones};
@@ -64,41 +64,41 @@ impl Repeat {
     }
 }
 
-impl Tree {
+impl Seeds<'_> {
     /// Repeats the local writes up to `line` that the sender lacks, in the partitions that went back. Skips keys for
     /// which the sender has a newer tombstone. With `repeats_recovered`, also repeats the writes that the seed brings
     /// back.
     pub(super) async fn rescue(
-        &self,
+        self,
         file: &Arc<SnapshotFile>,
         rules: &MergeRules,
         theirs: &RangeTombstones,
         line: Hlc,
         repeats_recovered: bool,
     ) -> Result<u64, Error> {
-        if self.has_cross_tree_feature() {
+        if self.tree.has_cross_tree_feature() {
             let held = rules.theirs.watermarks.origin(rules.own);
             let unshared = self.first_unshared_write(file, held).await?;
-            self.log_split_batches(held, unshared, line).await;
+            self.tree.history().log_split_batches(held, unshared, line).await;
         }
         let (mut ranges, mut rewritten) = (self.lost_ranges(rules, theirs, line), 0);
         // Range deletes and recovered writes are not conditional, so they would undo what a client writes behind the
         // walk.
         let is_unconditional = repeats_recovered || !ranges.0.is_empty();
-        let barrier = is_unconditional.then(|| WriteBarrier::raise(&self.0.seeds.status.repeating_writes));
+        let barrier = is_unconditional.then(|| WriteBarrier::raise(&self.book.status.repeating_writes));
         // The barrier rejects new writes, so only those that were accepted before it are waited for.
-        while barrier.is_some() && self.0.writer.local_promise().await.is_none() {
+        while barrier.is_some() && self.writer.local_promise().await.is_none() {
             tokio::time::sleep(LOOK).await;
         }
         let shortened =
             if repeats_recovered { self.shortened_deadlines(file).await? } else { BTreeMap::new() };
-        let mut join = Join::new(file, &self.interest());
+        let mut join = Join::new(file, &self.tree.interest());
         // The old versions of the recovered values that expire. Their extensions follow later in the seed.
         let mut expiring = BTreeMap::new();
         loop {
             let (mut keys, mut mutations, mut last) = (Vec::new(), Vec::new(), false);
             while keys.len() + mutations.len() < AT_ONCE && !last {
-                match join.next(&self.0.applied).map_err(|fault| self.unusable(&fault))? {
+                match join.next(self.applied).map_err(|fault| self.unusable(&fault))? {
                     Some(pair) if is_merged_key(&pair.key) => {
                         let repeated = to_repeat(&pair, rules, line, repeats_recovered);
                         keys.extend(
@@ -128,7 +128,7 @@ impl Tree {
                     .extend(ranges.0.drain(..).map(|range| Mutation::delete_range(range.from, range.to)));
             }
             let appended =
-                mutations.iter().map(|mutation| self.0.writer.append(std::slice::from_ref(mutation)));
+                mutations.iter().map(|mutation| self.writer.append(std::slice::from_ref(mutation)));
             rewritten += try_join_all(appended).await?.len() as u64;
             let written = try_join_all(keys.into_iter().map(|write| self.repeat(write))).await?;
             rewritten += written.into_iter().map(u64::from).sum::<u64>();
@@ -139,10 +139,10 @@ impl Tree {
     }
 
     /// Finds the values of this site whose deadlines a seed shortens.
-    async fn shortened_deadlines(&self, file: &Arc<SnapshotFile>) -> Result<ShortenedDeadlines, Error> {
-        let (own, applied) = (self.0.identity.origin(), self.0.applied.clone());
-        let mut join = Join::new(file, &self.interest());
-        let scan = self.0.tasks.blocking(move || {
+    async fn shortened_deadlines(self, file: &Arc<SnapshotFile>) -> Result<ShortenedDeadlines, Error> {
+        let (own, applied) = (self.identity.origin(), self.applied.clone());
+        let mut join = Join::new(file, &self.tree.interest());
+        let scan = self.tasks.blocking(move || {
             let mut found = ShortenedDeadlines::new();
             while let Some(pair) = join.next(&applied)? {
                 let Some(hidden) = HiddenKey::parse(&pair.key) else { continue };
@@ -160,20 +160,20 @@ impl Tree {
     }
 
     /// Makes one write again. Returns whether there was anything left to write.
-    async fn repeat(&self, write: Repeat) -> Result<bool, Error> {
+    async fn repeat(self, write: Repeat) -> Result<bool, Error> {
         match write {
-            Repeat::Plain(entry) if !self.has_merge_feature() || is_stream_key(&entry.key) => {
+            Repeat::Plain(entry) if !self.tree.has_merge_feature() || is_stream_key(&entry.key) => {
                 self.write_again(entry).await
             }
             write => {
-                let decided = self.transact(move |transaction| write.decide(transaction)).await?;
+                let decided = self.tree.transact(move |transaction| write.decide(transaction)).await?;
                 Ok(decided.version.is_some())
             }
         }
     }
 
     /// Repeats the write of an entry, unless a client has set the key in the meantime. Returns whether it did.
-    async fn write_again(&self, entry: EntryImage) -> Result<bool, Error> {
+    async fn write_again(self, entry: EntryImage) -> Result<bool, Error> {
         let EntryImage { key, value, version, deadline_ms, .. } = entry;
         // An unreadable value fails the seed. Treating it as absent would delete the key on every site.
         let value = match value {
@@ -193,19 +193,19 @@ impl Tree {
                 Some(_) => Err(Error::condition_failed("the key has a newer value")),
             }),
         };
-        match self.0.writer.append_if(&write).await {
+        match self.writer.append_if(&write).await {
             Err(error) if error.detail() == Some(ErrorDetail::ConditionFailed) => Ok(false),
             written => written.map(|_| true),
         }
     }
 
     /// Returns the local range deletes that are newer than every write that the sender has from this site.
-    fn lost_ranges(&self, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> LostRanges {
+    fn lost_ranges(self, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> LostRanges {
         let known = rules.theirs.watermarks.origin(rules.own);
         let newest = known.and_then(|marks| marks.iter().map(|(_, mark): (_, Watermark)| mark.hlc).max());
         let newest = newest.unwrap_or_default();
         let had: BTreeSet<_> = theirs.iter().map(|(_, _, cut)| cut.version).collect();
-        let ranges = self.0.applied.read().ranges();
+        let ranges = self.applied.read().ranges();
         let lost = ranges.into_iter().filter(|range| {
             let version = range.version;
             version.origin == rules.own

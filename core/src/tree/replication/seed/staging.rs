@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
 
+use super::Seeds;
 use super::resume::footer::complete_footer;
 use crate::dead_letters::DroppedWrites;
 use crate::disk::{DiskFile, OpenMode};
@@ -77,25 +78,7 @@ impl Tree {
     /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn wish_for_seed(&self, wish: SeedWish) -> Result<(), Error> {
-        self.wish_for_seed_boxed(wish).await
-    }
-
-    #[inline(never)]
-    fn wish_for_seed_boxed(&self, wish: SeedWish) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            let seeds = self.0.seeds.clone();
-            let may_have_files = seeds.has_leftovers || seeds.is_staging() || seeds.wish().is_some();
-            self.discard_partial_seed("a new snapshot was requested").await;
-            if may_have_files {
-                let removed = self.0.tasks.blocking(move || seeds.partial.remove_resume_point(seeds.disk()));
-                removed.await?.map_err(|error| {
-                    let message =
-                        format!("cannot discard the interrupted seed in {}", self.seed_dir().display());
-                    StorageError::new(StorageErrorKind::Io, message).with_source(error)
-                })?;
-            }
-            self.0.seeds.change(move |record| record.wish = Some(wish)).await
-        })
+        self.seeds().wish_for_seed_boxed(wish).await
     }
 
     /// Durably cancels a seed that was requested from this specific peer.
@@ -109,37 +92,57 @@ impl Tree {
         let giver = giver.clone();
         self.0.seeds.change(move |record| record.withdraw(&giver)).await
     }
+}
 
-    pub(super) fn seed_dir(&self) -> PathBuf {
-        self.0.seeds.partial.dir().to_owned()
+impl<'a> Seeds<'a> {
+    #[inline(never)]
+    fn wish_for_seed_boxed(self, wish: SeedWish) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let seeds = self.book.clone();
+            let may_have_files = seeds.has_leftovers || seeds.is_staging() || seeds.wish().is_some();
+            self.discard_partial_seed("a new snapshot was requested").await;
+            if may_have_files {
+                let removed = self.tasks.blocking(move || seeds.partial.remove_resume_point(seeds.disk()));
+                removed.await?.map_err(|error| {
+                    let message =
+                        format!("cannot discard the interrupted seed in {}", self.seed_dir().display());
+                    StorageError::new(StorageErrorKind::Io, message).with_source(error)
+                })?;
+            }
+            self.book.change(move |record| record.wish = Some(wish)).await
+        })
+    }
+
+    pub(super) fn seed_dir(self) -> PathBuf {
+        self.book.partial.dir().to_owned()
     }
 
     /// Starts receiving a seed. The tree then keeps requesting a seed until one completes, even after a crash.
-    pub(in crate::tree) async fn stage_seed(&self) -> Result<Box<dyn Staging>, Error> {
+    pub(in crate::tree) async fn stage_seed(self) -> Result<Box<dyn Staging>, Error> {
         self.stage_seed_from(None, &[]).await
     }
 
     /// Like [`stage_seed`](Self::stage_seed), but continues the partial seed from `sender` unless `token` is empty.
     pub(in crate::tree) async fn stage_seed_from(
-        &self,
+        self,
         sender: Option<&ClusterId>,
         token: &[u8],
     ) -> Result<Box<dyn Staging>, Error> {
         self.check_memory_wait()?;
-        let Ok(one) = self.0.seeds.staging.clone().try_lock_owned() else {
+        let Ok(one) = self.book.staging.clone().try_lock_owned() else {
             return Err(Error::new(
                 ErrorKind::Busy,
                 "another site is already seeding this tree; try again when it has finished",
             ));
         };
         let resumed_at = self.staging_offset(sender, token)?;
-        let (began, was_requested) = (Instant::now(), self.seed_wish().is_some());
-        let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
+        let (began, was_requested) = (Instant::now(), self.tree.seed_wish().is_some());
+        let (seeds, dir) = (self.book.clone(), self.seed_dir());
         let requested = seeds.change(|record| {
             record.wish.get_or_insert(SeedWish { from: None });
         });
         requested.await?;
-        let opened = self.0.tasks.blocking(move || {
+        let opened = self.tasks.blocking(move || {
             let io = |error: std::io::Error| {
                 let said = format!("cannot create a file for a seed in {}", dir.display());
                 StorageError::new(StorageErrorKind::Io, said).with_source(error)
@@ -157,7 +160,7 @@ impl Tree {
             disk.open(&path, OpenMode::CreateNew).map_err(io)
         });
         let file = opened.await??;
-        let (tree, interest) = (self.clone(), self.interest());
+        let (tree, interest) = (self.tree.clone(), self.tree.interest());
         let (slice, dropped) = (Vec::new(), DroppedWrites::default());
         Ok(Box::new(TreeStaging {
             tree,
@@ -178,8 +181,8 @@ impl Tree {
     }
 
     /// Returns the offset at which a seed from `sender` is written: 0, or the end of the partial seed that it resumes.
-    fn staging_offset(&self, sender: Option<&ClusterId>, token: &[u8]) -> Result<u64, Error> {
-        let partial = self.0.seeds.partial.get().filter(|_| self.seed_wish().is_some());
+    fn staging_offset(self, sender: Option<&ClusterId>, token: &[u8]) -> Result<u64, Error> {
+        let partial = self.book.partial.get().filter(|_| self.tree.seed_wish().is_some());
         if !token.is_empty() {
             let resumed =
                 partial.filter(|(seed, _)| Some(&seed.sender) == sender && seed.point.token == token);
@@ -194,7 +197,7 @@ impl Tree {
             return Ok(0);
         };
         let grace = (SHORTEST_GRACE + Duration::from_secs(seed.point.bytes >> 20)).min(LONGEST_GRACE);
-        let is_requested = self.seed_wish().is_some_and(|wish| wish.from.as_ref() == sender);
+        let is_requested = self.tree.seed_wish().is_some_and(|wish| wish.from.as_ref() == sender);
         if idle >= grace || is_requested {
             return Ok(0);
         }
@@ -205,12 +208,12 @@ impl Tree {
 
     /// Removes the file of a seed that was merged or refused. With `withdraws`, also stops requesting a seed from any
     /// peer.
-    async fn clear_seed(&self, withdraws: bool) {
-        let seeds = self.0.seeds.clone();
+    async fn clear_seed(self, withdraws: bool) {
+        let seeds = self.book.clone();
         // Neither failure does harm: the next seed replaces the file, and ends the request.
-        let _kept = self.0.tasks.blocking(move || seeds.partial.remove(seeds.disk())).await;
+        let _kept = self.tasks.blocking(move || seeds.partial.remove(seeds.disk())).await;
         if withdraws {
-            let withdrawn = self.0.seeds.change(|record| {
+            let withdrawn = self.book.change(|record| {
                 let is_needed = record.widening.is_some() || !record.holes.is_empty();
                 record.wish.take_if(|wish| wish.from.is_none() && !is_needed);
             });
@@ -225,17 +228,18 @@ impl TreeStaging {
         if self.looked {
             return Ok(());
         }
-        let header = SnapshotHeader::front(&self.slice).map_err(|fault| self.tree.unusable(&fault.into()))?;
+        let header =
+            SnapshotHeader::front(&self.slice).map_err(|fault| self.tree.seeds().unusable(&fault.into()))?;
         self.looked = header.is_some() || self.slice.len() >= SLICE_BYTES;
-        header.map_or(Ok(()), |header| self.tree.check_header(&header))
+        header.map_or(Ok(()), |header| self.tree.seeds().check_header(&header))
     }
 
     /// Writes the buffered bytes, and then the resume point. A failure discards the seed, which frees its disk space.
     async fn flush(&mut self) -> Result<(), Error> {
         let written = self.write_slice().await;
         match &written {
-            Err(error) if !error.is_shutting_down() => self.tree.clear_seed(false).await,
-            _ if self.tree.0.seeds.partial.get().is_some() => self.tree.watch_partial_seed(),
+            Err(error) if !error.is_shutting_down() => self.tree.seeds().clear_seed(false).await,
+            _ if self.tree.0.seeds.partial.get().is_some() => self.tree.seeds().watch_partial_seed(),
             _ => {}
         }
         written
@@ -247,8 +251,8 @@ impl TreeStaging {
         let completed =
             self.tree.0.tasks.blocking(move || complete_footer(file.as_ref(), resumed_at)).await?;
         let Err(fault) = completed else { return Ok(()) };
-        self.tree.clear_seed(false).await;
-        Err(self.tree.unusable(&fault))
+        self.tree.seeds().clear_seed(false).await;
+        Err(self.tree.seeds().unusable(&fault))
     }
 
     async fn write_slice(&mut self) -> Result<(), Error> {
@@ -256,7 +260,7 @@ impl TreeStaging {
         self.at += slice.len() as u64;
         let point = self.point.take().filter(|point| (self.resumed_at + 1..=self.at).contains(&point.bytes));
         let partial = self.sender.clone().zip(point).map(|(sender, point)| PartialSeed { sender, point });
-        let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seed_dir());
+        let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seeds().seed_dir());
         let written = self.tree.0.tasks.blocking(move || {
             let free = seeds.disk().available(&dir).ok().flatten();
             if let Some(free) = free.filter(|free| *free < slice.len() as u64 + ROOM_LEFT) {
@@ -300,7 +304,7 @@ impl Staging for TreeStaging {
         // The seed starts over if this fails.
         let is_kept = if self.point.is_some() { self.flush().await.is_ok() } else { true };
         if is_kept && self.tree.0.seeds.partial.get().is_none() {
-            self.tree.clear_seed(false).await;
+            self.tree.seeds().clear_seed(false).await;
         }
     }
 
@@ -331,12 +335,12 @@ impl Staging for TreeStaging {
         // The merge must finish even if the caller is dropped, because a partial merge is inconsistent.
         let (tasks, name) = (tree.0.tasks.clone(), format!("seed of {}", tree.0.identity.tree));
         let merge = async move {
-            let imported = tree.import_seed(at, dropped, &partners, began).await;
+            let imported = tree.seeds().import_seed(at, dropped, &partners, began).await;
             // Peers offer seeds to a full site unasked. If one does not help, the site can still continue from the log.
             let is_unhelpful =
                 imported.as_ref().is_err_and(Error::is_memory_full) && tree.check_memory(0).is_err();
             if !imported.as_ref().is_err_and(Error::is_shutting_down) {
-                tree.clear_seed(is_unhelpful && !was_requested).await;
+                tree.seeds().clear_seed(is_unhelpful && !was_requested).await;
             }
             drop(one);
             imported

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::Seeds;
 use super::lacking::covered_by;
 use super::late::{LateRows, lacks_deletes_up_to};
 use super::rules::comes_too_late;
@@ -13,7 +14,6 @@ use crate::id::{Hlc, Incarnation, Lsn, OriginTag, Version};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::merged::{self, is_merged_key};
 use crate::record::{FormatError, is_saga_key};
-use crate::tree::Tree;
 use crate::tree::replication::contribution_pairs::unknown_versions;
 use crate::tree::snapshot::{EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotName};
 use crate::tree::store::{RangeImage, RangeTombstones};
@@ -36,13 +36,13 @@ pub(super) struct SeedSummary {
     late: Option<(Version, u64)>,
 }
 
-impl Tree {
+impl Seeds<'_> {
     /// Reads and validates the whole staged seed before any of it is imported.
-    pub(super) async fn survey(&self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
-        let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
-        let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
-        let (applied, observed) = (self.0.applied.clone(), self.0.writer.observed());
-        let surveyed = self.0.tasks.blocking(move || {
+    pub(super) async fn survey(self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
+        let (seeds, dir) = (self.book.clone(), self.seed_dir());
+        let (own, known) = (self.identity.origin(), self.identity.incarnation);
+        let (applied, observed) = (self.applied.clone(), self.writer.observed());
+        let surveyed = self.tasks.blocking(move || {
             // The progress cannot change, because nothing is reaped and no page is applied while a seed is pending.
             // The seed also brings the rows of this site's dead letters, so those do not count as covered.
             let mine = {
@@ -77,17 +77,17 @@ impl Tree {
     }
 
     /// Runs the checks that need only the header of a seed.
-    pub(super) fn check_header(&self, header: &SnapshotHeader) -> Result<(), Error> {
-        if header.partitions != self.0.identity.partitions {
+    pub(super) fn check_header(self, header: &SnapshotHeader) -> Result<(), Error> {
+        if header.partitions != self.identity.partitions {
             let said = "the seed has a different number of partitions than this tree";
             return Err(Error::new(ErrorKind::Corrupt, said));
         }
-        let known_log = self.0.known.get();
-        let (own, incarnation) = (self.0.identity.origin(), self.0.identity.incarnation);
+        let known_log = self.tree.0.known.get();
+        let (own, incarnation) = (self.identity.origin(), self.identity.incarnation);
         for (origin, marks) in covered_by(header, own, incarnation).iter() {
             let known = known_log.incarnation_of(origin);
             if known.is_some_and(|known| known != marks.incarnation()) {
-                let name = self.origin_name(origin);
+                let name = self.tree.origin_name(origin);
                 let said = format!(
                     "the sender of the seed and this site know different incarnations of {name}: its log was \
                      recreated under the same name"
@@ -99,19 +99,19 @@ impl Tree {
         self.check_clock(header.clock)
     }
 
-    fn check(&self, header: &SnapshotHeader, theirs: &SeedSummary) -> Result<(), Error> {
+    fn check(self, header: &SnapshotHeader, theirs: &SeedSummary) -> Result<(), Error> {
         self.check_header(header)?;
         if let Some((first, rows)) = theirs.late {
-            let reaped = self.0.applied.read().progress().reaped;
-            let late = LateRows { origin: self.origin_name(first.origin), rows, reaped };
-            let said = format!("refused a seed of {}", self.0.identity.tree);
+            let reaped = self.applied.read().progress().reaped;
+            let late = LateRows { origin: self.tree.origin_name(first.origin), rows, reaped };
+            let said = format!("refused a seed of {}", self.identity.tree);
             return Err(Error::new(ErrorKind::Conflict, said).with_source(late));
         }
         self.check_clock(theirs.newest)
     }
 
-    fn check_clock(&self, newest: Hlc) -> Result<(), Error> {
-        match self.0.clock.excess_skew(newest) {
+    fn check_clock(self, newest: Hlc) -> Result<(), Error> {
+        match self.clock.excess_skew(newest) {
             None => Ok(()),
             Some(ahead) => Err(Error::new(
                 ErrorKind::Refused,

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::Comparisons;
 use super::listing::{ListedKey, Listing, Reach};
 use super::run::Replica;
 use crate::id::{Hlc, OriginTag, Version};
-use crate::tree::Tree;
 
 /// The origins whose writes this site refuses, and those that the other site refuses.
 pub(super) type Refusals = [BTreeSet<OriginTag>; 2];
@@ -33,7 +33,7 @@ impl Background {
     }
 }
 
-/// Removes the marks of [`Tree::mark_refusals`] from a peer's progress, and returns the origins that had one.
+/// Removes the marks of `Comparisons::mark_refusals` from a peer's progress, and returns the origins that had one.
 fn take_refusals(reach: &mut Reach) -> BTreeSet<OriginTag> {
     let refused: BTreeSet<OriginTag> =
         reach.frontier.iter().filter(|(_, hlc)| *hlc == Hlc::MAX).map(|(origin, _)| origin).collect();
@@ -42,42 +42,40 @@ fn take_refusals(reach: &mut Reach) -> BTreeSet<OriginTag> {
     refused
 }
 
-impl Tree {
+impl Comparisons<'_> {
     /// Sets the function that returns the sites whose writes the settings keep out of this tree.
-    #[doc(hidden)]
-    pub fn declare_barred_origins(&self, find: impl Fn() -> BTreeSet<OriginTag> + Send + Sync + 'static) {
-        *self.0.comparisons.barred.lock() = Some(Arc::new(find));
+    pub fn declare_barred_origins(self, find: impl Fn() -> BTreeSet<OriginTag> + Send + Sync + 'static) {
+        *self.state.barred.lock() = Some(Arc::new(find));
     }
 
     /// Tells the receiver of a listing whose writes this site refuses, by raising their frontier to the greatest HLC.
-    #[doc(hidden)]
-    pub fn mark_refusals(&self, listing: &mut Listing) {
+    pub fn mark_refusals(self, listing: &mut Listing) {
         // An origin that this site has never heard from may be the one whose writes are missing.
         for origin in self.refused_origins() {
             listing.reach.frontier.raise(origin, Hlc::MAX);
         }
     }
 
-    fn refused_origins(&self) -> BTreeSet<OriginTag> {
-        let barred = self.0.comparisons.barred.lock().clone();
-        let mut refused = self.sealed_origins();
+    fn refused_origins(self) -> BTreeSet<OriginTag> {
+        let barred = self.state.barred.lock().clone();
+        let mut refused = self.tree.sealed_origins();
         refused.extend(barred.into_iter().flat_map(|find| find()));
         refused
     }
 
     /// Returns the refusals of both sites, and removes their marks from the other site's listing.
-    pub(super) fn refusals(&self, other: &dyn Replica, there: &mut Listing) -> Refusals {
+    pub(super) fn refusals(self, other: &dyn Replica, there: &mut Listing) -> Refusals {
         let mut theirs = take_refusals(&mut there.reach);
         if other.compares_like_release_3() {
             // It does not say whom it has sealed. After a retirement, all sites have sealed the same ones.
-            theirs.extend(self.sealed_origins());
+            theirs.extend(self.tree.sealed_origins());
         }
         [self.refused_origins(), theirs]
     }
 
     /// Looks up the extensions of the values in both listings.
-    pub(super) fn background(&self, listings: [&Listing; 2], refusals: Refusals) -> Background {
-        let state = self.0.applied.read();
+    pub(super) fn background(self, listings: [&Listing; 2], refusals: Refusals) -> Background {
+        let state = self.applied.read();
         let rows = listings.into_iter().flat_map(|listing| &listing.rows);
         let extensions = rows.filter(|row| row.deadline_ms.is_some()).filter_map(|row| {
             let until = state.extended_deadline(&row.key, row.version)?;

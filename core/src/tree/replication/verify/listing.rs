@@ -8,13 +8,13 @@ use futures::future::BoxFuture;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::Comparisons;
 use super::contributions::hashed;
 use super::unreadable::UNREADABLE;
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
 use crate::record::merged::{FORMAT_VERSION, discards, is_merged_key};
-use crate::tree::Tree;
 use crate::tree::store::SumTerms;
 use crate::tree::store::{Entry, ReapGuard, State, StoredValue, ValueHandle};
 
@@ -209,47 +209,42 @@ impl Collected {
     }
 }
 
-impl Tree {
+impl<'a> Comparisons<'a> {
     /// Lists the entries of the given ranges. Omits the last ranges if the listing would exceed its size limit.
     ///
     /// # Errors
     /// Fails for the same reasons as [`range_sums`](Self::range_sums).
-    #[doc(hidden)]
-    pub async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
+    pub async fn list_ranges(self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
         self.list_ranges_boxed(terms, ranges).await
     }
 
     #[inline(never)]
-    fn list_ranges_boxed<'a>(
-        &'a self,
+    fn list_ranges_boxed(
+        self,
         terms: &'a SumTerms,
         ranges: &'a BTreeSet<u32>,
     ) -> BoxFuture<'a, Result<Listing, Error>> {
         Box::pin(async move {
-            let mut turn = self.0.comparisons.pace.turn(true).await?;
-            let (tree, terms, ranges) = (self.clone(), terms.clone(), ranges.clone());
+            let mut turn = self.state.pace.turn(true).await?;
+            let (tree, terms, ranges) = (self.tree.clone(), terms.clone(), ranges.clone());
             let listing = async move {
-                let (listing, took, bytes) = tree.list(&terms, &ranges).await?;
+                let (listing, took, bytes) = tree.comparisons().list(&terms, &ranges).await?;
                 turn.listed(took, bytes);
                 Ok(listing)
             };
-            self.0.tasks.finish(format!("list ranges of {}", self.0.identity.tree), listing).await
+            self.tasks.finish(format!("list ranges of {}", self.identity.tree), listing).await
         })
     }
 
     /// Returns the listing, the time spent on it, and its size in bytes.
-    async fn list(
-        &self,
-        terms: &SumTerms,
-        ranges: &BTreeSet<u32>,
-    ) -> Result<(Listing, Duration, u64), Error> {
+    async fn list(self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<(Listing, Duration, u64), Error> {
         let era = self.era()?;
         let (reach, deleted, _reading) = self.reach(terms).await;
         let mut collected = Collected::new(terms.clone(), ranges);
         let (mut at, mut took) = (Some(0), Duration::ZERO);
         while let Some(from) = at {
-            let (applied, most) = (self.0.applied.clone(), self.0.limits.reap_slots);
-            let step = self.0.tasks.blocking(move || {
+            let (applied, most) = (self.applied.clone(), self.limits.reap_slots);
+            let step = self.tasks.blocking(move || {
                 let began = Instant::now();
                 let state = applied.read();
                 let next = state.collect_some(from, most, |entry| collected.take(&state, entry));
@@ -268,18 +263,18 @@ impl Tree {
         Ok((Listing { ranges: whole.collect(), reach, deleted, rows, answered_keys: 0 }, took, bytes as u64))
     }
 
-    async fn finish_rows(&self, rows: Vec<PendingRow>, with_values: bool) -> Result<Vec<ListedKey>, Error> {
+    async fn finish_rows(self, rows: Vec<PendingRow>, with_values: bool) -> Result<Vec<ListedKey>, Error> {
         let reads = rows.iter().any(|row| row.on_disk.is_some());
         let finish = move || rows.into_iter().map(|row| row.finish(with_values)).collect();
-        if reads { self.0.tasks.blocking(finish).await } else { Ok(finish()) }
+        if reads { self.tasks.blocking(finish).await } else { Ok(finish()) }
     }
 
     /// Captures the progress of this site. No more tombstones are removed until the guard is dropped.
-    pub(super) async fn reach(&self, terms: &SumTerms) -> (Reach, Vec<DeletedRange>, ReapGuard) {
+    pub(super) async fn reach(self, terms: &SumTerms) -> (Reach, Vec<DeletedRange>, ReapGuard) {
         // Get the promise before reading the state. Any later write has a higher HLC.
-        let closed = self.local_closed().await;
-        let (own, clock_ms) = (self.0.identity.origin(), self.0.clock.shown_millis());
-        let state = self.0.applied.read();
+        let closed = self.tree.local_closed().await;
+        let (own, clock_ms) = (self.identity.origin(), self.tree.0.clock.shown_millis());
+        let state = self.applied.read();
         let mut frontier = state.progress().frontier.clone();
         let marks = state.progress().watermarks.origin(own);
         let last = marks.and_then(|marks| marks.iter().map(|(_, mark)| mark.hlc).max());
@@ -293,7 +288,7 @@ impl Tree {
             frontier,
             reaped: state.progress().reaped,
             clock_ms,
-            dropped: self.dropped_for(&state, &terms.interest).encode(),
+            dropped: self.tree.letters().dropped_for(&state, &terms.interest).encode(),
         };
         (reach, deleted, state.begin_reading())
     }
@@ -305,14 +300,13 @@ impl Tree {
     /// # Errors
     /// Returns `Unavailable` while the tree is being seeded, and `Conflict` if a key is outside the interest of either
     /// site.
-    #[doc(hidden)]
-    pub async fn list_keys(&self, terms: &SumTerms, keys: &[Bytes]) -> Result<Listing, Error> {
-        let (era, held) = (self.era()?, self.interest());
+    pub async fn list_keys(self, terms: &SumTerms, keys: &[Bytes]) -> Result<Listing, Error> {
+        let (era, held) = (self.era()?, self.tree.interest());
         // Omitting such a key would make it look deleted.
         if !keys.iter().all(|key| terms.interest.contains(key) && held.contains(key)) {
             let message = format!(
                 "a requested key of tree {} is not stored by both sites; if an interest has changed, try again",
-                self.0.identity.tree
+                self.identity.tree
             );
             return Err(Error::new(ErrorKind::Conflict, message));
         }
@@ -325,9 +319,9 @@ impl Tree {
     }
 
     /// Returns the rows of the leading `keys`, and adds their number and their deleted ranges to `listing`.
-    fn look_up_keys(&self, keys: &[Bytes], listing: &mut Listing) -> Vec<PendingRow> {
+    fn look_up_keys(self, keys: &[Bytes], listing: &mut Listing) -> Vec<PendingRow> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
-        let state = self.0.applied.read();
+        let state = self.applied.read();
         for key in keys {
             if let Some(entry) = state.find(key) {
                 bytes += entry.value().map_or(0, |value| value.len());

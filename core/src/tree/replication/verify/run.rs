@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::Comparisons;
 use super::background::{Background, Refusals};
 use super::contributions::{self, Mismatch};
 use super::difference::{Difference, Shown, Side, Verdict, judge};
@@ -188,7 +189,7 @@ type FindReplica = Arc<dyn Fn(&str) -> Result<Arc<dyn Replica>, Error> + Send + 
 
 /// The state that the comparisons of a tree share.
 #[derive(Default)]
-pub(in crate::tree) struct Comparisons {
+pub(in crate::tree) struct ComparisonState {
     /// One comparison at a time.
     pub(super) pace: ComparisonPace,
     /// Finds the replicas that this tree can be compared with.
@@ -210,15 +211,23 @@ impl Tree {
     /// - `Refused` if the peer does not allow this site to read the tree.
     /// - `Conflict` if the interests of the two sites do not overlap.
     pub async fn verify(&self, peer: &str) -> Result<Verified, Error> {
-        self.compare(&*self.replica(peer)?).await
+        self.comparisons().compare(&*self.comparisons().replica(peer)?).await
     }
 
-    /// Like [`verify`](Self::verify), with more details.
+    /// Returns `timeout`, extended for the round trip to a peer.
+    pub(in crate::tree) fn timeout_for(&self, peer: &str, timeout: Duration) -> Duration {
+        self.comparisons()
+            .replica(peer)
+            .map_or(timeout, |replica| extend_timeout(timeout, replica.round_trip()))
+    }
+}
+
+impl<'a> Comparisons<'a> {
+    /// Like [`verify`](Tree::verify), with more details.
     ///
     /// # Errors
     /// Fails for the same reasons.
-    #[doc(hidden)]
-    pub async fn verify_in_detail(&self, peer: &str) -> Result<Comparison, Error> {
+    pub async fn verify_in_detail(self, peer: &str) -> Result<Comparison, Error> {
         self.compare_boxed(&*self.replica(peer)?).await
     }
 
@@ -226,11 +235,10 @@ impl Tree {
     /// result. Each part is one listing, so memory stays bounded. Writes in transit are not rechecked.
     ///
     /// # Errors
-    /// Fails like [`verify`](Self::verify).
-    #[doc(hidden)]
+    /// Fails like [`verify`](Tree::verify).
     #[inline(never)]
-    pub fn search_differences<'a>(
-        &'a self,
+    pub fn search_differences(
+        self,
         peer: &'a str,
         matches: &'a (dyn Fn(&Verified) -> bool + Sync),
     ) -> BoxFuture<'a, Result<bool, Error>> {
@@ -260,48 +268,41 @@ impl Tree {
     }
 
     /// The same tree on a peer.
-    pub(in crate::tree) fn replica(&self, peer: &str) -> Result<Arc<dyn Replica>, Error> {
-        let find = self.0.comparisons.replicas.lock().clone();
+    pub(in crate::tree) fn replica(self, peer: &str) -> Result<Arc<dyn Replica>, Error> {
+        let find = self.state.replicas.lock().clone();
         let alone =
             || Error::new(ErrorKind::NotFound, format!("there is no peer {peer}: this tree has no peers"));
         find.ok_or_else(alone)?(peer)
     }
 
-    /// Returns `timeout`, extended for the round trip to a peer.
-    pub(in crate::tree) fn timeout_for(&self, peer: &str, timeout: Duration) -> Duration {
-        self.replica(peer).map_or(timeout, |replica| extend_timeout(timeout, replica.round_trip()))
-    }
-
     /// Sets the function that finds this tree's copy on a peer, given the peer's name.
-    #[doc(hidden)]
     pub fn declare_replicas(
-        &self,
+        self,
         find: impl Fn(&str) -> Result<Arc<dyn Replica>, Error> + Send + Sync + 'static,
     ) {
-        *self.0.comparisons.replicas.lock() = Some(Arc::new(find));
+        *self.state.replicas.lock() = Some(Arc::new(find));
     }
 
-    /// Like [`verify`](Self::verify), but compares with any [`Replica`].
-    #[doc(hidden)]
-    pub async fn compare(&self, other: &dyn Replica) -> Result<Verified, Error> {
+    /// Like [`verify`](Tree::verify), but compares with any [`Replica`].
+    pub async fn compare(self, other: &dyn Replica) -> Result<Verified, Error> {
         Ok(self.compare_boxed(other).await?.verified)
     }
 
     #[inline(never)]
-    fn compare_boxed<'a>(&'a self, other: &'a dyn Replica) -> BoxFuture<'a, Result<Comparison, Error>> {
+    fn compare_boxed(self, other: &'a dyn Replica) -> BoxFuture<'a, Result<Comparison, Error>> {
         Box::pin(self.compare_entries(other))
     }
 
     /// Returns how far the clocks of two sites may be apart.
-    pub(super) fn max_skew_ms(&self) -> u64 {
-        u64::try_from(self.0.limits.max_clock_skew().as_millis()).unwrap_or(u64::MAX)
+    pub(super) fn max_skew_ms(self) -> u64 {
+        u64::try_from(self.limits.max_clock_skew().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Chooses the ranges and the time of a comparison.
-    fn terms_for(&self, other: &dyn Replica) -> SumTerms {
-        let (now, interest) = (self.0.clock.shown_millis(), self.interest());
+    fn terms_for(self, other: &dyn Replica) -> SumTerms {
+        let (now, interest) = (self.tree.0.clock.shown_millis(), self.tree.interest());
         let is_older = other.compares_like_release_3();
-        let state = self.0.applied.read();
+        let state = self.applied.read();
         // An older site sums renewed values only at a time before their first deadline. That includes the expired values
         // that only one site has removed yet, so it is avoided if they exist and no renewed value does.
         let goes_back = is_older
@@ -312,15 +313,12 @@ impl Tree {
     }
 
     /// Starts a comparison, whose open ranges are those with different sums.
-    async fn compare_sums(&self, other: &dyn Replica) -> Result<(SumTerms, Run), Error> {
+    async fn compare_sums(self, other: &dyn Replica) -> Result<(SumTerms, Run), Error> {
         let asked = self.terms_for(other);
         let theirs = other.range_sums(&asked).await?;
         let Some(common) = asked.interest.common(&theirs.interest) else {
-            let said = format!(
-                "{} and this site store no common keys of tree {}",
-                other.site(),
-                self.0.identity.tree
-            );
+            let said =
+                format!("{} and this site store no common keys of tree {}", other.site(), self.identity.tree);
             return Err(Error::new(ErrorKind::Conflict, said));
         };
         let terms = SumTerms { interest: common, ..asked };
@@ -344,7 +342,7 @@ impl Tree {
         Ok((terms, run))
     }
 
-    pub(super) async fn compare_entries(&self, other: &dyn Replica) -> Result<Comparison, Error> {
+    pub(super) async fn compare_entries(self, other: &dyn Replica) -> Result<Comparison, Error> {
         let (terms, mut run) = self.compare_sums(other).await?;
         let until = Instant::now() + extend_timeout(ROUND_TIMEOUT, other.round_trip());
         loop {
@@ -368,7 +366,7 @@ impl Tree {
 
     /// Lists the ranges locally, then asks the other site for those that fit into the local listing.
     async fn list_both(
-        &self,
+        self,
         other: &dyn Replica,
         terms: &SumTerms,
         ranges: &BTreeSet<u32>,

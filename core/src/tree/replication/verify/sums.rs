@@ -3,9 +3,9 @@
 use futures::future::BoxFuture;
 use tokio::time::Instant;
 
+use super::Comparisons;
 use crate::error::{Error, ErrorKind};
 use crate::record::Interest;
-use crate::tree::Tree;
 use crate::tree::store::{RangeSum, SumTerms};
 
 /// Entries that are summed under one lock.
@@ -28,25 +28,29 @@ pub(in crate::tree) struct Era {
     interest: Interest,
 }
 
-impl Tree {
+impl<'a> Comparisons<'a> {
     /// Returns the current era, or an error if the tree cannot be compared at the moment.
-    pub(in crate::tree) fn era(&self) -> Result<Era, Error> {
-        let (seeds, name) = (&self.0.seeds, &self.0.identity.tree);
-        if seeds.wish().is_some() || !seeds.holes().is_empty() || seeds.is_joining() || self.is_dropping() {
-            let cluster = &self.0.identity.cluster;
+    pub(in crate::tree) fn era(self) -> Result<Era, Error> {
+        let (seeds, name) = (self.seeds, &self.identity.tree);
+        if seeds.wish().is_some()
+            || !seeds.holes().is_empty()
+            || seeds.is_joining()
+            || self.tree.is_dropping()
+        {
+            let cluster = &self.identity.cluster;
             let said =
                 format!("tree {name} on {cluster} is being seeded or is dropping keys; try again later");
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
-        Ok(Era { epoch: seeds.epoch(), interest: self.interest() })
+        Ok(Era { epoch: seeds.epoch(), interest: self.tree.interest() })
     }
 
     /// Checks that an era has not ended.
-    pub(in crate::tree) fn check_era(&self, era: &Era) -> Result<(), Error> {
+    pub(in crate::tree) fn check_era(self, era: &Era) -> Result<(), Error> {
         if self.era()? == *era {
             return Ok(());
         }
-        let said = format!("tree {} was seeded or its interest changed; try again", self.0.identity.tree);
+        let said = format!("tree {} was seeded or its interest changed; try again", self.identity.tree);
         Err(Error::new(ErrorKind::Unavailable, said))
     }
 
@@ -57,8 +61,7 @@ impl Tree {
     /// # Errors
     /// Returns `Busy` shortly after a long comparison, and `Unavailable` while the tree is being seeded or shutting
     /// down.
-    #[doc(hidden)]
-    pub async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
+    pub async fn range_sums(self, terms: &SumTerms) -> Result<RangeSums, Error> {
         self.range_sums_boxed(terms, true).await
     }
 
@@ -67,22 +70,21 @@ impl Tree {
     ///
     /// # Errors
     /// Fails for the same reasons.
-    #[doc(hidden)]
-    pub async fn range_sums_without_renewed(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
+    pub async fn range_sums_without_renewed(self, terms: &SumTerms) -> Result<RangeSums, Error> {
         self.range_sums_boxed(terms, false).await
     }
 
     #[inline(never)]
-    fn range_sums_boxed<'a>(
-        &'a self,
+    fn range_sums_boxed(
+        self,
         terms: &'a SumTerms,
         counts_renewed: bool,
     ) -> BoxFuture<'a, Result<RangeSums, Error>> {
         Box::pin(async move {
-            let mut turn = self.0.comparisons.pace.turn(false).await?;
-            let (tree, asked) = (self.clone(), terms.clone());
+            let mut turn = self.state.pace.turn(false).await?;
+            let (tree, asked) = (self.tree.clone(), terms.clone());
             let summing = async move {
-                let era = tree.era()?;
+                let era = tree.comparisons().era()?;
                 let applied = tree.0.applied.clone();
                 let summed = tree.0.tasks.blocking(move || {
                     let _one = applied.digesting.lock();
@@ -96,10 +98,10 @@ impl Tree {
                 });
                 let (sums, took) = summed.await?;
                 turn.summed(took);
-                tree.check_era(&era)?;
+                tree.comparisons().check_era(&era)?;
                 Ok(RangeSums { interest: era.interest, sums })
             };
-            self.0.tasks.finish(format!("sum ranges of {}", self.0.identity.tree), summing).await
+            self.tasks.finish(format!("sum ranges of {}", self.identity.tree), summing).await
         })
     }
 }

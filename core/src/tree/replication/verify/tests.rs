@@ -25,11 +25,11 @@ impl Replica for Near {
     }
 
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.0.range_sums(terms).await
+        self.0.comparisons().range_sums(terms).await
     }
 
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
-        self.0.list_ranges(terms, ranges).await
+        self.0.comparisons().list_ranges(terms, ranges).await
     }
 
     fn check_repair_support(&self) -> Result<(), Error> {
@@ -37,7 +37,7 @@ impl Replica for Near {
     }
 
     async fn list_keys(&self, terms: &SumTerms, keys: &[bytes::Bytes]) -> Result<Listing, Error> {
-        self.0.list_keys(terms, keys).await
+        self.0.comparisons().list_keys(terms, keys).await
     }
 }
 
@@ -67,7 +67,7 @@ async fn what_was_lost_or_changed_is_named_and_what_is_on_its_way_is_not() {
     }
     a.delete_range("k250", "k260").await.expect("deleted");
     ship(&a, &b, &mut sent).await;
-    let equal = a.compare(&Near(b.clone())).await.expect("compared");
+    let equal = a.comparisons().compare(&Near(b.clone())).await.expect("compared");
     assert_eq!((equal.keys, equal.differences.len(), equal.on_their_way.len()), (290, 0, 0));
 
     assert!(b.flip_value(b"k007") && b.lose_write(b"k100") && !b.flip_value(b"k255"));
@@ -75,14 +75,14 @@ async fn what_was_lost_or_changed_is_named_and_what_is_on_its_way_is_not() {
     a.delete("k002").await.expect("deleted");
     a.put("newer", "new").await.expect("put");
     for (one, two) in [(&a, &b), (&b, &a)] {
-        let found = one.compare(&Near(two.clone())).await.expect("compared");
+        let found = one.comparisons().compare(&Near(two.clone())).await.expect("compared");
         let differences = [("k007".to_owned(), "corrupt"), ("k100".to_owned(), "different")];
         assert_eq!(keys(&found.differences), differences);
         let way = ["k001", "k002", "newer"].map(|key| (key.to_owned(), "on its way"));
         assert_eq!(keys(&found.on_their_way), way);
     }
     ship(&a, &b, &mut sent).await;
-    let found = a.compare(&Near(b.clone())).await.expect("compared");
+    let found = a.comparisons().compare(&Near(b.clone())).await.expect("compared");
     assert_eq!((found.differences.len(), found.on_their_way.len()), (2, 0));
     assert!(a.0.applied.read().sum_some(1).is_none(), "nobody sums while nobody compares");
 }
@@ -99,11 +99,17 @@ async fn only_keys_that_both_hold_are_compared() {
         a.put(key, "v").await.expect("put");
     }
     ship(&a, &b, &mut 0).await;
-    let found = a.compare(&Near(b.clone())).await.expect("compared");
+    let found = a.comparisons().compare(&Near(b.clone())).await.expect("compared");
     assert_eq!((found.keys, found.differences.len(), found.on_their_way.len()), (2, 0, 0));
     assert!(b.lose_write(b"x2"));
-    assert_eq!(keys(&a.compare(&Near(b.clone())).await.expect("compared").differences).len(), 1);
-    assert_eq!(b.compare(&Near(c)).await.expect_err("no common keys").kind(), ErrorKind::Conflict);
+    assert_eq!(
+        keys(&a.comparisons().compare(&Near(b.clone())).await.expect("compared").differences).len(),
+        1
+    );
+    assert_eq!(
+        b.comparisons().compare(&Near(c)).await.expect_err("no common keys").kind(),
+        ErrorKind::Conflict
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -120,11 +126,11 @@ async fn a_full_list_leaves_out_whole_ranges_and_the_next_one_brings_them() {
     let ranges = KeyRanges::for_keys(800);
     let terms = SumTerms { ranges, ..SumTerms::default() };
     let all: BTreeSet<u32> = (0..u32::try_from(ranges.count()).expect("few")).collect();
-    let list = a.list_ranges(&terms, &all).await.expect("listed");
+    let list = a.comparisons().list_ranges(&terms, &all).await.expect("listed");
     assert!(!list.ranges.is_empty() && list.ranges.len() < all.len() && list.rows.len() < 400);
     assert!(list.rows.iter().all(|row| list.ranges.contains(&ranges.of(&row.key))));
     // All of a is on its way to b.
-    let found = a.compare(&Near(b)).await.expect("compared");
+    let found = a.comparisons().compare(&Near(b)).await.expect("compared");
     assert!(found.differences.is_empty());
     let (seen, left_out) = (found.on_their_way.len(), usize::try_from(found.left_out).expect("few"));
     assert!(seen > list.rows.len() * 3 / 2, "{seen} keys, {} in a list", list.rows.len());
@@ -141,14 +147,14 @@ impl Replica for Tired {
     }
 
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.0.range_sums(terms).await
+        self.0.comparisons().range_sums(terms).await
     }
 
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
         if self.1.swap(true, std::sync::atomic::Ordering::Relaxed) {
             return Err(Error::new(ErrorKind::Busy, "it rests"));
         }
-        self.0.list_ranges(terms, ranges).await
+        self.0.comparisons().list_ranges(terms, ranges).await
     }
 }
 
@@ -163,7 +169,7 @@ async fn what_was_found_is_told_though_nobody_may_look_again() {
     ship(&a, &b, &mut 0).await;
     assert!(b.lose_write(b"k3"));
     a.put("newer", "v").await.expect("put");
-    let found = a.compare(&Tired(Near(b), false.into())).await.expect("compared");
+    let found = a.comparisons().compare(&Tired(Near(b), false.into())).await.expect("compared");
     assert_eq!(keys(&found.differences), [("k3".to_owned(), "different")]);
     assert_eq!(keys(&found.on_their_way), [("newer".to_owned(), "on its way")]);
 }
@@ -182,11 +188,11 @@ impl Replica for Older {
     }
 
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.0.0.range_sums_without_renewed(terms).await
+        self.0.0.comparisons().range_sums_without_renewed(terms).await
     }
 
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
-        self.0.list_ranges(terms, ranges).await
+        self.0.comparisons().list_ranges(terms, ranges).await
     }
 }
 
@@ -208,7 +214,7 @@ async fn renewed_values_are_compared_and_repaired_after_their_first_deadline() {
     let peers: [&dyn Replica; 2] = [&current, &older];
     assert!(b.lose_key(b"expired"));
     for peer in peers {
-        let found = a.compare(peer).await.expect("compared");
+        let found = a.comparisons().compare(peer).await.expect("compared");
         assert_eq!((found.differences, found.on_their_way, found.left_out), (vec![], vec![], 0));
     }
     assert_eq!(a.digest().digest, b.digest().digest);
@@ -217,11 +223,12 @@ async fn renewed_values_are_compared_and_repaired_after_their_first_deadline() {
     assert_ne!(a.digest().digest, b.digest().digest);
     let damaged = [("extended", "corrupt"), ("lost", "different"), ("persisted", "corrupt")];
     for peer in peers {
-        let found = a.compare(peer).await.expect("compared");
+        let found = a.comparisons().compare(peer).await.expect("compared");
         assert_eq!(keys(&found.differences), damaged.map(|(key, reason)| (key.to_owned(), reason)));
     }
     let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
-    let report = b.repair_from(&Near(a.clone()), &options, &BTreeSet::new()).await.expect("repaired");
+    let report =
+        b.comparisons().repair_from(&Near(a.clone()), &options, &BTreeSet::new()).await.expect("repaired");
     assert_eq!((report.count(RepairOutcome::Repaired), b.digest().digest), (3, a.digest().digest));
     assert_eq!(b.get("lost"), a.get("lost"));
 }
@@ -238,7 +245,7 @@ async fn a_value_that_a_range_delete_failed_to_remove_is_a_difference() {
     a.delete_range("k", "l").await.expect("deleted");
     ship(&a, &b, &mut sent).await;
     revert();
-    let found = a.compare(&Near(b)).await.expect("compared");
+    let found = a.comparisons().compare(&Near(b)).await.expect("compared");
     assert_eq!(keys(&found.differences), [("k1".to_owned(), "different")]);
 }
 
@@ -256,6 +263,6 @@ async fn a_lost_key_is_found_although_the_sites_have_different_heartbeats_of_a_r
     }
     b.0.applied.write().raise_reaped(version.hlc);
     assert!(b.lose_key(b"k"));
-    let found = a.compare(&Older(Near(b))).await.expect("compared");
+    let found = a.comparisons().compare(&Older(Near(b))).await.expect("compared");
     assert_eq!(keys(&found.differences), [("k".to_owned(), "deleted_or_lost")]);
 }

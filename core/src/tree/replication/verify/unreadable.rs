@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
+use super::Comparisons;
 use super::listing::{ListedKey, Listing};
 use super::run::MOST_FOUND;
 use crate::error::Error;
 use crate::record::Interest;
-use crate::tree::Tree;
 use crate::tree::store::{StoredValue, ValueHandle, value_digest};
 
 /// Stands in a listing for the hash of a value that cannot be read. An older release sees a value that differs.
@@ -22,16 +22,16 @@ impl Listing {
     }
 }
 
-impl Tree {
+impl Comparisons<'_> {
     /// Returns the keys within `interest` whose values have failed a read, at most as many as one repair handles.
     pub(in crate::tree) async fn damaged_values(
-        &self,
+        self,
         interest: &Interest,
     ) -> Result<Vec<(Bytes, ValueHandle)>, Error> {
-        if !self.has_values_on_disk() || self.value_usage().damaged_files.is_empty() {
+        if !self.tree.has_values_on_disk() || self.tree.value_usage().damaged_files.is_empty() {
             return Ok(Vec::new());
         }
-        let (applied, interest, most) = (self.0.applied.clone(), interest.clone(), self.0.limits.reap_slots);
+        let (applied, interest, most) = (self.applied.clone(), interest.clone(), self.limits.reap_slots);
         let scan = move || {
             let (mut next, mut found) = (Some(0), Vec::new());
             while let Some(from) = next.filter(|_| found.len() < MOST_FOUND) {
@@ -46,12 +46,12 @@ impl Tree {
             }
             found
         };
-        self.0.tasks.blocking(scan).await
+        self.tasks.blocking(scan).await
     }
 
     /// Returns the keys for which a peer's listing has exactly the value that this site has written to disk.
-    pub(super) fn intact_copies(&self, there: &Listing) -> BTreeSet<Bytes> {
-        let state = self.0.applied.read();
+    pub(super) fn intact_copies(self, there: &Listing) -> BTreeSet<Bytes> {
+        let state = self.applied.read();
         let is_intact = |row: &&ListedKey| {
             let Some(StoredValue::OnDisk(stored)) = state.find(&row.key).and_then(|entry| entry.value())
             else {

@@ -177,7 +177,7 @@ impl PendingTrim {
             if !stream.change(Some(self.epoch), announce).await? {
                 return Ok(true);
             }
-            let version = tree.last_local_version();
+            let version = tree.stability().last_local_version();
             self.step = Step::Announced(version, Barrier::new(version));
             self.since_ms = tree.0.clock.wall_millis();
         }

@@ -144,6 +144,6 @@ impl Stream {
             })
         };
         let (wanted, unwanted): (Vec<Letter>, Vec<Letter>) = letters.into_iter().partition(is_wanted);
-        self.tree.settle_stream_letters(wanted, unwanted).await
+        self.tree.letters().settle_stream_letters(wanted, unwanted).await
     }
 }

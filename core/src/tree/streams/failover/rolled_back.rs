@@ -16,13 +16,13 @@ use super::copies::{Copies, positions};
 use super::late::LateRecords;
 use super::position_set::PositionSet;
 use crate::error::{Error, ErrorKind};
-use crate::tree::handle::Tree;
 use crate::tree::streams::append::{Appended, Creates};
 use crate::tree::streams::catalog::StreamCatalog;
 use crate::tree::streams::chain::Chain;
 use crate::tree::streams::handle::Stream;
 use crate::tree::streams::json::fit_item;
 use crate::tree::streams::keys::{self, Part};
+use crate::tree::streams::methods::StreamAdmin;
 use crate::tree::streams::position::StreamPosition;
 use crate::tree::streams::reader::StreamItem;
 use crate::tree::streams::records::read_item;
@@ -40,17 +40,16 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 /// The rolled-back items that are not in the stream: for each original position, where the item is stored.
 type PendingItems = BTreeMap<StreamPosition, StreamPosition>;
 
-impl Tree {
+impl StreamAdmin<'_> {
     /// Searches the streams after the path `after` for rolled-back items, until it has examined `epochs` epochs.
     /// Returns the paths that have such items, and the path after which to continue unless the search is complete.
-    #[doc(hidden)]
-    pub fn find_rolled_back(&self, after: Option<&str>, mut epochs: usize) -> (Vec<String>, Option<String>) {
+    pub fn find_rolled_back(self, after: Option<&str>, mut epochs: usize) -> (Vec<String>, Option<String>) {
         let mut found = Vec::new();
-        if !self.0.applied.read().has_streams() {
+        if !self.tree.0.applied.read().has_streams() {
             return (found, None);
         }
-        for path in StreamCatalog::of(self).paths("", after) {
-            let stream = self.stream(path.as_str());
+        for path in StreamCatalog::of(self.tree).paths("", after) {
+            let stream = self.tree.stream(path.as_str());
             // A path with one epoch has no rolled-back items. Unreadable records are reported by reads of the stream.
             let known = stream.chain().map_or(0, |chain| chain.known.len());
             if known > 1 && stream.left_out(1).is_ok_and(|items| !items.is_empty()) {
@@ -125,7 +124,7 @@ impl Stream {
     #[inline(never)]
     fn append_left_out_boxed(&self) -> BoxFuture<'_, Result<Vec<StreamPosition>, Error>> {
         Box::pin(async move {
-            let needs_space = self.tree.is_short_of_letter_space();
+            let needs_space = self.tree.letters().is_short_of_letter_space();
             self.settle_dead_letters().await?;
             let appended = self.copy_all().await;
             if needs_space {

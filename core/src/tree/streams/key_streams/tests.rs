@@ -102,7 +102,7 @@ async fn a_reader_waits_at_a_gap_and_wakes_when_it_is_filled() {
     let stream = create(&tree).await;
     assert_eq!((read(&stream, StreamStart::Beginning).as_str(), extent(&stream)), ("1", (1, 1, Some(2))));
     sleep(31 * SECOND).await;
-    assert_eq!(tree.key_stream_gaps(30 * SECOND)[0].key, "e/2");
+    assert_eq!(tree.stream_admin().key_stream_gaps(30 * SECOND)[0].key, "e/2");
 
     let (mut reader, began) = (stream.read(StreamStart::Now).expect("readable"), Instant::now());
     let (item, ()) = tokio::join!(reader.next(), put(&tree, &["2"]));
@@ -113,7 +113,10 @@ async fn a_reader_waits_at_a_gap_and_wakes_when_it_is_filled() {
     assert!(tree.get("e/1").is_some(), "a trim deletes no key");
     tree.delete("e/8").await.expect("deleted");
     sleep(2 * SECOND).await;
-    assert_eq!((extent(&stream), tree.key_stream_gaps(Duration::ZERO)), ((5, 5, None), vec![]));
+    assert_eq!(
+        (extent(&stream), tree.stream_admin().key_stream_gaps(Duration::ZERO)),
+        ((5, 5, None), vec![])
+    );
     stream.trim(u64::MAX).await.expect("trimmed");
     put(&tree, &["6"]).await;
     assert_eq!(read(&stream, StreamStart::Beginning), "6");
@@ -272,7 +275,7 @@ async fn a_replay_finds_an_overwrite_whose_note_was_not_stored() {
             tree.put(key, value).await.expect("written");
             site.tasks.abort_and_join().await;
             let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
-            tree.load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
+            tree.partners().load_partners(Arc::new(MemMeta::new())).await.expect("loaded");
             assert_eq!(tree.loss_notes().all().len(), losses, "{key} = {value}, snapshot: {has_snapshot}");
         }
     }
@@ -283,7 +286,7 @@ async fn with_peer(sites: &mut [Site; 2], sent: &mut usize) -> (Tree, Tree, Faul
     let peer = with_keys(&mut sites[0], &MemDisk::new(), &["1"]).await;
     let tree = with_keys(&mut sites[1], &MemDisk::new(), &[]).await;
     let meta = FaultyMeta::new(Arc::new(MemMeta::new()));
-    tree.load_partners(Arc::new(meta.clone())).await.expect("loaded");
+    tree.partners().load_partners(Arc::new(meta.clone())).await.expect("loaded");
     let stream = create(&tree).await;
     ship(&peer, &tree, sent).await;
     assert_eq!(read(&stream, StreamStart::Beginning), "1");
@@ -310,12 +313,15 @@ async fn a_repair_reports_an_item_that_it_replaces_but_not_one_that_it_restores(
         if is_replaced {
             assert!(tree.flip_value(b"e/1"));
             meta.fail_commits_after(0);
-            tree.repair_from(&peer, &options, &barred).await.expect_err("the note cannot be stored");
+            tree.comparisons()
+                .repair_from(&peer, &options, &barred)
+                .await
+                .expect_err("the note cannot be stored");
             meta.heal();
         } else {
             assert!(tree.lose_key(b"e/1"));
         }
-        let report = tree.repair_from(&peer, &options, &barred).await.expect("repaired");
+        let report = tree.comparisons().repair_from(&peer, &options, &barred).await.expect("repaired");
         assert_eq!(report.count(RepairOutcome::Repaired), 1);
         assert_eq!(tree.loss_notes().all().contains_key(&loss_causes::OVERWRITTEN_ITEM.id), is_replaced);
     }

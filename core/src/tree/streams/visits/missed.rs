@@ -364,7 +364,7 @@ impl MissedVisits {
             let result = if stream.check_home(now).is_ok() {
                 stream.visit().await
             } else {
-                let Ok(replica) = tree.replica(&now.home) else { continue };
+                let Ok(replica) = tree.comparisons().replica(&now.home) else { continue };
                 let deletion = DeletionWatch::new(&stream, now.epoch);
                 let answer = replica.append(&visit.path, &empty).await;
                 if matches!(answer, Ok(Appended::Missing)) && visit.lacks_renewal(tree) == Some(true) {
@@ -473,7 +473,7 @@ mod tests {
                 if successor != "none" {
                     tree.stream("s").append("new").await.expect("recreated");
                 }
-                tree.load_partners(meta.clone()).await.expect("loaded");
+                tree.partners().load_partners(meta.clone()).await.expect("loaded");
                 if successor == "deleted" {
                     tree.stream("s").delete().await.expect("deleted");
                 }
@@ -489,7 +489,7 @@ mod tests {
         let (_site, _disk, tree) = opened(1).await;
         let (meta, visits) = (crashed(&tree, 700_000).await, MissedVisits::default());
         let notes = FaultyMeta::new(Arc::new(MemMeta::new()));
-        tree.load_partners(Arc::new(notes.clone())).await.expect("loaded");
+        tree.partners().load_partners(Arc::new(notes.clone())).await.expect("loaded");
         visits.load(meta.clone(), &tree).await.expect("loaded");
         notes.fail_all();
         visits.retry_and_store(&tree).await;
@@ -503,7 +503,7 @@ mod tests {
     async fn an_explicit_delete_ends_stored_and_late_visits_at_once() {
         let (_site, _disk, tree) = opened(1).await;
         let (meta, visits) = (Arc::new(MemMeta::new()), &tree.0.streams.missed_visits);
-        tree.load_partners(meta.clone()).await.expect("loaded");
+        tree.partners().load_partners(meta.clone()).await.expect("loaded");
         let (mut visit, deletion) = visited(&tree, 0).await;
         visit.read_ms += 100_000;
         visits.add(visit.clone(), &deletion);
@@ -520,7 +520,7 @@ mod tests {
             let (_site, _disk, tree) = opened(1).await;
             let meta = Arc::new(MemMeta::new());
             meta.commit(vec![MetaChange::put(KEY.to_owned(), damaged.to_owned())]).await.expect("stored");
-            tree.load_partners(meta.clone()).await.expect("loaded");
+            tree.partners().load_partners(meta.clone()).await.expect("loaded");
             assert!(is_reported(&tree));
             assert!(!has_visits(&meta).await);
         }

@@ -73,7 +73,7 @@ impl Stream {
         let used_ms = touched_ms.max(self.last_consumed_ms().unwrap_or(0));
         let is_timely = self.remember_if_timely(&visit);
         let may_renew = is_timely || now_ms.saturating_sub(used_ms) < ttl_seconds.saturating_mul(1_100);
-        let (streams, replica) = (self.tree.0.streams.clone(), self.tree.replica(&now.home));
+        let (streams, replica) = (self.tree.0.streams.clone(), self.tree.comparisons().replica(&now.home));
         let (slot, clock) = (self.slot.clone(), self.tree.0.clock.clone());
         let name = format!("visit of a stream of {}", self.tree.identity().tree);
         self.tree.0.tasks.spawn_until_stopped(name, async move {

@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use super::old_seals::{OldSeals, UncheckedSeals};
 use super::seed_retries::SeedRetries;
 use crate::cluster::handle::Cluster;
+use crate::cluster::meta_store::Meta;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::status::causes::site as causes;
 use crate::status::{HealthProblem, ProblemSubject};
@@ -98,15 +99,30 @@ impl AwaitedPeers {
     }
 }
 
+/// The part of a site that recovers its own writes from its peers after a restore or a rejoin.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct Restoration<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) state: &'a RestoreState,
+    pub(super) meta: &'a Meta,
+    pub(super) links: &'a Links,
+}
+
 impl Cluster {
+    pub(in crate::cluster) fn restoration(&self) -> Restoration<'_> {
+        Restoration { cluster: self, state: &self.0.restored, meta: &self.0.meta, links: &self.0.links }
+    }
+}
+
+impl<'a> Restoration<'a> {
     /// Checks whether this site was restored and has not caught up. Must run before any tree opens, because a tree may
     /// write on its own.
-    pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
-        self.unchecked_seals().load(self).await?;
-        let meta = self.0.meta.store();
+    pub(in crate::cluster) async fn look_if_restored(self) -> Result<(), Error> {
+        self.unchecked_seals().load(self.cluster).await?;
+        let meta = self.meta.store();
         if let Some(stored) = meta.get(keys::RESTORE_END.key()).await? {
             match <[u8; 8]>::try_from(&stored[..]) {
-                Ok(bytes) => *self.0.restored.end.lock() = Hlc::new(u64::from_le_bytes(bytes)),
+                Ok(bytes) => *self.state.end.lock() = Hlc::new(u64::from_le_bytes(bytes)),
                 Err(_) => self.record_restore_end().await?,
             }
         }
@@ -115,80 +131,81 @@ impl Cluster {
             tidewire_mailbox::begin_restore(meta.as_ref()).await?;
             meta.commit(vec![MetaChange::put(keys::RESTORED.key(), STARTED)]).await?;
         }
-        *self.0.restored.reason.lock() = Some("contacting its peers".to_owned());
+        *self.state.reason.lock() = Some("contacting its peers".to_owned());
         Ok(())
     }
 
     /// Stores that the restore ends now. Streams then continue in new epochs, also after a restart.
-    async fn record_restore_end(&self) -> Result<(), Error> {
-        let end = self.0.clock.last();
+    async fn record_restore_end(self) -> Result<(), Error> {
+        let end = self.cluster.0.clock.last();
         let change = MetaChange::put(keys::RESTORE_END.key(), end.get().to_le_bytes().to_vec());
-        self.0.meta.store().commit(vec![change]).await?;
-        *self.0.restored.end.lock() = end;
+        self.meta.store().commit(vec![change]).await?;
+        *self.state.end.lock() = end;
         Ok(())
     }
 
     /// Blocks writes to `tree` while the site is retired or is catching up after a restore, or while its writes could
     /// never reach a peer. Allows them otherwise.
-    pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
+    pub(in crate::cluster) fn hold_writes(self, tree: &Tree) {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
-        let restored = self.0.restored.reason.lock();
-        tree.set_restore_end(*self.0.restored.end.lock());
+        let restored = self.state.reason.lock();
+        tree.stream_admin().set_restore_end(*self.state.end.lock());
         tree.set_catching_up(restored.is_some());
-        let retired = self.own_retirement().map(|problem| problem.to_string());
+        let retired = self.cluster.retirement().own_retirement().map(|problem| problem.to_string());
         let reason = retired.or_else(|| restored.as_deref().map(refusal));
-        tree.refuse_writes(reason.or_else(|| self.refusal_of_log(tree)));
+        tree.refuse_writes(reason.or_else(|| self.cluster.refusal_of_log(tree)));
     }
 
     /// Returns the time at which the last restore or rejoin ended, or zero if there was none.
-    pub(in crate::cluster) fn restore_end(&self) -> Hlc {
-        *self.0.restored.end.lock()
+    pub(in crate::cluster) fn restore_end(self) -> Hlc {
+        *self.state.end.lock()
     }
 
     /// Returns the health reason while a restored site blocks writes.
-    pub(in crate::cluster) fn catching_up(&self) -> Option<String> {
-        self.0.restored.reason.lock().as_deref().map(refusal)
+    pub(in crate::cluster) fn catching_up(self) -> Option<String> {
+        self.state.reason.lock().as_deref().map(refusal)
     }
 
     /// Returns the health problems of a restored site that blocks writes.
-    pub(in crate::cluster) fn restore_problems(&self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn restore_problems(self) -> Vec<HealthProblem> {
         let Some(reason) = self.catching_up() else { return Vec::new() };
         let mut problems = vec![causes::RESTORING.problem(ProblemSubject::site(), &[("reason", &reason)])];
-        problems.extend(self.0.restored.dead_ends.lock().clone());
+        problems.extend(self.state.dead_ends.lock().clone());
         problems
     }
 
     /// Notes that an operator has sealed a site, which settles any doubt about its seal in a restored backup.
-    pub(in crate::cluster) async fn confirm_seal(&self, site: &ClusterId) -> Result<(), Error> {
+    pub(in crate::cluster) async fn confirm_seal(self, site: &ClusterId) -> Result<(), Error> {
         if self.catching_up().is_some() {
-            self.0.restored.confirmed_seals.lock().insert(site.clone());
+            self.state.confirmed_seals.lock().insert(site.clone());
         }
-        self.unchecked_seals().remove(self, site).await
+        self.unchecked_seals().remove(self.cluster, site).await
     }
 
-    pub(in crate::cluster) fn unchecked_seals(&self) -> &UncheckedSeals {
-        &self.0.restored.unchecked_seals
+    pub(in crate::cluster) fn unchecked_seals(self) -> &'a UncheckedSeals {
+        &self.state.unchecked_seals
     }
 
-    pub(super) fn confirmed_seals(&self) -> BTreeSet<ClusterId> {
-        self.0.restored.confirmed_seals.lock().clone()
+    pub(super) fn confirmed_seals(self) -> BTreeSet<ClusterId> {
+        self.state.confirmed_seals.lock().clone()
     }
 
     /// Starts a task that unblocks writes once the missing ones have been recovered from peers.
-    pub(in crate::cluster) fn catch_up(&self) {
-        if self.0.restored.reason.lock().is_none() {
+    pub(in crate::cluster) fn catch_up(self) {
+        if self.state.reason.lock().is_none() {
             return;
         }
         tracing::info!(
             "this site was restored from a backup and accepts no writes until it has heard from its peers"
         );
-        let (inner, mut rounds) = (std::sync::Arc::downgrade(&self.0), self.0.tasks.background_loop(LOOK));
-        let mut seals = OldSeals::of(self);
-        self.0.tasks.spawn("catch up after a restore", async move {
+        let (inner, mut rounds) =
+            (std::sync::Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(LOOK));
+        let mut seals = OldSeals::of(self.cluster);
+        self.cluster.0.tasks.spawn("catch up after a restore", async move {
             let (mut seeded, mut retries) = (SeededTrees::default(), SeedRetries::default());
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                match cluster.look_who_is_missing(&mut seeded, &mut retries, &mut seals).await {
+                match cluster.restoration().look_who_is_missing(&mut seeded, &mut retries, &mut seals).await {
                     Ok(true) => return,
                     Ok(false) => rounds.succeeded(),
                     Err(error) => {
@@ -204,32 +221,31 @@ impl Cluster {
     }
 
     /// Stores that the site has caught up, unless a tree is damaged. That tree catches up at the start after its repair.
-    pub(in crate::cluster) async fn clear_restore_mark(&self) -> Result<(), Error> {
-        if self.0.damaged_trees().is_empty() {
-            self.0.meta.store().commit(vec![MetaChange::delete(keys::RESTORED.key())]).await?;
+    pub(in crate::cluster) async fn clear_restore_mark(self) -> Result<(), Error> {
+        if self.cluster.0.damaged_trees().is_empty() {
+            self.meta.store().commit(vec![MetaChange::delete(keys::RESTORED.key())]).await?;
         }
         Ok(())
     }
 
     /// Requests missing writes from peers. Returns `true` once nothing is missing.
     async fn look_who_is_missing(
-        &self,
+        self,
         seeded: &mut SeededTrees,
         retries: &mut SeedRetries,
         seals: &mut OldSeals,
     ) -> Result<bool, Error> {
         // The seals are read first. A site that is resumed in between is then awaited twice, instead of not at all.
-        let (mut waits, mut dead_ends) = (seals.waits(self), Vec::new());
-        for tree in self.trees() {
+        let (mut waits, mut dead_ends) = (seals.waits(self.cluster), Vec::new());
+        for tree in self.cluster.trees() {
             let name = tree.identity().tree.clone();
-            let missing = self.0.links.missing_of(&name);
+            let missing = self.links.missing_of(&name);
             let writes = tree.tails().covered();
             // Peers take turns, because the writes that are dead letters on one of them may be applied on another.
-            let givers =
-                missing.ahead.iter().filter(|peer| self.0.links.seed_obstacle(&name, peer).is_none());
+            let givers = missing.ahead.iter().filter(|peer| self.links.seed_obstacle(&name, peer).is_none());
             let giver = givers.min_by_key(|peer| retries.asked_in_vain(&name, peer, writes));
             let promising = giver.filter(|peer| retries.asked_in_vain(&name, peer, writes).is_none());
-            let dead_end = self.0.links.explain_dead_end(&name, &missing);
+            let dead_end = self.links.explain_dead_end(&name, &missing);
             if let Some(wish) = tree.seed_wish() {
                 let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
                 waits.push(format!("tree {name} is waiting for a snapshot from {from}"));
@@ -238,12 +254,12 @@ impl Cluster {
                 seeded.insert(name, None);
             } else if let Some(greeted) = seeded
                 .get_mut(&name)
-                .filter(|at| at.is_none_or(|at| at.elapsed() < self.0.links.timeout_for_all(ANSWER)))
+                .filter(|at| at.is_none_or(|at| at.elapsed() < self.links.timeout_for_all(ANSWER)))
             {
                 // The peers' earlier responses predate the snapshot, so ask again.
                 if greeted.is_none() {
                     *greeted = Some(Instant::now());
-                    self.0.links.greet_again(&name);
+                    self.links.greet_again(&name);
                 }
                 waits.push(format!("tree {name} is checking with its peers again"));
             } else if let Some(ahead) =
@@ -253,12 +269,12 @@ impl Cluster {
                     "a peer has writes from this site that are newer than the backup; requesting them");
                 tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
                 retries.note_request(&name, ahead, writes);
-                self.0.links.restart_links(&name);
+                self.links.restart_links(&name);
                 waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
             } else {
                 waits.extend(missing.describe(
                     &name,
-                    self.id(),
+                    self.cluster.id(),
                     giver,
                     dead_end.as_ref().map(ToString::to_string),
                 ));
@@ -270,14 +286,14 @@ impl Cluster {
             waits.push("checking whether the seals in the backup still apply".to_owned());
         }
         if !waits.is_empty() {
-            *self.0.restored.reason.lock() = Some(waits.join("; "));
-            *self.0.restored.dead_ends.lock() = dead_ends;
-            self.trees().iter().for_each(|tree| self.hold_writes(tree));
+            *self.state.reason.lock() = Some(waits.join("; "));
+            *self.state.dead_ends.lock() = dead_ends;
+            self.cluster.trees().iter().for_each(|tree| self.hold_writes(tree));
             if checks_seals {
-                let stop = self.stop_token();
+                let stop = self.cluster.stop_token();
                 tokio::select! { biased;
                     () = stop.cancelled() => {}
-                    () = seals.check(self) => {}
+                    () = seals.check(self.cluster) => {}
                 }
             }
             return Ok(false);
@@ -285,16 +301,16 @@ impl Cluster {
         self.end_catching_up(seals).await.map(|()| true)
     }
 
-    async fn end_catching_up(&self, seals: &OldSeals) -> Result<(), Error> {
-        seals.store_unasked(self).await?;
-        let trees = self.trees();
+    async fn end_catching_up(self, seals: &OldSeals) -> Result<(), Error> {
+        seals.store_unasked(self.cluster).await?;
+        let trees = self.cluster.trees();
         for tree in &trees {
-            tree.settle_own_parts(&trees).await?;
+            tree.partners().settle_own_parts(&trees).await?;
         }
         self.record_restore_end().await?;
         self.clear_restore_mark().await?;
-        *self.0.restored.reason.lock() = None;
-        self.trees().iter().for_each(|tree| self.hold_writes(tree));
+        *self.state.reason.lock() = None;
+        self.cluster.trees().iter().for_each(|tree| self.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
         Ok(())
     }

@@ -59,7 +59,7 @@ impl OldSeals {
 
     /// Describes the doubtful seals that an operator has neither lifted nor repeated.
     pub(super) fn waits(&mut self, cluster: &Cluster) -> Vec<String> {
-        let (excluded, confirmed) = (excluded_sites(cluster), cluster.confirmed_seals());
+        let (excluded, confirmed) = (excluded_sites(cluster), cluster.restoration().confirmed_seals());
         self.sites.retain(|site| excluded.contains(site) && !confirmed.contains(site));
         self.doubts.retain(|site, _| self.sites.contains(site));
         let describe = |(site, doubt): (&ClusterId, &String)| {
@@ -106,9 +106,9 @@ impl OldSeals {
 
     /// Stores the sites that could not be asked. Call this before the restore ends, so that a crash cannot lose them.
     pub(super) async fn store_unasked(&self, cluster: &Cluster) -> Result<(), Error> {
-        let unchecked = cluster.unchecked_seals();
+        let unchecked = cluster.restoration().unchecked_seals();
         let _turn = unchecked.turn.lock().await;
-        let (excluded, confirmed) = (excluded_sites(cluster), cluster.confirmed_seals());
+        let (excluded, confirmed) = (excluded_sites(cluster), cluster.restoration().confirmed_seals());
         for site in &self.unasked {
             if excluded.contains(site) && !confirmed.contains(site) {
                 cluster
@@ -160,7 +160,7 @@ pub(in crate::cluster) struct SealNotices;
 
 impl FindingSource for SealNotices {
     fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        let sites = cluster.unchecked_seals().sites.lock().clone();
+        let sites = cluster.restoration().unchecked_seals().sites.lock().clone();
         // An older release resumes a site without removing its entry.
         let excluded = sites.iter().filter(|site| excluded_sites(cluster).contains(*site));
         excluded.map(|site| losses::UNCHECKED_SEAL.problem(ProblemSubject::site().peer(site), &[])).collect()
@@ -169,7 +169,7 @@ impl FindingSource for SealNotices {
     fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
             let site = ClusterId::new(problem.subject.peer.as_deref().unwrap_or_default())?;
-            cluster.unchecked_seals().remove(cluster, &site).await.map(|()| true)
+            cluster.restoration().unchecked_seals().remove(cluster, &site).await.map(|()| true)
         })
     }
 }
@@ -195,7 +195,8 @@ async fn ask(cluster: &Cluster, site: &ClusterId, records: &SmallMap<TreeName, u
     let mut answer = SealAnswer::Unknown;
     for tree in cluster.trees() {
         let name = &tree.identity().tree;
-        let (Some(probe), Some(in_backup)) = (cluster.probe_of(site, &tree), records.get(name)) else {
+        let (Some(probe), Some(in_backup)) = (cluster.retirement().probe_of(site, &tree), records.get(name))
+        else {
             continue;
         };
         let Some(reply) = probe.greet().await else { return SealAnswer::Unknown };

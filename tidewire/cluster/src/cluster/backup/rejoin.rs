@@ -20,7 +20,7 @@ use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
 
-use crate::cluster::handle::Cluster;
+use super::catch_up::Restoration;
 use crate::cluster::trees::registry::{StoredTree, store};
 use crate::config::{Peer, TreeConfig};
 
@@ -48,15 +48,15 @@ impl Rejoin {
     }
 }
 
-impl Cluster {
+impl Restoration<'_> {
     /// Prepares the trees that have no files, or whose empty log the peers refuse, if an operator has confirmed that.
     /// Must run before the trees open. An interrupted call can be repeated.
-    pub(in crate::cluster) async fn rejoin(&self) -> Result<(), Error> {
-        if !self.0.rejoin.is_confirmed {
+    pub(in crate::cluster) async fn rejoin(self) -> Result<(), Error> {
+        if !self.cluster.0.rejoin.is_confirmed {
             return Ok(());
         }
-        let (config, stored) = (self.0.config(), self.0.stored_trees());
-        let mut peers = self.0.links.stored_peers().await?;
+        let (config, stored) = (self.cluster.0.config(), self.cluster.0.stored_trees());
+        let mut peers = self.links.stored_peers().await?;
         peers.retain(|peer| config.peers.iter().all(|listed| listed.id != peer.id));
         peers.extend(config.peers.iter().cloned());
         if peers.is_empty() {
@@ -67,7 +67,7 @@ impl Cluster {
         for settings in &config.trees {
             let name = TreeName::new(&settings.name)?;
             let has_files = stored.contains(&settings.name);
-            let refused = self.0.links.recreated_log(&name).filter(|_| has_files);
+            let refused = self.links.recreated_log(&name).filter(|_| has_files);
             if has_files && refused.is_none() {
                 continue;
             }
@@ -81,7 +81,7 @@ impl Cluster {
             tracing::info!("no tree needs to rejoin");
             return Ok(());
         }
-        self.0.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), "1")]).await?;
+        self.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), "1")]).await?;
         self.look_if_restored().await?;
         for (settings, incarnation) in lost {
             self.clear_closed_tree(settings).await?;
@@ -89,14 +89,15 @@ impl Cluster {
                 tree = settings.name, %incarnation,
                 "rejoining; writes that no peer has received are lost"
             );
-            self.0.rejoin.incarnations.lock().insert(settings.name.clone(), incarnation);
+            self.cluster.0.rejoin.incarnations.lock().insert(settings.name.clone(), incarnation);
         }
         Ok(())
     }
 
     /// Returns the generator from which a tree takes the incarnation of a new log.
-    pub(in crate::cluster) fn incarnation_source(&self, tree: &str) -> Random {
-        let (random, known) = (self.0.random.fork(), self.0.rejoin.incarnations.lock().remove(tree));
+    pub(in crate::cluster) fn incarnation_source(self, tree: &str) -> Random {
+        let (random, known) =
+            (self.cluster.0.random.fork(), self.cluster.0.rejoin.incarnations.lock().remove(tree));
         match known {
             Some(incarnation) => random.with_id(incarnation.get()),
             None => random,
@@ -104,21 +105,21 @@ impl Cluster {
     }
 
     /// Removes what is left of a tree, including positions in its log. It keeps the settings that a command has stored.
-    async fn clear_closed_tree(&self, settings: &TreeConfig) -> Result<(), Error> {
-        let (meta, name) = (self.0.meta.store(), &settings.name);
-        let kept = self.0.tree_roll.lock().kept.contains(name).then(|| settings.clone());
+    async fn clear_closed_tree(self, settings: &TreeConfig) -> Result<(), Error> {
+        let (meta, name) = (self.meta.store(), &settings.name);
+        let kept = self.cluster.0.tree_roll.lock().kept.contains(name).then(|| settings.clone());
         store(&meta, name, &StoredTree { deleting: true, kept }).await?;
-        self.remove_remains(name).await
+        self.cluster.catalog().remove_remains(name).await
     }
 
     /// Fails if a tree has accepted writes since its log was recreated. No other site has those.
-    async fn check_no_own_writes(&self, settings: &TreeConfig) -> Result<(), Error> {
-        let (name, tree) = (&settings.name, self.open_tree(settings).await?);
-        tree.drain(self.0.limits.drain_budget()).await;
+    async fn check_no_own_writes(self, settings: &TreeConfig) -> Result<(), Error> {
+        let (name, tree) = (&settings.name, self.cluster.catalog().open_tree(settings).await?);
+        tree.drain(self.cluster.0.limits.drain_budget()).await;
         let count = tree.tails().covered();
-        self.0.trees.remove(name);
-        self.close_files(&tree).await?;
-        self.0.metrics.remove_tree(name);
+        self.cluster.0.trees.remove(name);
+        self.cluster.catalog().close_files(&tree).await?;
+        self.cluster.0.metrics.remove_tree(name);
         if count == 0 {
             return Ok(());
         }
@@ -131,7 +132,7 @@ impl Cluster {
 
     /// Asks until a peer names an incarnation other than `refused`. Returns `None` if all peers say that they know none.
     async fn ask_for_incarnation(
-        &self,
+        self,
         settings: &TreeConfig,
         peers: &[Peer],
         refused: Option<Incarnation>,
@@ -146,7 +147,7 @@ impl Cluster {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         let (interruption, retries) =
-            (self.0.tree_metrics.replay_monitor().interruption(), RetryLog::default());
+            (self.cluster.0.tree_metrics.replay_monitor().interruption(), RetryLog::default());
         loop {
             let linked = peers.iter().filter(|peer| peer.mailbox.is_none());
             let calls: Vec<_> = linked.map(|peer| self.ask_peer(settings, peer)).collect();
@@ -185,10 +186,10 @@ impl Cluster {
     }
 
     /// Returns the incarnation that a peer knows, or why it does not say.
-    async fn ask_peer(&self, settings: &TreeConfig, peer: &Peer) -> Result<Option<Incarnation>, NoAnswer> {
+    async fn ask_peer(self, settings: &TreeConfig, peer: &Peer) -> Result<Option<Incarnation>, NoAnswer> {
         let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
         let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };
-        let Some(probe) = self.probe_with(peer, hello) else { return Ok(None) };
+        let Some(probe) = self.cluster.retirement().probe_with(peer, hello) else { return Ok(None) };
         let Some(refusal) = probe.ask_incarnation().await else {
             return Err(NoAnswer { reason: format!("{} does not answer", peer.id), is_permanent: false });
         };

@@ -51,16 +51,17 @@ impl LastBatches {
         let newest = self.newest_writes.get(&tag).copied().unwrap_or(Hlc::MAX);
         // A tree stores its partners before it gets a part. One that was created again since the batch has none.
         let is_missing = |(partner, hlc): &(TreeTag, Hlc)| {
-            (newest < *hlc || tree.is_between_runs(*hlc)) && tree.partners().contains(partner)
+            (newest < *hlc || tree.history().is_between_runs(*hlc))
+                && tree.partners().trees().contains(partner)
         };
         self.expected.remove(&tag).unwrap_or_default().iter().any(is_missing)
     }
 }
 
 async fn note_split_batch(tree: &Tree) {
-    tree.note_lone_part(tree.identity().origin(), tree.identity().tree.tag(), Hlc::MAX);
+    tree.partners().note_lone_part(tree.identity().origin(), tree.identity().tree.tag(), Hlc::MAX);
     // A full disk must not prevent the start. The note is reported in any case, and is stored later.
-    let _stored = tree.store_lone_parts().await;
+    let _stored = tree.partners().store_lone_parts().await;
 }
 
 impl Cluster {
@@ -74,7 +75,9 @@ impl Cluster {
             && !ends.is_shortened(name)
         {
             let stored = ends.stored.lock().await.get(name).copied().flatten();
-            match Box::pin(tree.last_own_batches(stored.map_or(Lsn::new(0), |stored| stored.lsn))).await {
+            match Box::pin(tree.partners().last_own_batches(stored.map_or(Lsn::new(0), |stored| stored.lsn)))
+                .await
+            {
                 Ok(batches) => {
                     for (partner, hlc) in batches {
                         ends.last_batches.lock().expected.entry(partner).or_default().push((name.tag(), hlc));

@@ -32,7 +32,7 @@ impl Cluster {
     pub(in crate::cluster) async fn complete_last_batches(&self) -> Result<(), Error> {
         let mut opened = Vec::new();
         for name in self.0.coordinator.trees_to_recover() {
-            let tree = self.open_unconfigured_tree(name.as_str()).await;
+            let tree = self.catalog().open_unconfigured_tree(name.as_str()).await;
             if self.0.is_damaged(name.as_str()) {
                 continue;
             }
@@ -53,7 +53,7 @@ impl Cluster {
             let name = tree.identity().tree.as_str();
             tree.drain(self.0.limits.drain_budget()).await;
             self.0.trees.remove(name);
-            self.close_files(&tree).await?;
+            self.catalog().close_files(&tree).await?;
             self.0.metrics.remove_tree(name);
         }
         Ok(())

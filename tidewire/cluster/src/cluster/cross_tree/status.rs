@@ -53,10 +53,11 @@ impl FindingSource for SplitBatches {
         Box::pin(async move {
             let seen = cluster.lone_parts().into_iter().find(|part| part.problem().id == problem.id);
             let Some(LonePart { tree, origin, partner, up_to, .. }) = seen else { return Ok(false) };
-            tree.forget_lone_part(origin, partner.tag(), up_to);
-            tree.store_lone_parts()
+            tree.partners().forget_lone_part(origin, partner.tag(), up_to);
+            tree.partners()
+                .store_lone_parts()
                 .await
-                .inspect_err(|_| tree.note_lone_part(origin, partner.tag(), up_to))?;
+                .inspect_err(|_| tree.partners().note_lone_part(origin, partner.tag(), up_to))?;
             Ok(true)
         })
     }
@@ -102,10 +103,12 @@ impl Cluster {
     pub(in crate::cluster) fn trees_behind_seeds(&self, origin: OriginTag) -> SmallMap<TreeName, Hlc> {
         let (trees, mut behind) = (self.trees(), SmallMap::<TreeName, Hlc>::new());
         for seeded in &trees {
-            let Some(needed) = seeded.seeded_ahead().map(|ahead| ahead.get(origin)) else { continue };
-            let mut sharing = seeded.partners();
+            let Some(needed) = seeded.partners().seeded_ahead().map(|ahead| ahead.get(origin)) else {
+                continue;
+            };
+            let mut sharing = seeded.partners().trees();
             sharing.insert(seeded.identity().tree.tag());
-            for tree in trees.iter().filter(|tree| tree.applied_up_to(origin) < needed) {
+            for tree in trees.iter().filter(|tree| tree.partners().applied_up_to(origin) < needed) {
                 let name = &tree.identity().tree;
                 if sharing.contains(&name.tag()) {
                     let highest = behind.entry(name.clone()).or_default();
@@ -120,7 +123,7 @@ impl Cluster {
     pub(in crate::cluster) fn incomplete_batches(&self) -> Vec<HealthProblem> {
         let describe = |tree: &Tree| {
             // A seed that is being imported has its own problem.
-            let ahead = tree.seeded_ahead().filter(|_| tree.seed_wish().is_none())?;
+            let ahead = tree.partners().seeded_ahead().filter(|_| tree.seed_wish().is_none())?;
             let origins: Vec<String> = ahead.iter().map(|(origin, _)| tree.origin_name(origin)).collect();
             let (name, origins) = (&tree.identity().tree, origins.join(", "));
             Some(losses::AWAITING_BATCHES.problem(ProblemSubject::of_tree(name), &[("origins", &origins)]))
@@ -132,7 +135,7 @@ impl Cluster {
     pub(in crate::cluster) fn lone_parts(&self) -> Vec<LonePart> {
         let (trees, mut parts) = (self.trees(), Vec::new());
         for tree in &trees {
-            for (origin, tag, up_to) in tree.lone_parts() {
+            for (origin, tag, up_to) in tree.partners().lone_parts() {
                 // The end of a restore settles these.
                 if origin == tree.identity().origin() && up_to != Hlc::MAX {
                     continue;
@@ -143,7 +146,7 @@ impl Cluster {
                 let name = &partner.identity().tree;
                 let applier =
                     self.0.links.state.lock().trees.get(name).map(|enrolled| enrolled.applier.clone());
-                let is_missing = partner.applied_up_to(origin) < up_to;
+                let is_missing = partner.partners().applied_up_to(origin) < up_to;
                 // No write completes a batch that was cut on its own site.
                 if is_missing
                     && up_to != Hlc::MAX
@@ -160,10 +163,10 @@ impl Cluster {
     /// Forgets the lone parts whose rest had arrived when a clean shutdown began, and is durable by now.
     pub(in crate::cluster) async fn forget_lone_parts(&self, parts: Vec<LonePart>) {
         for part in parts.iter().filter(|part| !part.is_missing) {
-            part.tree.forget_lone_part(part.origin, part.partner.tag(), part.up_to);
+            part.tree.partners().forget_lone_part(part.origin, part.partner.tag(), part.up_to);
         }
         let trees = self.trees();
-        let storing = futures::future::join_all(trees.iter().map(Tree::store_lone_parts));
+        let storing = futures::future::join_all(trees.iter().map(|tree| tree.partners().store_lone_parts()));
         // If this fails, the next shutdown forgets them.
         let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), storing).await;
     }
@@ -189,7 +192,8 @@ impl Cluster {
 pub(in crate::cluster) fn long_partial_seed(tree: &Tree, waited: Duration) -> Option<HealthProblem> {
     let origins: Vec<String> =
         tree.partially_seeded()?.iter().map(|(origin, _)| tree.origin_name(origin)).collect();
-    let partners: Vec<String> = tree.partners().into_iter().map(|partner| tree.tree_name(partner)).collect();
+    let partners: Vec<String> =
+        tree.partners().trees().into_iter().map(|partner| tree.tree_name(partner)).collect();
     let name = &tree.identity().tree;
     let facts: Facts<'_> = &[
         ("seconds", &waited.as_secs()),

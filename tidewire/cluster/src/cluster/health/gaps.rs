@@ -9,7 +9,8 @@ impl Cluster {
     /// Every page of a scan asks, so this looks only at the one tree.
     pub(in crate::cluster) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
         let (name, links) = (&tree.identity().tree, &self.0.links);
-        let (is_restoring, first_catch_up) = (self.catching_up().is_some(), self.first_catch_up_gap(tree));
+        let (is_restoring, first_catch_up) =
+            (self.restoration().catching_up().is_some(), self.first_catch_up_gap(tree));
         let gaps = [
             ("restoring", is_restoring),
             ("log_went_back", !is_restoring && links.has_lost_writes(name)),

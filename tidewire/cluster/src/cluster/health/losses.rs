@@ -54,17 +54,21 @@ pub(super) struct DroppedLetters;
 
 impl FindingSource for DroppedLetters {
     fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        cluster.trees().iter().filter_map(|tree| describe_drops(tree, &tree.unaccepted_drops())).collect()
+        cluster
+            .trees()
+            .iter()
+            .filter_map(|tree| describe_drops(tree, &tree.letters().unaccepted_drops()))
+            .collect()
     }
 
     fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
             let Some(tree) = tree_of(cluster, problem) else { return Ok(false) };
-            let drops = tree.unaccepted_drops();
+            let drops = tree.letters().unaccepted_drops();
             if describe_drops(&tree, &drops).is_none_or(|current| current.id != problem.id) {
                 return Ok(false);
             }
-            tree.accept_drops(&drops).await.map(|()| true)
+            tree.letters().accept_drops(&drops).await.map(|()| true)
         })
     }
 }

@@ -72,8 +72,8 @@ impl Cluster {
             clock_ms: Some(self.0.links.wall.now_millis()),
             joined_peers: self.0.links.joined_peers(),
             homes: self.0.homes.statuses(self),
-            awaited_upgrades: self.awaited_upgrades(),
-            evicting_sites: self.evicting_sites(),
+            awaited_upgrades: self.catalog().awaited_upgrades(),
+            evicting_sites: self.eviction().evicting_sites(),
             sink_streams: self.sink_streams(),
             values: self.value_statuses(),
             memory: crate::memory::status(&self.0.limits.memory),
@@ -106,7 +106,7 @@ impl Cluster {
     /// reason is replaced.
     fn links(&self) -> Vec<PeerStatus> {
         let mut links = self.0.links.status();
-        if self.catching_up().is_some() {
+        if self.restoration().catching_up().is_some() {
             for link in &mut links {
                 if self.0.links.log_went_back(link) {
                     link.reason = Some(format!(
@@ -171,15 +171,15 @@ impl Cluster {
         let find_all = || {
             let of_node = self.0.tenure.iter().flat_map(Tenure::problems).collect();
             let mut problems = self.serving_problems(links, of_node);
-            problems.extend(self.alarms());
+            problems.extend(self.retention().alarms());
             problems.extend(self.certificate_troubles());
-            problems.extend(self.damage_problems());
-            problems.extend(self.unreadable_trees());
+            problems.extend(self.damage().damage_problems());
+            problems.extend(self.catalog().unreadable_trees());
             problems.extend(self.trees().iter().filter_map(losses::panicked_observer));
             problems.extend(self.value_problems());
             problems.extend(acceptance::findings(self));
             problems.extend(unchecked_sites::unchecked_sites(&self.trees()));
-            problems.extend(self.unapplied_interests());
+            problems.extend(self.interests().unapplied_interests());
             problems.extend(self.0.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
             problems.extend(self.0.homes.problems(self));
@@ -187,8 +187,9 @@ impl Cluster {
             problems.extend(links.iter().filter_map(refused_link));
             problems.extend(self.0.links.refused_origins());
             // The bundles of a damaged tree are read once it is repaired.
-            problems
-                .extend(self.0.links.stranded_mail().into_iter().filter(|mail| !self.is_about_damage(mail)));
+            problems.extend(
+                self.0.links.stranded_mail().into_iter().filter(|mail| !self.damage().is_about_damage(mail)),
+            );
             problems.extend(self.0.links.doubtful());
             problems.extend(self.0.links.unstored_site_names());
             problems.extend(self.stalls(links, sinks));
@@ -198,7 +199,7 @@ impl Cluster {
             problems.extend(sources.iter().filter_map(paused_divergence));
             problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
-            problems.extend(self.comparison_problems());
+            problems.extend(self.repairs().comparison_problems());
             let redis = self.0.redis.lock().clone();
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));
             // These come from the background loops of the site and of all its trees.
@@ -220,12 +221,12 @@ impl Cluster {
         problems.extend(culprit(self.id().as_str(), links));
         problems.extend(node_warnings);
         problems.extend(self.0.links.transports.listen_problems());
-        problems.extend(self.restore_problems());
+        problems.extend(self.restoration().restore_problems());
         problems.extend(self.refused_log_problems());
-        problems.extend(self.seeding());
+        problems.extend(self.repairs().seeding());
         problems.extend(self.incomplete_batches());
         problems.extend(self.first_catch_up_problems());
-        problems.extend(self.dropping());
+        problems.extend(self.interests().dropping());
         levels::degrade_stuck_work(self, links, &mut problems);
         problems
     }
@@ -250,7 +251,7 @@ impl Cluster {
         problems.extend(self.trees().iter().filter_map(failing_log));
         problems.extend(self.stuck_batch());
         problems.extend(memory.refuses(0).map(|error| self.full_memory_problem(&error)));
-        problems.extend(self.own_retirement());
+        problems.extend(self.retirement().own_retirement());
         problems.extend(panicked_tasks(&self.0.tasks, &ProblemSubject::site()));
         problems
     }
@@ -278,9 +279,9 @@ impl Cluster {
                 physical_bytes: size.log.physical_bytes,
                 saturation: tree.saturation(),
                 provider: self.0.logs.provider_of(tree.identity().tree.as_str()),
-                pinned_by: self.pinned_by(tree),
-                falls_off: self.fall_offs(tree),
-                collector_off: self.is_collector_off(tree),
+                pinned_by: self.retention().pinned_by(tree),
+                falls_off: self.retention().fall_offs(tree),
+                collector_off: self.retention().is_collector_off(tree),
             },
             dead: dead_status(tree, size.graves),
             snapshot: tree.last_snapshot().map(|last| SnapshotStatus {
@@ -295,7 +296,7 @@ impl Cluster {
             stuck_batch: self.stuck_batch_of(tree),
             open_sagas: tree.open_saga_count(),
             sagas: SagaStatus::of_tree(tree),
-            readers: self.reader_statuses(tree),
+            readers: self.retention().reader_statuses(tree),
             consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),
             dead_letters_reason: self.tree_letters_problem(tree).map(|problem| problem.to_string()),

@@ -64,7 +64,7 @@ impl Cluster {
                 cluster.0.links.retry_created_trees(&links);
                 cluster.report_links(&links);
                 cluster.0.links.report_mailbox_delays();
-                cluster.release_unneeded_seeds(&links);
+                cluster.repairs().release_unneeded_seeds(&links);
                 cluster.note_peers_without_trees();
                 // This samples the positions, and notes when each problem begins and ends.
                 cluster.problems();
@@ -150,7 +150,7 @@ impl Cluster {
             self.trees().into_iter().filter(|tree| tree.partially_seeded().is_some()).collect();
         let ahead_positions =
             ahead.iter().map(|tree| (Delivery::PartialSeed(tree.identity().tree.to_string()), 0));
-        let gaps = self.sealed_gaps();
+        let gaps = self.retirement().sealed_gaps();
         let mut positions: Vec<_> =
             link_positions.chain(sink_positions).chain(held_positions).chain(ahead_positions).collect();
         positions.extend(
@@ -208,7 +208,7 @@ impl Cluster {
     /// Describes the trim of finished items that has waited longest, if it has waited too long.
     fn stalled_trim(&self, tree: &Tree) -> Option<HealthProblem> {
         let (name, OldestTrim { path, since_ms, awaited }) =
-            (&tree.identity().tree, tree.oldest_waiting_trim()?);
+            (&tree.identity().tree, tree.stream_admin().oldest_waiting_trim()?);
         let waited = Duration::from_millis(self.0.clock.wall_millis().saturating_sub(since_ms));
         // A confirmation can take a mailbox there and back, even if the awaited site is behind that peer.
         let slowest = self.0.links.longest_mailbox_delay(tree);
@@ -232,8 +232,11 @@ impl Cluster {
         for tree in self.trees() {
             let consumers = self.0.links.consumers_of(tree.identity().tree.as_str());
             if consumers.is_some_and(|consumers| consumers.bounds.age().is_none()) {
-                let kept =
-                    tree.unstable_writes().into_iter().filter(|writes| writes.from < tree.bounds().next);
+                let kept = tree
+                    .stability()
+                    .unstable_writes()
+                    .into_iter()
+                    .filter(|writes| writes.from < tree.bounds().next);
                 held.extend(kept.map(|writes| (tree.clone(), writes)));
             }
         }
@@ -367,7 +370,7 @@ fn held_log(tree: &Tree, writes: &UnstableWrites, waited: Duration) -> HealthPro
 
 /// Describes the streams that an interrupted `load` has left without some of their items.
 fn stalled_load(tree: &Tree) -> Option<HealthProblem> {
-    let (name, paths) = (&tree.identity().tree, tree.half_loaded_streams(STALLED_AFTER));
+    let (name, paths) = (&tree.identity().tree, tree.stream_admin().half_loaded_streams(STALLED_AFTER));
     let (path, others) = paths.split_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
     let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("others", &others)];
@@ -376,14 +379,15 @@ fn stalled_load(tree: &Tree) -> Option<HealthProblem> {
 
 /// Describes a stream whose rule cannot be applied. The streams after it are not trimmed either.
 fn failing_stream_rule(tree: &Tree) -> Option<HealthProblem> {
-    let (name, (path, error)) = (&tree.identity().tree, tree.failing_stream_rule(STALLED_AFTER)?);
+    let (name, (path, error)) =
+        (&tree.identity().tree, tree.stream_admin().failing_stream_rule(STALLED_AFTER)?);
     let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("error", &error)];
     Some(causes::streams::RULE_FAILING.problem(ProblemSubject::of_tree(name).stream(path), facts))
 }
 
 /// Describes the key streams whose readers cannot get past a missing key.
 fn key_stream_gap(tree: &Tree) -> Option<HealthProblem> {
-    let (name, gaps) = (&tree.identity().tree, tree.key_stream_gaps(STALLED_AFTER));
+    let (name, gaps) = (&tree.identity().tree, tree.stream_admin().key_stream_gaps(STALLED_AFTER));
     let (tidewire_core::tree::KeyGap { path, key }, others) = gaps.split_first()?;
     let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
     let facts: Facts<'_> =
@@ -416,7 +420,7 @@ fn failing_consumers(tree: &Tree) -> Vec<HealthProblem> {
         let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("error", &error)];
         causes::streams::CONSUMER_FAILING.problem(subject, facts).lasting(waited)
     };
-    tree.failing_consumers(STALLED_AFTER).into_iter().map(describe).collect()
+    tree.consumer_admin().failing_consumers(STALLED_AFTER).into_iter().map(describe).collect()
 }
 
 fn stalled_consumers(tree: &Tree) -> Vec<HealthProblem> {
@@ -430,5 +434,5 @@ fn stalled_consumers(tree: &Tree) -> Vec<HealthProblem> {
         let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("reason", &reason)];
         causes::streams::CONSUMER_STALLED.problem(subject, facts).lasting(waited)
     };
-    tree.stalled_consumers(CONSUMER_STALLED_AFTER).into_iter().map(describe).collect()
+    tree.consumer_admin().stalled_consumers(CONSUMER_STALLED_AFTER).into_iter().map(describe).collect()
 }

@@ -113,7 +113,8 @@ impl HomeKeeper {
     /// Checks that the successor will not have to wait long: all sites answer, and it has the writes made so far.
     async fn probe(&self, cluster: &Cluster, to: &ClusterId) -> Result<(), Error> {
         let survey = self.survey(cluster);
-        let (wait, written) = (survey.begin_wait(&survey.other_sites()), self.tree.last_local_version());
+        let (wait, written) =
+            (survey.begin_wait(&survey.other_sites()), self.tree.stability().last_local_version());
         self.state.lock().probe = Some(wait.inquiry);
         self.publish(cluster)?;
         let by_mail = self.working_mailbox_peers(cluster);
@@ -121,7 +122,7 @@ impl HomeKeeper {
             let needs = wait.needs(self.stored().record.as_ref(), &survey.applied(), &survey.other_sites());
             // The answer of a mailbox peer can take hours.
             let silent = needs.silent.iter().find(|site| !by_mail.contains(site)).map(no_answer);
-            let is_behind = !by_mail.contains(to) && !self.tree.sites_with(written).contains(to);
+            let is_behind = !by_mail.contains(to) && !self.tree.stability().sites_with(written).contains(to);
             silent.or_else(|| {
                 is_behind.then(|| format!("{to} is behind this site; try again when it has caught up"))
             })

@@ -114,6 +114,7 @@ impl Cluster {
     pub async fn move_consumers(&self, tree: &str, prefix: &str, to: &str) -> Result<Vec<String>, Error> {
         let (tree, to, own) = (self.tree_of_consumers(tree)?, ClusterId::new(to)?, self.id().as_str());
         let names = tree
+            .consumer_admin()
             .select_consumers(|home, source| home == own && own != to.as_str() && source.is_within(prefix))?;
         if !names.is_empty() {
             self.give_consumers(&tree, &names, &to).await?;
@@ -128,8 +129,9 @@ impl Cluster {
     /// Fails like [`take_consumer_over`](Self::take_consumer_over). Call it again to take over the remaining consumers.
     pub async fn take_consumers_over(&self, tree: &str, prefix: &str) -> Result<Vec<String>, Error> {
         let tree = self.tree_of_consumers(tree)?;
-        let names =
-            tree.select_consumers(|home, source| source.overlaps(prefix) && self.0.links.is_sealed(home))?;
+        let names = tree
+            .consumer_admin()
+            .select_consumers(|home, source| source.overlaps(prefix) && self.0.links.is_sealed(home))?;
         if !names.is_empty() {
             self.inherit_consumers(&tree, &names).await?;
         }
@@ -138,7 +140,7 @@ impl Cluster {
 
     async fn give_consumers(&self, tree: &Tree, names: &[String], to: &ClusterId) -> Result<(), Error> {
         self.check_can_be_home(tree, to)?;
-        tree.check_consumer_support(to.as_str())?;
+        tree.consumer_admin().check_consumer_support(to.as_str())?;
         for name in names {
             tree.consumer(name.as_str()).move_to(to).await?;
         }
@@ -166,14 +168,18 @@ impl Cluster {
             // Streams can move to an older site. Their consumers then stay here, and keep working.
             let follows =
                 |home: &str, source: &Source| home == self.id().as_str() && source.is_within(prefix);
-            let check =
-                |to| found.check_consumer_support(to).and_then(|()| check_options(&found, to, follows));
+            let check = |to| {
+                found
+                    .consumer_admin()
+                    .check_consumer_support(to)
+                    .and_then(|()| check_options(&found, to, follows))
+            };
             match (to, to.and_then(|to| check(to).err())) {
                 (None, _) => names.extend(self.take_consumers_over(tree, prefix).await?),
                 (Some(to), None) => names.extend(self.move_consumers(tree, prefix, to).await?),
                 (Some(to), Some(obstacle)) => {
                     let own = self.id().as_str();
-                    let left = found.select_consumers(follows)?;
+                    let left = found.consumer_admin().select_consumers(follows)?;
                     if to != own && !left.is_empty() {
                         warning = Some(format!("the consumers of these streams stay on {own}: {obstacle}"));
                     }
@@ -213,7 +219,7 @@ impl Cluster {
             Some(causes::CONSUMER_HOME_SEALED.problem(subject, &[("home", &info.home)]))
         };
         // A consumer that cannot be read has a health reason of its own.
-        tree.active_consumers().into_iter().filter_map(describe).collect()
+        tree.consumer_admin().active_consumers().into_iter().filter_map(describe).collect()
     }
 
     fn tree_of_consumers(&self, name: &str) -> Result<Tree, Error> {
@@ -224,9 +230,10 @@ impl Cluster {
 
 /// Checks that the site `to` supports the options of the consumers that are selected by their home and source.
 fn check_options(tree: &Tree, to: &str, is_selected: impl Fn(&str, &Source) -> bool) -> Result<(), Error> {
-    let names =
-        tree.select_consumers(|home, source| source.retries_forever() && is_selected(home, source))?;
-    names.first().map_or(Ok(()), |name| tree.check_retry_support(to, name))
+    let names = tree
+        .consumer_admin()
+        .select_consumers(|home, source| source.retries_forever() && is_selected(home, source))?;
+    names.first().map_or(Ok(()), |name| tree.consumer_admin().check_retry_support(to, name))
 }
 
 fn home_of(tree: &Tree, name: &str) -> Result<String, Error> {

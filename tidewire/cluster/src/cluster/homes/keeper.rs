@@ -280,11 +280,12 @@ impl HomeKeeper {
             return true;
         }
         // A restored site does not know yet which writes it has made.
-        if cluster.catching_up().is_some() || timeout(SETTLING_TIME, self.tree.settle_writes()).await.is_err()
+        if cluster.restoration().catching_up().is_some()
+            || timeout(SETTLING_TIME, self.tree.stability().settle_writes()).await.is_err()
         {
             return false;
         }
-        let last = self.tree.last_received();
+        let last = self.tree.stability().last_received();
         let last = last.iter().map(|(origin, hlc)| SiteTime { hlc: hlc.get(), origin: origin.get() });
         self.state.lock().answers = (inquiries, last.collect());
         true

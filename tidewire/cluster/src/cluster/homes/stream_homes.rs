@@ -119,7 +119,7 @@ impl Cluster {
         append: bool,
     ) -> Result<RolledBackItems, Error> {
         let tree = self.tree_of_streams(tree)?;
-        let stream = tree.stream(tree.stream_path(path));
+        let stream = tree.stream(tree.stream_admin().stream_path(path));
         let (items, total) = stream.left_out_with_total(SHOWN)?;
         let appended = if append { stream.append_left_out().await? } else { Vec::new() };
         let appended: Vec<String> = appended.iter().map(ToString::to_string).collect();
@@ -138,13 +138,13 @@ impl Cluster {
             let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("home", &home)];
             causes::HOME_SEALED.problem(ProblemSubject::of_tree(name).stream(path), facts)
         };
-        let unforwarded = tree.unforwarded_streams().into_iter();
+        let unforwarded = tree.stream_admin().unforwarded_streams().into_iter();
         unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()
     }
 
     /// Returns a health problem if a reader or consumer on this site has failed to renew the time to live of a stream.
     pub(in crate::cluster) fn unrenewed_stream(&self, tree: &Tree) -> Option<HealthProblem> {
-        let (path, name, site) = (tree.unrenewed_stream()?, &tree.identity().tree, self.id());
+        let (path, name, site) = (tree.stream_admin().unrenewed_stream()?, &tree.identity().tree, self.id());
         let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("site", &site)];
         Some(causes::NOT_RENEWED.problem(ProblemSubject::of_tree(name).stream(path), facts))
     }

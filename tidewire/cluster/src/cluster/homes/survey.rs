@@ -52,7 +52,7 @@ impl HomeSurvey<'_> {
         HomeTerm {
             epoch: stored.record.as_ref().map(|record| record.epoch),
             own_notice: self.cluster.0.retirements.notice_number(self.cluster.id()),
-            restore_end: self.cluster.restore_end().get(),
+            restore_end: self.cluster.restoration().restore_end().get(),
             incarnation: self.tree.identity().incarnation.get(),
         }
     }
@@ -65,9 +65,10 @@ impl HomeSurvey<'_> {
     /// Returns why this site cannot act as a home at all: it is retired, or is catching up after a restore.
     pub(super) fn absence(self) -> Option<String> {
         self.cluster
+            .retirement()
             .own_retirement()
             .map(|problem| problem.to_string())
-            .or_else(|| self.cluster.catching_up())
+            .or_else(|| self.cluster.restoration().catching_up())
     }
 
     /// Returns a reason if this site lacks some of the tree's keys.
@@ -102,7 +103,7 @@ impl HomeSurvey<'_> {
 
     /// Returns how far this site has the writes of each origin.
     pub(super) fn applied(self) -> VersionVector {
-        let mut applied = self.tree.last_received();
+        let mut applied = self.tree.stability().last_received();
         applied.join(&self.tree.frontier());
         applied
     }

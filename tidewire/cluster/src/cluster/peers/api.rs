@@ -75,12 +75,12 @@ impl Cluster {
     /// and `Unavailable` if the change cannot be stored.
     pub async fn resume_peer(&self, id: &str) -> Result<(), Error> {
         let id = ClusterId::new(id)?;
-        if !self.readmit_site(&id).await? {
+        if !self.retirement().readmit_site(&id).await? {
             if self.0.links.note(&id).sealed {
-                self.request_comparisons(&self.trees()).await?;
+                self.repairs().request_comparisons(&self.trees()).await?;
             }
             self.0.links.resume(&id).await?;
-            self.unchecked_seals().remove(self, &id).await?;
+            self.restoration().unchecked_seals().remove(self, &id).await?;
         }
         self.0.links.connect(&self.0.random).await
     }

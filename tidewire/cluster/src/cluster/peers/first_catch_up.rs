@@ -87,7 +87,7 @@ impl Cluster {
     /// Keeps a tree from creating streams and consumers while it may lack those that its peers have.
     pub(in crate::cluster) fn guard_creation(&self, tree: &Tree) {
         let (inner, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
-        tree.set_catch_up_check(move || {
+        tree.stream_admin().set_catch_up_check(move || {
             inner.upgrade().map(Cluster).is_some_and(|cluster| cluster.is_new() && cluster.lacks_data(&name))
         });
     }

@@ -87,7 +87,7 @@ impl LinksState {
     pub(super) fn declare(&self) {
         for (name, enrolled) in self.trees.iter().filter(|_| self.complete) {
             enrolled.tree.declare_members(self.roll.members(name));
-            enrolled.tree.declare_receivers(self.roll.receivers(name));
+            enrolled.tree.stream_admin().declare_receivers(self.roll.receivers(name));
         }
         for (name, enrolled) in &self.trees {
             let policy = reports::policy(&self.roll, name, self.complete);

@@ -289,7 +289,8 @@ impl Cluster {
 
     /// Applies the current answers, and adds the changes to `unstored`. Returns whether any log is refused.
     fn update_refused_logs(&self, unstored: &mut SmallMap<TreeName, MetaChange>) -> bool {
-        let (links, is_restoring, mut is_refused) = (&self.0.links, self.catching_up().is_some(), false);
+        let (links, is_restoring, mut is_refused) =
+            (&self.0.links, self.restoration().catching_up().is_some(), false);
         for enrolled in links.enrolled() {
             let (tree, name) = (&enrolled.tree, &enrolled.tree.identity().tree);
             let before = links.refused_logs.0.lock().get(name).cloned();
@@ -308,7 +309,7 @@ impl Cluster {
                 unstored.insert(name.clone(), MetaChange::delete(key));
                 links.refused_logs.0.lock().remove(name);
             }
-            self.hold_writes(tree);
+            self.restoration().hold_writes(tree);
         }
         is_refused
     }

@@ -40,7 +40,7 @@ impl Links {
     pub(in crate::cluster) fn joined_peers(&self) -> Vec<String> {
         let mut joined = BTreeSet::new();
         for enrolled in self.enrolled() {
-            let support = enrolled.tree.follow_peer_support().peek();
+            let support = enrolled.tree.upgrades().follow_peer_support().peek();
             joined.extend(
                 support.into_iter().filter(|(_, names)| !names.is_empty()).map(|(peer, _)| peer.to_string()),
             );
@@ -51,7 +51,7 @@ impl Links {
     /// Forgets what a removed peer supports, because another version may take its name.
     pub(super) fn forget_support(&self, peer: &ClusterId) {
         for enrolled in self.enrolled() {
-            enrolled.tree.set_peer_support(peer, BTreeSet::new());
+            enrolled.tree.upgrades().set_peer_support(peer, BTreeSet::new());
         }
     }
 
@@ -101,7 +101,7 @@ pub(super) async fn recall_sites(meta: &dyn MetaStore, tree: &Tree) -> Result<BT
     for (key, names) in &stored {
         if let Some(Ok(peer)) = key[prefix.len()..].strip_suffix(SUPPORT_SUFFIX).map(ClusterId::new) {
             let names = String::from_utf8_lossy(names);
-            tree.set_peer_support(&peer, names.split_whitespace().map(str::to_owned).collect());
+            tree.upgrades().set_peer_support(&peer, names.split_whitespace().map(str::to_owned).collect());
         }
     }
     Ok(sites)
@@ -114,11 +114,11 @@ pub(super) fn keep_reporting(
     stored: BTreeSet<ClusterId>,
 ) -> StoreFailure {
     let (reporter, stop, failure) = (tree.clone(), tree.tasks().stop_token(), StoreFailure::default());
-    let (shown, support) = (failure.clone(), tree.follow_peer_support().peek());
+    let (shown, support) = (failure.clone(), tree.upgrades().follow_peer_support().peek());
     tree.tasks().spawn(format!("reports of {}", tree.identity().tree), async move {
         tokio::select! { biased;
             () = stop.cancelled() => {}
-            () = reporter.keep_reporting() => {}
+            () = reporter.stability().keep_reporting() => {}
             () = store_sites(meta.as_ref(), &reporter, stored, &failure) => {}
             () = store_support(meta.as_ref(), &reporter, support) => {}
         }
@@ -127,7 +127,7 @@ pub(super) fn keep_reporting(
 }
 
 async fn store_support(meta: &dyn MetaStore, tree: &Tree, mut stored: SmallMap<ClusterId, BTreeSet<String>>) {
-    let (prefix, mut changes) = (prefix(tree), tree.follow_peer_support());
+    let (prefix, mut changes) = (prefix(tree), tree.upgrades().follow_peer_support());
     loop {
         let support = changes.get_and_mark_seen();
         let mut commit = Vec::new();

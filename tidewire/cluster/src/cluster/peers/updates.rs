@@ -400,8 +400,8 @@ impl Links {
             let name = &tree.identity().tree;
             let gives =
                 |from: &ClusterId| self.active_peer(from).is_ok() && self.brings(from, name).unwrap_or(false);
-            if tree.partial_seed().is_some_and(|seed| !gives(&seed.sender)) {
-                tree.discard_partial_seed("its sender no longer replicates the tree here").await;
+            if tree.seeds().partial_seed().is_some_and(|seed| !gives(&seed.sender)) {
+                tree.seeds().discard_partial_seed("its sender no longer replicates the tree here").await;
             }
             let from = tree.seed_wish().and_then(|wish| wish.from);
             if let Some(from) = from.filter(|from| !gives(from)) {

@@ -10,7 +10,7 @@ use tidewire_core::small_map::SmallMap;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::Inquiry;
-use super::driver::Retirements;
+use super::driver::{RetirementDriver, Retirements};
 use super::estate::Estate;
 use super::handover::Handover;
 use super::levelling::{Evidence, Level, TreeSurvey};
@@ -101,18 +101,20 @@ impl Cluster {
         ids: &[&str],
         options: &RetireOptions,
     ) -> Result<RetirementSummary, Error> {
-        self.retire_sites_boxed(ids, options).await
+        self.retirement().retire_sites_boxed(ids, options).await
     }
+}
 
+impl<'a> RetirementDriver<'a> {
     #[inline(never)]
-    fn retire_sites_boxed<'a>(
-        &'a self,
+    fn retire_sites_boxed(
+        self,
         ids: &'a [&'a str],
         options: &'a RetireOptions,
     ) -> BoxFuture<'a, Result<RetirementSummary, Error>> {
         Box::pin(async move {
             let (heirs, started) = (self.choose_heirs(ids, options)?, Instant::now());
-            let table = self.0.retirements.table();
+            let table = self.state.table();
             let new: BTreeSet<ClusterId> =
                 heirs.keys().filter(|lost| !table.is_retired(lost)).cloned().collect();
             let mut answers = Vec::new();
@@ -121,13 +123,13 @@ impl Cluster {
             }
             // The inquiry may have brought another site's notice. Its heir stays unless the operator has named one, because
             // it may have taken over already.
-            let (heirs, table) = (self.choose_heirs(ids, options)?, self.0.retirements.table());
+            let (heirs, table) = (self.choose_heirs(ids, options)?, self.state.table());
             for progress in &mut answers {
                 progress.heir = heirs[&progress.lost].clone();
             }
             for (lost, heir) in &heirs {
                 if table.retirement(lost).is_none_or(|record| table.heir(&record.notice) != heir) {
-                    Handover::new(self, lost).check_heir(heir)?;
+                    Handover::new(self.cluster, lost).check_heir(heir)?;
                 }
             }
             if options.dry_run {
@@ -145,7 +147,7 @@ impl Cluster {
     }
 
     /// Warns of the consumers, sinks and sources that the heir has taken over, but that do not work there.
-    async fn add_inherited_problems(&self, report: &mut RetirementSummary) -> Result<(), Error> {
+    async fn add_inherited_problems(self, report: &mut RetirementSummary) -> Result<(), Error> {
         let has_work =
             |tree: &RetiredTreeSummary| tree.consumers.count + tree.sinks.count + tree.sources.count > 0;
         for RetiredSiteSummary { id, heir, trees } in &report.sites {
@@ -157,24 +159,24 @@ impl Cluster {
         Ok(())
     }
 
-    pub(super) async fn pause_command(&self) -> Result<(), Error> {
+    pub(super) async fn pause_command(self) -> Result<(), Error> {
         sleep(POLL_INTERVAL).await;
-        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+        if self.cluster.stop_token().is_cancelled() || self.links.is_stopping() {
             return Err(Error::shutting_down());
         }
         Ok(())
     }
 
-    pub(super) fn check_not_retired(&self) -> Result<(), Error> {
+    pub(super) fn check_not_retired(self) -> Result<(), Error> {
         self.own_retirement()
             .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Conflict, problem.to_string())))
     }
 
-    fn choose_heirs(&self, ids: &[&str], options: &RetireOptions) -> Result<Heirs, Error> {
+    fn choose_heirs(self, ids: &[&str], options: &RetireOptions) -> Result<Heirs, Error> {
         self.check_not_retired()?;
         // The writes and the work that the lost sites have in a damaged tree would be overlooked.
-        self.check_all_intact("retire a site from here")?;
-        let (me, inbox, table) = (self.id(), self.read_inbox(), self.0.retirements.table());
+        self.cluster.damage().check_all_intact("retire a site from here")?;
+        let (me, inbox, table) = (self.cluster.id(), self.read_inbox(), self.state.table());
         let lost = ids.iter().map(ClusterId::new).collect::<Result<BTreeSet<_>, _>>()?;
         let named = options.heir.as_ref().map(ClusterId::new).transpose()?;
         let invalid = |message: String| Err(Error::new(ErrorKind::Invalid, message));
@@ -204,11 +206,11 @@ impl Cluster {
 
     /// Repeats the inquiry until no survivor is linked to a site in `new`. Fails at once if such a site responds.
     async fn inquire_until_unlinked(
-        &self,
+        self,
         heirs: &Heirs,
         new: &BTreeSet<ClusterId>,
     ) -> Result<Vec<Progress>, Error> {
-        let deadline = Instant::now() + self.0.links.timeout_for_all(LINK_TIMEOUT);
+        let deadline = Instant::now() + self.links.timeout_for_all(LINK_TIMEOUT);
         let mut called = BTreeSet::new();
         loop {
             let (lost, survivor) = match self.inquire(heirs, new).await? {
@@ -225,16 +227,16 @@ impl Cluster {
 
     /// Asks all survivors what they have of the lost sites, unless one of them is linked to a site in `new`.
     async fn inquire(
-        &self,
+        self,
         heirs: &Heirs,
         new: &BTreeSet<ClusterId>,
     ) -> Result<Result<Vec<Progress>, WorkingLink>, Error> {
         if let Some(site) = self.linked_among(new).pop_first() {
-            return Ok(Err((site, self.id().clone())));
+            return Ok(Err((site, self.cluster.id().clone())));
         }
-        let retirements = &self.0.retirements;
+        let retirements = self.state;
         let _one = retirements.inquiring.lock().await;
-        let (id, started) = (self.0.random.next_u64().max(1), Instant::now());
+        let (id, started) = (self.cluster.0.random.next_u64().max(1), Instant::now());
         self.ask_older_peers().await;
         let _open = OpenInquiry::new(retirements, Inquiry { id, sites: heirs.keys().cloned().collect() });
         loop {
@@ -254,13 +256,13 @@ impl Cluster {
                 }
             }
             let is_own_answered = |survey: &TreeSurvey| survey.own.bulletin.answered.contains(&id);
-            let has_begun = self.trees().is_empty() || surveys.iter().any(is_own_answered);
+            let has_begun = self.cluster.trees().is_empty() || surveys.iter().any(is_own_answered);
             let is_awaited = |progress: &Progress| {
                 let mut obstacles = progress.levels.iter().flat_map(|level| &level.obstacles);
                 obstacles.any(|obstacle| matches!(obstacle, Obstacle::Away(_)))
             };
             if has_begun
-                && (started.elapsed() >= self.0.links.timeout_for_all(INQUIRY_TIME)
+                && (started.elapsed() >= self.links.timeout_for_all(INQUIRY_TIME)
                     || !answers.iter().any(is_awaited))
             {
                 return Ok(Ok(answers));
@@ -273,10 +275,10 @@ impl Cluster {
     }
 
     /// Issues a notice for each site that is not yet retired on these terms.
-    async fn announce(&self, heirs: &Heirs, accept_loss: bool) -> Result<(), Error> {
-        let _turn = self.0.retirements.turn.lock().await;
+    async fn announce(self, heirs: &Heirs, accept_loss: bool) -> Result<(), Error> {
+        let _turn = self.state.turn.lock().await;
         self.check_not_retired()?;
-        let (inbox, table, mut notices) = (self.read_inbox(), self.0.retirements.table(), Vec::new());
+        let (inbox, table, mut notices) = (self.read_inbox(), self.state.table(), Vec::new());
         let number = table.next_number(&inbox.heard);
         for (site, heir) in heirs {
             let current = table.retirement(site);
@@ -286,8 +288,8 @@ impl Cluster {
             };
             if let Some(record) = current.filter(is_same) {
                 // Running the command again on the heir repeats the handover.
-                let is_left = || Handover::new(self, site).is_anything_left();
-                if heir == self.id() && record.inherited_at.is_some() && is_left() {
+                let is_left = || Handover::new(self.cluster, site).is_anything_left();
+                if heir == self.cluster.id() && record.inherited_at.is_some() && is_left() {
                     self.save_records(vec![NoticeRecord { inherited_at: None, ..record.clone() }]).await?;
                 }
                 continue;
@@ -302,18 +304,21 @@ impl Cluster {
             let readmissions = known.filter(|notice| notice.site == *site);
             let after =
                 readmissions.map(|notice| if notice.retires { notice.after } else { notice.number }).max();
-            let (by, site, heir, after) = (self.id().clone(), site.clone(), heir.clone(), after.unwrap_or(0));
+            let (by, site, heir, after) =
+                (self.cluster.id().clone(), site.clone(), heir.clone(), after.unwrap_or(0));
             notices.push(Notice { number, by, site, retires: true, heir, after, accept_loss });
         }
         self.accept_notices(&inbox, notices).await
     }
 
     /// Returns the report of a dry run.
-    fn plan(&self, answers: &[Progress], accept_loss: bool) -> RetirementSummary {
+    fn plan(self, answers: &[Progress], accept_loss: bool) -> RetirementSummary {
         let mut report = empty_report(RetirementState::Planned);
         for progress in answers {
             let listed = |tree: &str| {
-                self.find_tree(tree).map(|tree| Handover::new(self, &progress.lost).estate(&tree))
+                self.cluster
+                    .find_tree(tree)
+                    .map(|tree| Handover::new(self.cluster, &progress.lost).estate(&tree))
             };
             self.add_site(&mut report, progress, listed);
             let list = if accept_loss { &mut report.warnings } else { &mut report.obstacles };
@@ -323,8 +328,8 @@ impl Cluster {
     }
 
     /// Returns the report once the command should stop waiting.
-    fn outcome(&self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementSummary>, Error> {
-        let retirements = &self.0.retirements;
+    fn outcome(self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementSummary>, Error> {
+        let retirements = self.state;
         let (table, surveys) = (retirements.table(), retirements.state.lock().surveys.clone());
         let mut all = Vec::new();
         for lost in heirs.keys() {
@@ -335,7 +340,8 @@ impl Cluster {
         }
         self.check_not_retired()?;
         let is_unfinished = |record: &NoticeRecord| {
-            let has_to_inherit = table.heir(&record.notice) == self.id() && record.inherited_at.is_none();
+            let has_to_inherit =
+                table.heir(&record.notice) == self.cluster.id() && record.inherited_at.is_none();
             record.stage != RetirementStage::Complete || has_to_inherit
         };
         let is_blocked = |(record, progress): &(&NoticeRecord, Progress)| {
@@ -347,7 +353,7 @@ impl Cluster {
                 HANDOVER_TIME
             };
             !is_unfinished(record)
-                || retirements.quiet(&progress.lost) >= self.0.links.timeout_for_all(limit)
+                || retirements.quiet(&progress.lost) >= self.links.timeout_for_all(limit)
                     && waited >= INQUIRY_TIME
         };
         let state = match all.iter().any(|(record, _)| is_unfinished(record)) {
@@ -369,16 +375,16 @@ impl Cluster {
     }
 
     fn add_site(
-        &self,
+        self,
         report: &mut RetirementSummary,
         progress: &Progress,
         listed: impl Fn(&str) -> Option<Estate>,
     ) {
         let Progress { lost, heir, levels } = progress;
-        let stranded = Handover::new(self, lost).stranded(heir);
-        report.warnings.extend(progress.older_peers(self.id()));
+        let stranded = Handover::new(self.cluster, lost).stranded(heir);
+        report.warnings.extend(progress.older_peers(self.cluster.id()));
         report.warnings.extend(stranded.iter().map(|item| item.advice(lost, heir)));
-        report.warnings.extend(self.open_saga_advice(lost, heir));
+        report.warnings.extend(self.cluster.open_saga_advice(lost, heir));
         let of_tree = |level: &Level| {
             let tree = level.tree.to_string();
             let mut estate = listed(&tree).unwrap_or_default();
@@ -403,22 +409,20 @@ impl Cluster {
 
     /// Readmits a site on all sites if it is retired here, or if a peer says so. Returns whether it was retired here,
     /// in which case it is now resumed.
-    pub(in crate::cluster) async fn readmit_site(&self, site: &ClusterId) -> Result<bool, Error> {
+    pub(in crate::cluster) async fn readmit_site(self, site: &ClusterId) -> Result<bool, Error> {
         let is_called_retired = |heard: &Notice| heard.site == *site && heard.retires;
-        if !self.0.retirements.table().is_retired(site)
-            && !self.read_inbox().heard.keys().any(is_called_retired)
-        {
+        if !self.state.table().is_retired(site) && !self.read_inbox().heard.keys().any(is_called_retired) {
             return Ok(false);
         }
-        let _turn = self.0.retirements.turn.lock().await;
+        let _turn = self.state.turn.lock().await;
         self.check_not_retired()?;
-        let (inbox, table) = (self.read_inbox(), self.0.retirements.table());
-        if site == self.id() || !table.has_room_for(site) {
+        let (inbox, table) = (self.read_inbox(), self.state.table());
+        if site == self.cluster.id() || !table.has_room_for(site) {
             return Ok(false);
         }
-        let notice = Notice::readmission(table.next_number(&inbox.heard), self.id(), site);
+        let notice = Notice::readmission(table.next_number(&inbox.heard), self.cluster.id(), site);
         self.accept_notices(&inbox, vec![notice]).await?;
-        let record = self.0.retirements.table().get(site).cloned();
+        let record = self.state.table().get(site).cloned();
         if let Some(record) = record {
             self.readmit(&record).await?;
         }

@@ -30,6 +30,7 @@ use super::store;
 use super::survey::Inbox;
 use super::table::{NoticeRecord, NoticeTable};
 use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::Links;
 use crate::metrics::SiteSeries;
 use crate::retirement::{RetirementStage, RetirementStatus};
 use crate::status::causes::retirements as causes;
@@ -117,7 +118,19 @@ impl Retirements {
     }
 }
 
+/// The part of a site that retires other sites, and lets them return.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct RetirementDriver<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) state: &'a Retirements,
+    pub(super) links: &'a Links,
+}
+
 impl Cluster {
+    pub(in crate::cluster) fn retirement(&self) -> RetirementDriver<'_> {
+        RetirementDriver { cluster: self, state: &self.0.retirements, links: &self.0.links }
+    }
+
     /// Returns the sites that are retired or being retired, sorted by id.
     pub fn retirements(&self) -> Vec<RetirementStatus> {
         let state = self.0.retirements.state.lock();
@@ -129,50 +142,54 @@ impl Cluster {
         };
         state.table.retirements().map(status).collect()
     }
+}
 
+impl RetirementDriver<'_> {
     /// Returns why this site refuses writes, if the others have retired it.
-    pub(in crate::cluster) fn own_retirement(&self) -> Option<HealthProblem> {
-        let state = self.0.retirements.state.lock();
-        let Notice { site, by, .. } = &state.table.retirement(self.id())?.notice;
+    pub(in crate::cluster) fn own_retirement(self) -> Option<HealthProblem> {
+        let state = self.state.state.lock();
+        let Notice { site, by, .. } = &state.table.retirement(self.cluster.id())?.notice;
         Some(causes::RETIRED.problem(ProblemSubject::site(), &[("peer", by), ("site", site)]))
     }
 
     /// Loads the stored notices. Must run before any tree opens, because a retired site must not write.
-    pub(in crate::cluster) async fn recall_retirements(&self) -> Result<(), Error> {
-        let table = store::load(self.0.links.meta.as_ref()).await?;
-        self.0.retirements.state.lock().table = table;
+    pub(in crate::cluster) async fn recall_retirements(self) -> Result<(), Error> {
+        let table = store::load(self.links.meta.as_ref()).await?;
+        self.state.state.lock().table = table;
         Ok(())
     }
 
     /// Makes links, writes and metrics agree with the notices. At a start, this must run before peers are admitted.
-    pub(in crate::cluster) async fn enforce_retirements(&self) {
-        let table = self.0.retirements.table();
+    pub(in crate::cluster) async fn enforce_retirements(self) {
+        let table = self.state.table();
         let (mut hidden, mut refusals) = (Vec::new(), SmallMap::new());
         for NoticeRecord { notice, stage, .. } in
-            table.retirements().filter(|record| record.notice.site != *self.id())
+            table.retirements().filter(|record| record.notice.site != *self.cluster.id())
         {
             hidden.extend((*stage >= RetirementStage::Sealed).then(|| notice.site.to_string()));
             refusals.insert(notice.site.clone(), notice.refusal());
         }
-        self.0.metrics.hide_sites(hidden);
-        SiteSeries::new(&self.0.metrics, []).retired.set(Some(table.is_retired(self.id()).into()));
-        self.0.homes.enforce(self);
-        self.trees().iter().for_each(|tree| self.hold_writes(tree));
-        if let Some(server) = self.0.links.server() {
+        self.cluster.0.metrics.hide_sites(hidden);
+        SiteSeries::new(&self.cluster.0.metrics, [])
+            .retired
+            .set(Some(table.is_retired(self.cluster.id()).into()));
+        self.cluster.0.homes.enforce(self.cluster);
+        self.cluster.trees().iter().for_each(|tree| self.cluster.restoration().hold_writes(tree));
+        if let Some(server) = self.links.server() {
             server.refuse_retired(refusals).await;
         }
     }
 
     /// Starts the tasks that carry out retirements and that watch for retired sites.
-    pub(in crate::cluster) fn watch_retirements(&self) {
-        let inner = Arc::downgrade(&self.0);
+    pub(in crate::cluster) fn watch_retirements(self) {
+        let inner = Arc::downgrade(&self.cluster.0);
         let rounds = async move {
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let own = [cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow()];
-                let trees = cluster.watch_reports();
-                let pace = cluster.run_round().await;
-                cluster.answer_requests();
+                let trees = cluster.retirement().watch_reports();
+                let pace = cluster.retirement().run_round().await;
+                cluster.retirement().answer_requests();
                 drop(cluster);
                 sleep(ROUND_PAUSE).await;
                 let mut changes: FuturesUnordered<_> = own.iter().map(Follower::changed).collect();
@@ -186,7 +203,7 @@ impl Cluster {
             }
         };
         let probes = self.probe_retired_sites();
-        self.0.tasks.spawn_until_stopped("retirements", async move {
+        self.cluster.0.tasks.spawn_until_stopped("retirements", async move {
             tokio::select! { biased;
                 () = rounds => {}
                 () = probes => {}
@@ -194,15 +211,15 @@ impl Cluster {
         });
     }
 
-    fn watch_reports(&self) -> Vec<ReportWatch> {
-        let boards = self.0.links.enrolled().into_iter().filter_map(|enrolled| enrolled.tree.report_board());
+    fn watch_reports(self) -> Vec<ReportWatch> {
+        let boards = self.links.enrolled().into_iter().filter_map(|enrolled| enrolled.tree.report_board());
         boards.map(ReportWatch::new).collect()
     }
 
     /// Runs one round, and returns how soon the next one is needed.
-    async fn run_round(&self) -> Pace {
-        let mut turn = self.0.retirements.turn.lock().await;
-        if self.0.links.is_stopping() {
+    async fn run_round(self) -> Pace {
+        let mut turn = self.state.turn.lock().await;
+        if self.links.is_stopping() {
             return Pace::Watchful;
         }
         let mut problems = Vec::new();
@@ -211,18 +228,18 @@ impl Cluster {
             Err(error) => {
                 let problem = causes::STEP_FAILING
                     .problem(ProblemSubject::site(), &[("retirement", &"a retirement"), ("error", &error)]);
-                if !self.0.retirements.state.lock().health_problems.contains(&problem) {
+                if !self.state.state.lock().health_problems.contains(&problem) {
                     tracing::warn!(error = redacted(&error), "a step of a retirement failed; retrying");
                 }
                 problems.push(problem);
                 true
             }
         };
-        let mut state = self.0.retirements.state.lock();
+        let mut state = self.state.state.lock();
         state.health_problems = problems;
         if is_unfinished {
             Pace::Unfinished
-        } else if !state.health_problems.is_empty() || state.table.is_retired(self.id()) {
+        } else if !state.health_problems.is_empty() || state.table.is_retired(self.cluster.id()) {
             Pace::Watchful
         } else if turn.has_bulletins {
             Pace::Settled
@@ -231,9 +248,9 @@ impl Cluster {
         }
     }
 
-    async fn round(&self, turn: &mut RoundState, problems: &mut Vec<HealthProblem>) -> Result<bool, Error> {
-        let (me, inbox, table) = (self.id(), self.read_inbox(), self.0.retirements.table());
-        let is_inquiring = self.0.retirements.state.lock().inquiry.is_some();
+    async fn round(self, turn: &mut RoundState, problems: &mut Vec<HealthProblem>) -> Result<bool, Error> {
+        let (me, inbox, table) = (self.cluster.id(), self.read_inbox(), self.state.table());
+        let is_inquiring = self.state.state.lock().inquiry.is_some();
         let is_idle = inbox.is_empty() && table.records().next().is_none() && !is_inquiring;
         if is_idle && !turn.has_bulletins {
             return Ok(false);
@@ -244,9 +261,9 @@ impl Cluster {
         self.accept_notices(&inbox, sorted.accepted).await?;
         self.enforce_retirements().await;
 
-        let table = self.0.retirements.table();
+        let table = self.state.table();
         let surveys = Arc::new(self.survey(&inbox, &table, &sorted.declined));
-        self.0.retirements.state.lock().surveys = surveys.clone();
+        self.state.state.lock().surveys = surveys.clone();
         for (tree, survey) in inbox.trees.iter().zip(surveys.iter()) {
             tree.enrolled.tree.reports().attach(ATTACHMENT, &survey.own.bulletin.to_wire())?;
         }
@@ -270,22 +287,22 @@ impl Cluster {
     }
 
     /// Stores notices. The caller must hold the turn.
-    pub(super) async fn accept_notices(&self, inbox: &Inbox, notices: Vec<Notice>) -> Result<(), Error> {
+    pub(super) async fn accept_notices(self, inbox: &Inbox, notices: Vec<Notice>) -> Result<(), Error> {
         if notices.is_empty() {
             return Ok(());
         }
-        let (table, mut records) = (self.0.retirements.table(), Vec::new());
+        let (table, mut records) = (self.state.table(), Vec::new());
         for notice in notices {
             let is_sealed = inbox.is_sealed(&notice.site);
             let mut record = table.successor(notice, is_sealed);
-            if record.notice.retires && record.notice.site != *self.id() {
-                Handover::list_estates(self, &mut record);
+            if record.notice.retires && record.notice.site != *self.cluster.id() {
+                Handover::list_estates(self.cluster, &mut record);
             }
             records.push(record);
         }
         self.save_records(records.clone()).await?;
         for NoticeRecord { notice: Notice { site, by, number, heir, retires, .. }, .. } in &records {
-            self.0.retirements.state.lock().positions.remove(site);
+            self.state.state.lock().positions.remove(site);
             if *retires {
                 tracing::info!(%site, %by, %heir, number, "a site is retired; its links are refused from now on");
             } else {
@@ -297,19 +314,19 @@ impl Cluster {
         Ok(())
     }
 
-    pub(super) async fn save_records(&self, records: Vec<NoticeRecord>) -> Result<(), Error> {
-        store::save(self.0.links.meta.as_ref(), &records).await?;
-        let mut state = self.0.retirements.state.lock();
+    pub(super) async fn save_records(self, records: Vec<NoticeRecord>) -> Result<(), Error> {
+        store::save(self.links.meta.as_ref(), &records).await?;
+        let mut state = self.state.state.lock();
         records.into_iter().for_each(|record| state.table.insert(record));
         drop(state);
-        self.0.retirements.changed.set(());
+        self.state.changed.set(());
         Ok(())
     }
 
     /// Asks the peers for the writes that this site lacks. This continues after the seal, because a survivor that was
     /// away may return with more, and a tree may be created later.
     fn request_missing_writes(
-        &self,
+        self,
         inbox: &Inbox,
         progress: &Progress,
         before: &mut SmallMap<(ClusterId, Incarnation), LevellingRequest>,
@@ -321,7 +338,7 @@ impl Cluster {
                 let request = tree.enrolled.applier.level(&progress.lost);
                 // A relay that always forwards offers an origin only in its handshake.
                 if inbox.is_sealed(&progress.lost) && tree.enrolled.applier.seed().is_none() {
-                    self.0.links.restart_links(&level.tree);
+                    self.links.restart_links(&level.tree);
                 }
                 request
             });
@@ -331,9 +348,9 @@ impl Cluster {
 
     /// Tells each tree whether it has all writes of the lost site that it can get. A survivor may show one part of a
     /// batch across trees whose other part reached no site, and levelling cannot finish while that part is held.
-    fn release_parts(&self, inbox: &Inbox, record: &NoticeRecord, progress: &Progress) {
+    fn release_parts(self, inbox: &Inbox, record: &NoticeRecord, progress: &Progress) {
         let is_sealed = record.stage >= RetirementStage::Sealed;
-        let has_waited = is_sealed && self.0.retirements.quiet(&progress.lost) >= PATIENCE;
+        let has_waited = is_sealed && self.state.quiet(&progress.lost) >= PATIENCE;
         let shown = Arc::new(progress.shown_parts(has_waited));
         for (tree, level) in inbox.trees.iter().zip(&progress.levels) {
             let is_exhausted = !level.fetches && (level.has_all_answers() || has_waited);
@@ -343,23 +360,23 @@ impl Cluster {
 
     /// Takes the next step of a retirement if one is due. Returns whether the retirement is unfinished.
     async fn advance(
-        &self,
+        self,
         record: &NoticeRecord,
         progress: &Progress,
         problems: &mut Vec<HealthProblem>,
     ) -> bool {
-        let (me, Progress { lost, heir, levels }) = (self.id(), progress);
+        let (me, Progress { lost, heir, levels }) = (self.cluster.id(), progress);
         let is_seeding =
-            levels.iter().any(|level| level.fetches && self.0.links.seed_of(&level.tree).is_some());
-        self.0.retirements.observe(lost, progress.position(), is_seeding);
-        let quiet = self.0.retirements.quiet(lost);
+            levels.iter().any(|level| level.fetches && self.links.seed_of(&level.tree).is_some());
+        self.state.observe(lost, progress.position(), is_seeding);
+        let quiet = self.state.quiet(lost);
         if quiet >= STALLED_AFTER {
             problems.extend(
                 progress.stall_problems(me, record).into_iter().map(|problem| problem.lasting(quiet)),
             );
         }
         let is_unsealed = |other: &NoticeRecord| other.stage == RetirementStage::Announced;
-        let is_any_unsealed = self.0.retirements.state.lock().table.retirements().any(is_unsealed);
+        let is_any_unsealed = self.state.state.lock().table.retirements().any(is_unsealed);
         let step = Situation { me, heir, record, levels, quiet, is_any_unsealed }.next_step();
         if let Some(step) = step
             && let Err(error) = self.take_step(step, record.clone()).await
@@ -373,17 +390,17 @@ impl Cluster {
             || levels.iter().any(|level| level.fetches || level.is_behind && quiet < STALLED_AFTER)
     }
 
-    async fn take_step(&self, step: Step, mut record: NoticeRecord) -> Result<(), Error> {
+    async fn take_step(self, step: Step, mut record: NoticeRecord) -> Result<(), Error> {
         let lost = record.notice.site.clone();
         match step {
             Step::Seal => {
-                self.0.links.seal_retired(&lost).await?;
-                Handover::list_estates(self, &mut record);
+                self.links.seal_retired(&lost).await?;
+                Handover::list_estates(self.cluster, &mut record);
                 record.stage = RetirementStage::Sealed;
             }
             Step::HandOver(writes) => {
-                self.check_all_intact("take over the work of a retired site")?;
-                if !Handover::new(self, &lost).inherit().await {
+                self.cluster.damage().check_all_intact("take over the work of a retired site")?;
+                if !Handover::new(self.cluster, &lost).inherit().await {
                     return Ok(());
                 }
                 (record.stage, record.inherited_at) = (RetirementStage::Complete, Some(writes));
@@ -396,35 +413,39 @@ impl Cluster {
     }
 
     /// Undoes a retirement, unless that is done already. The caller must hold the turn.
-    pub(super) async fn readmit(&self, record: &NoticeRecord) -> Result<(), Error> {
+    pub(super) async fn readmit(self, record: &NoticeRecord) -> Result<(), Error> {
         if record.stage == RetirementStage::Complete {
             return Ok(());
         }
-        self.request_comparisons(&self.trees()).await?;
+        self.cluster.repairs().request_comparisons(&self.cluster.trees()).await?;
         let site = &record.notice.site;
         let unless_missing =
             |error: Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
         for (tree, sink) in &record.paused_sinks {
-            self.resume_sink(tree, sink).await.or_else(unless_missing)?;
+            self.cluster.resume_sink(tree, sink).await.or_else(unless_missing)?;
         }
-        if site != self.id() {
-            self.0.links.resume(site).await.or_else(unless_missing)?;
-            self.unchecked_seals().remove(self, site).await?;
-            self.0.links.connect(&self.0.random).await?;
+        if site != self.cluster.id() {
+            self.links.resume(site).await.or_else(unless_missing)?;
+            self.cluster.restoration().unchecked_seals().remove(self.cluster, site).await?;
+            self.links.connect(&self.cluster.0.random).await?;
         }
         // The sinks of a damaged tree could not be resumed, so the record has to keep them.
-        record.paused_sinks.iter().try_for_each(|(tree, _)| self.0.check_intact(tree))?;
-        self.0.retirements.state.lock().problems.retain(|(lost, _), _| lost != site);
+        record.paused_sinks.iter().try_for_each(|(tree, _)| self.cluster.0.check_intact(tree))?;
+        self.state.state.lock().problems.retain(|(lost, _), _| lost != site);
         let done =
             NoticeRecord { stage: RetirementStage::Complete, paused_sinks: Vec::new(), ..record.clone() };
         self.save_records(vec![done]).await
     }
 
     /// Pauses the sinks that this site owned when it was retired, because their new owner delivers by now.
-    async fn stand_down(&self, record: &NoticeRecord) -> Result<(), Error> {
-        let owned: BTreeSet<(String, String)> =
-            self.sinks_owned_by(self.id().as_str()).into_iter().map(|sink| (sink.tree, sink.name)).collect();
-        let running = self.0.sinks.status().into_iter().filter(|sink| sink.state != "paused");
+    async fn stand_down(self, record: &NoticeRecord) -> Result<(), Error> {
+        let owned: BTreeSet<(String, String)> = self
+            .cluster
+            .sinks_owned_by(self.cluster.id().as_str())
+            .into_iter()
+            .map(|sink| (sink.tree, sink.name))
+            .collect();
+        let running = self.cluster.0.sinks.status().into_iter().filter(|sink| sink.state != "paused");
         let running: Vec<_> =
             running.map(|sink| (sink.tree, sink.name)).filter(|sink| owned.contains(sink)).collect();
         let mut next = NoticeRecord { stage: RetirementStage::Complete, ..record.clone() };
@@ -433,7 +454,7 @@ impl Cluster {
             self.save_records(vec![next]).await?;
         }
         for (tree, sink) in &running {
-            self.pause_sink(tree, sink).await?;
+            self.cluster.pause_sink(tree, sink).await?;
         }
         Ok(())
     }

@@ -16,6 +16,7 @@ use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Tr
 use tidewire_core::tree::Tree;
 use tokio::time::{sleep, timeout};
 
+use super::driver::RetirementDriver;
 use super::notice::Notice;
 use crate::cluster::handle::Cluster;
 use crate::config::Peer;
@@ -90,22 +91,22 @@ impl Probe {
     }
 }
 
-impl Cluster {
+impl RetirementDriver<'_> {
     /// Returns the loop that calls the retired sites. It runs no timer while there are none.
-    pub(super) fn probe_retired_sites(&self) -> impl Future<Output = ()> + Send + use<> {
-        let inner = Arc::downgrade(&self.0);
+    pub(super) fn probe_retired_sites(self) -> impl Future<Output = ()> + Send + use<> {
+        let inner = Arc::downgrade(&self.cluster.0);
         async move {
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let (table, peers) =
                     (cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow());
-                let probes = cluster.probes();
+                let probes = cluster.retirement().probes();
                 drop(cluster);
                 let is_idle = probes.is_empty();
                 let calls: Vec<_> = probes.into_iter().map(Probe::run).collect();
                 let answers = futures::future::join_all(calls).await;
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                cluster.note_answers(answers.into_iter().flatten().collect());
+                cluster.retirement().note_answers(answers.into_iter().flatten().collect());
                 drop(cluster);
                 tokio::select! { biased;
                     () = table.changed(), if is_idle => {}
@@ -116,20 +117,19 @@ impl Cluster {
         }
     }
 
-    fn probes(&self) -> Vec<Probe> {
-        let table = self.0.retirements.table();
+    fn probes(self) -> Vec<Probe> {
+        let table = self.state.table();
         let sealed = table.retirements().filter(|record| record.stage >= RetirementStage::Sealed);
-        let trees = self.trees();
+        let trees = self.cluster.trees();
         sealed
             .filter_map(|record| trees.iter().find_map(|tree| self.probe_of(&record.notice.site, tree)))
             .collect()
     }
 
     /// Prepares a call about a tree. Returns `None` unless the settings of the peer send that tree to it.
-    pub(in crate::cluster) fn probe_of(&self, site: &ClusterId, tree: &Tree) -> Option<Probe> {
+    pub(in crate::cluster) fn probe_of(self, site: &ClusterId, tree: &Tree) -> Option<Probe> {
         let identity = tree.identity();
         let peer = self
-            .0
             .links
             .state
             .lock()
@@ -150,13 +150,13 @@ impl Cluster {
     }
 
     /// Prepares a call about the tree that `hello` describes. Returns `None` if the peer cannot be dialled.
-    pub(in crate::cluster) fn probe_with(&self, peer: &Peer, hello: wire::Hello) -> Option<Probe> {
+    pub(in crate::cluster) fn probe_with(self, peer: &Peer, hello: wire::Hello) -> Option<Probe> {
         let (site, url) = (ClusterId::new(&peer.id).ok()?, peer.url.clone()?);
-        let transport = self.0.links.transports.of(peer)?;
+        let transport = self.links.transports.of(peer)?;
         let certificate = CertificateNames::of(&site, Some(url.as_str()), peer.certificate.as_deref());
         let hello = wire::Hello {
-            cluster: self.id().to_string(),
-            boot_id: self.0.links.boot.get(),
+            cluster: self.cluster.id().to_string(),
+            boot_id: self.links.boot.get(),
             protocol_min: PROTOCOLS.lowest,
             protocol_max: PROTOCOLS.highest,
             ..hello
@@ -165,17 +165,17 @@ impl Cluster {
     }
 
     /// Returns whether a peer responds to a call. A frozen or unreachable one does not, although its links seem to work.
-    pub(super) async fn responds(&self, site: &ClusterId) -> bool {
-        let Some(probe) = self.trees().iter().find_map(|tree| self.probe_of(site, tree)) else {
+    pub(super) async fn responds(self, site: &ClusterId) -> bool {
+        let Some(probe) = self.cluster.trees().iter().find_map(|tree| self.probe_of(site, tree)) else {
             return false;
         };
         probe.ask_incarnation().await.is_some()
     }
 
-    fn note_answers(&self, answers: SmallMap<ClusterId, Notice>) {
-        let before = std::mem::replace(&mut self.0.retirements.state.lock().probed, answers.clone());
+    fn note_answers(self, answers: SmallMap<ClusterId, Notice>) {
+        let before = std::mem::replace(&mut self.state.state.lock().probed, answers.clone());
         if before != answers {
-            self.0.retirements.changed.set(());
+            self.state.changed.set(());
         }
     }
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::Tree;
 
+use super::driver::RetirementDriver;
 use super::obstacle::writes;
 use super::survey::writes_of;
-use crate::cluster::handle::Cluster;
 use crate::status::causes::retirements as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject};
 
@@ -29,20 +29,20 @@ impl SealedGap {
     }
 }
 
-impl Cluster {
+impl RetirementDriver<'_> {
     /// Returns the gaps of all trees. Retired sites are left out, because a retirement reports its own gaps and knows
     /// which of them were accepted.
-    pub(in crate::cluster) fn sealed_gaps(&self) -> Vec<SealedGap> {
-        let sealed: Vec<ClusterId> = self.0.links.state.lock().roll.sealed().cloned().collect();
+    pub(in crate::cluster) fn sealed_gaps(self) -> Vec<SealedGap> {
+        let sealed: Vec<ClusterId> = self.links.state.lock().roll.sealed().cloned().collect();
         let mut gaps = Vec::new();
-        for origin in sealed.iter().filter(|site| self.0.retirements.succession(site).is_none()) {
-            gaps.extend(self.trees().iter().filter_map(|tree| self.sealed_gap(tree, origin)));
+        for origin in sealed.iter().filter(|site| self.state.succession(site).is_none()) {
+            gaps.extend(self.cluster.trees().iter().filter_map(|tree| self.sealed_gap(tree, origin)));
         }
         gaps
     }
 
-    fn sealed_gap(&self, tree: &Tree, origin: &ClusterId) -> Option<SealedGap> {
-        let (name, links) = (&tree.identity().tree, &self.0.links);
+    fn sealed_gap(self, tree: &Tree, origin: &ClusterId) -> Option<SealedGap> {
+        let (name, links) = (&tree.identity().tree, self.links);
         let server = links.server()?;
         let (peer, most) =
             server.peer_holdings(name, origin.tag()).into_iter().max_by_key(|(_, count)| *count)?;

@@ -9,6 +9,7 @@ use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use super::commands::{COMMAND_TIME, POLL_INTERVAL};
+use super::driver::RetirementDriver;
 use super::levelling::PATIENCE;
 use super::obstacle::writes;
 use super::survey::writes_of;
@@ -79,15 +80,17 @@ impl Cluster {
     /// Returns `NotFound` if the site is unknown, and `Conflict` if it is connected to this site. Returns `Unavailable`
     /// if the seal cannot be stored, or if writes are still arriving after 40 s; call it again in that case.
     pub async fn seal_site(&self, id: &str) -> Result<SealReport, Error> {
-        self.seal_site_boxed(id).await
+        self.retirement().seal_site_boxed(id).await
     }
+}
 
+impl<'a> RetirementDriver<'a> {
     #[inline(never)]
-    fn seal_site_boxed<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<SealReport, Error>> {
+    fn seal_site_boxed(self, id: &'a str) -> BoxFuture<'a, Result<SealReport, Error>> {
         Box::pin(async move {
             let lost = ClusterId::new(id)?;
-            self.0.links.check_sealable(&lost)?;
-            let is_sealed = self.0.links.state.lock().roll.sealed().any(|sealed| *sealed == lost);
+            self.links.check_sealable(&lost)?;
+            let is_sealed = self.links.state.lock().roll.sealed().any(|sealed| *sealed == lost);
             if self.senders_of(&lost).iter().any(|source| source.is_connected) {
                 self.ask_older_peers().await;
                 sleep(ANNOUNCEMENT_TIME).await;
@@ -96,9 +99,9 @@ impl Cluster {
             if !is_sealed {
                 self.fetch_from(&sources, &lost).await?;
             }
-            let behind_seeds = self.trees_behind_seeds(lost.tag());
-            let freed_bytes = self.0.links.seal(&lost).await?;
-            self.confirm_seal(&lost).await?;
+            let behind_seeds = self.cluster.trees_behind_seeds(lost.tag());
+            let freed_bytes = self.links.seal(&lost).await?;
+            self.cluster.restoration().confirm_seal(&lost).await?;
             let mut unfetched: Vec<String> =
                 sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
             unfetched.extend(behind_seeds.keys().map(|tree| {
@@ -107,7 +110,7 @@ impl Cluster {
                      check the batches that {lost} wrote last"
                 )
             }));
-            unfetched.extend(self.0.damaged_trees().keys().map(|tree| {
+            unfetched.extend(self.cluster.0.damaged_trees().keys().map(|tree| {
                 format!(
                     "tree {tree} is damaged, so no writes of {lost} were fetched for it; once it is repaired, run \
                      `tidewire peers reseed PEER --tree {tree}` if a remaining peer has them"
@@ -120,18 +123,18 @@ impl Cluster {
         })
     }
 
-    fn senders_of(&self, lost: &ClusterId) -> Vec<Source> {
+    fn senders_of(self, lost: &ClusterId) -> Vec<Source> {
         let mut sources = Vec::new();
-        let (links, trees) = (self.0.links.status(), self.0.links.enrolled());
+        let (links, trees) = (self.links.status(), self.links.enrolled());
         for link in links.iter().filter(|link| link.direction == Direction::Receive) {
             let enrolled = trees.iter().find(|enrolled| enrolled.tree.identity().tree.as_str() == link.tree);
             let (Some(enrolled), Ok(peer)) = (enrolled, ClusterId::new(&link.id)) else { continue };
             let writes = self.announced_writes(&enrolled.tree, &peer, lost);
             // A peer that is only listed because a relay forwards its writes never connects.
-            let has_link = self.0.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.sends());
+            let has_link = self.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.sends());
             let heard_ms = link.mailbox.as_ref().and_then(|mailbox| mailbox.last_heard_ms);
-            let silence =
-                heard_ms.map(|at| Duration::from_millis(self.0.clock.wall_millis().saturating_sub(at)));
+            let silence = heard_ms
+                .map(|at| Duration::from_millis(self.cluster.0.clock.wall_millis().saturating_sub(at)));
             let is_outdated = link.state == PeerState::CaughtUp && silence > Some(MAILBOX_CURRENT_FOR);
             if peer != *lost && (has_link || writes.is_some()) {
                 sources.push(Source {
@@ -145,14 +148,14 @@ impl Cluster {
         sources
     }
 
-    fn announced_writes(&self, tree: &Tree, peer: &ClusterId, lost: &ClusterId) -> Option<u64> {
-        let holdings = self.0.links.server()?.peer_holdings(&tree.identity().tree, lost.tag());
+    fn announced_writes(self, tree: &Tree, peer: &ClusterId, lost: &ClusterId) -> Option<u64> {
+        let holdings = self.links.server()?.peer_holdings(&tree.identity().tree, lost.tag());
         let announced = holdings.into_iter().find(|(holder, _)| holder == peer).map(|(_, writes)| writes);
         announced.or_else(|| self.older_peer(tree, peer)?.older_peer_records(lost.tag()))
     }
 
     /// Waits until this site has what the connected sources have, or until nothing more arrives.
-    async fn fetch_from(&self, sources: &[Source], lost: &ClusterId) -> Result<(), Error> {
+    async fn fetch_from(self, sources: &[Source], lost: &ClusterId) -> Result<(), Error> {
         let ahead: Vec<&Source> =
             sources.iter().filter(|source| source.is_connected && source.missing(lost) > 0).collect();
         let _requests: Vec<_> = ahead.iter().map(|source| source.enrolled.applier.level(lost)).collect();

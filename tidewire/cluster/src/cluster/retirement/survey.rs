@@ -12,6 +12,7 @@ use tidewire_core::tree::{ApplyTarget, LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperHandle};
 
 use super::bulletin::{ATTACHMENT, Bulletin, Inquiry, Standing};
+use super::driver::RetirementDriver;
 use super::levelling::{Survivor, TreeSurvey};
 use super::notice::Notice;
 use super::table::{HeardNotices, NoticeTable};
@@ -124,14 +125,15 @@ impl AppliedWrites {
         let needed =
             if inbox.is_sealed(site) { SmallMap::new() } else { cluster.trees_behind_seeds(site.tag()) };
         let trees = inbox.trees.iter().map(|tree| &tree.enrolled.tree);
-        let by_tree: SmallMap<TreeName, Hlc> =
-            trees.map(|tree| (tree.identity().tree.clone(), tree.applied_up_to(site.tag()))).collect();
+        let by_tree: SmallMap<TreeName, Hlc> = trees
+            .map(|tree| (tree.identity().tree.clone(), tree.partners().applied_up_to(site.tag())))
+            .collect();
         Self { sum: by_tree.values().map(|hlc| hlc.get()).fold(0, u64::wrapping_add), by_tree, needed }
     }
 }
 
-impl Cluster {
-    pub(super) fn read_inbox(&self) -> Inbox {
+impl RetirementDriver<'_> {
+    pub(super) fn read_inbox(self) -> Inbox {
         let read = |ReceivedReport { report, via }: ReceivedReport| {
             let bulletin = report.attachment::<wire::RetirementBulletin>(ATTACHMENT)?;
             Some((report.site.clone(), (Bulletin::from_wire(&bulletin), via)))
@@ -140,8 +142,8 @@ impl Cluster {
             let received = enrolled.tree.reports().received().into_iter().filter_map(read).collect();
             TreeBulletins { enrolled, received }
         };
-        let trees = self.0.links.enrolled().into_iter().map(of_tree).collect();
-        let mut inbox = Inbox { trees, heard: HeardNotices::new(), members: self.peers() };
+        let trees = self.links.enrolled().into_iter().map(of_tree).collect();
+        let mut inbox = Inbox { trees, heard: HeardNotices::new(), members: self.cluster.peers() };
         let mut heard = HeardNotices::new();
         for TreeBulletins { enrolled, received } in &inbox.trees {
             // A relay passes reports on unchecked. Only a peer's own bulletin shows that it has accepted a notice, and
@@ -164,20 +166,20 @@ impl Cluster {
     }
 
     /// Returns the notices about this site with which peers have refused its links.
-    fn refusals(&self) -> Vec<(ClusterId, Notice)> {
-        let mut refusals: Vec<_> = self.0.retirements.state.lock().probed.clone().into_iter().collect();
-        for ((peer, _), shipper) in &self.0.links.state.lock().shippers {
+    fn refusals(self) -> Vec<(ClusterId, Notice)> {
+        let mut refusals: Vec<_> = self.state.state.lock().probed.clone().into_iter().collect();
+        for ((peer, _), shipper) in &self.links.state.lock().shippers {
             if let Some(ShipError::Refused { detail, .. }) = shipper.failure() {
                 refusals.extend(Notice::from_refusal(&detail).map(|notice| (peer.clone(), notice)));
             }
         }
-        refusals.retain(|(_, notice)| notice.site == *self.id());
+        refusals.retain(|(_, notice)| notice.site == *self.cluster.id());
         refusals
     }
 
     /// Returns those of `sites` to which this site has a working link, in either direction.
-    pub(super) fn linked_among(&self, sites: &BTreeSet<ClusterId>) -> BTreeSet<ClusterId> {
-        let mut links = if sites.is_empty() { Vec::new() } else { self.0.links.status() };
+    pub(super) fn linked_among(self, sites: &BTreeSet<ClusterId>) -> BTreeSet<ClusterId> {
+        let mut links = if sites.is_empty() { Vec::new() } else { self.links.status() };
         // A mailbox keeps working after its peer is gone.
         links.retain(|link| link.mailbox.is_none());
         let is_linked = |site: &&ClusterId| {
@@ -188,22 +190,23 @@ impl Cluster {
 
     /// Builds the survey of each tree, in the order of the inbox. Links from the retired sites in `table` must already
     /// be refused, because the survivors rely on that when they read this site's numbers.
-    pub(super) fn survey(&self, inbox: &Inbox, table: &NoticeTable, declined: &[Notice]) -> Vec<TreeSurvey> {
-        let inquiry = self.0.retirements.state.lock().inquiry.clone();
+    pub(super) fn survey(self, inbox: &Inbox, table: &NoticeTable, declined: &[Notice]) -> Vec<TreeSurvey> {
+        let inquiry = self.state.state.lock().inquiry.clone();
         let bulletins = inbox.trees.iter().flat_map(|tree| tree.received.values());
         let inquiries = bulletins.filter_map(|(bulletin, _)| bulletin.inquiry.as_ref()).chain(&inquiry);
         let inquired: BTreeSet<ClusterId> = inquiries.flat_map(|inquiry| inquiry.sites.clone()).collect();
         let linked = self.linked_among(&inquired);
         // This is read before any tree counts its writes, so the counts include the other parts of every batch up to here.
         let retired = table.retirements().map(|record| &record.notice.site);
-        let lost = retired.chain(&inquired).filter(|site| *site != self.id());
-        let applied = lost.map(|site| (site.clone(), AppliedWrites::read(self, inbox, site))).collect();
+        let lost = retired.chain(&inquired).filter(|site| *site != self.cluster.id());
+        let applied =
+            lost.map(|site| (site.clone(), AppliedWrites::read(self.cluster, inbox, site))).collect();
         let statement = OwnStatement { table, declined, inquiry, linked, applied };
         inbox.trees.iter().map(|tree| self.survey_tree(inbox, tree, &statement)).collect()
     }
 
     fn survey_tree(
-        &self,
+        self,
         inbox: &Inbox,
         bulletins: &TreeBulletins,
         statement: &OwnStatement<'_>,
@@ -215,7 +218,7 @@ impl Cluster {
         let declined = statement.declined.iter().map(|notice| &notice.site);
         let inquired = inquiries.iter().flat_map(|inquiry| &inquiry.sites).take(MAX_KNOWN_CLUSTERS);
         let lost: BTreeSet<&ClusterId> =
-            retired.chain(declined).chain(inquired).filter(|site| *site != self.id()).collect();
+            retired.chain(declined).chain(inquired).filter(|site| *site != self.cluster.id()).collect();
         let standing =
             |site: &&ClusterId| (ClusterId::clone(site), self.standing(inbox, tree, site, statement));
         let bulletin = Bulletin {
@@ -244,7 +247,7 @@ impl Cluster {
             tree: tree.identity().tree.clone(),
             participants: lost.iter().copied().filter(|site| inbox.takes_part(site, tree)).cloned().collect(),
             own: Survivor {
-                site: self.id().clone(),
+                site: self.cluster.id().clone(),
                 interest: tree.interest(),
                 bulletin,
                 older_version: None,
@@ -254,7 +257,7 @@ impl Cluster {
     }
 
     fn standing(
-        &self,
+        self,
         inbox: &Inbox,
         tree: &Tree,
         lost: &ClusterId,
@@ -268,7 +271,7 @@ impl Cluster {
         let survives = |peer: &&Peer| {
             ClusterId::new(&peer.id).is_ok_and(|id| id != *lost && !statement.table.is_retired(&id))
         };
-        let problem = self.0.retirements.state.lock().problems.get(&(lost.clone(), name.clone())).cloned();
+        let problem = self.state.state.lock().problems.get(&(lost.clone(), name.clone())).cloned();
         let applied = statement.applied.get(lost);
         Standing {
             writes,
@@ -287,22 +290,22 @@ impl Cluster {
     }
 
     /// Returns the shipper to a peer if that peer's version sends no reports.
-    pub(super) fn older_peer(&self, tree: &Tree, peer: &ClusterId) -> Option<ShipperHandle> {
+    pub(super) fn older_peer(self, tree: &Tree, peer: &ClusterId) -> Option<ShipperHandle> {
         if tree.reports().exchanges_reports(peer) != Some(false) {
             return None;
         }
-        self.0.links.state.lock().shippers.get(&(peer.clone(), tree.identity().tree.clone())).cloned()
+        self.links.state.lock().shippers.get(&(peer.clone(), tree.identity().tree.clone())).cloned()
     }
 
     /// Reconnects to the peers of an older version, which say how many writes they have only in a handshake.
-    pub(super) async fn ask_older_peers(&self) {
+    pub(super) async fn ask_older_peers(self) {
         let mut older = BTreeSet::new();
-        for tree in self.trees() {
+        for tree in self.cluster.trees() {
             let sites = tree.reports().sites().into_iter().map(|view| view.site);
             older.extend(sites.filter(|site| self.older_peer(&tree, site).is_some()));
         }
         for peer in older {
-            if let Err(error) = self.restart_peer(peer.as_str()).await {
+            if let Err(error) = self.cluster.restart_peer(peer.as_str()).await {
                 tracing::warn!(%peer, %error, "cannot ask a peer of an older version which writes it has");
             }
         }

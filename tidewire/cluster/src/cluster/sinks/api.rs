@@ -46,7 +46,8 @@ impl Cluster {
         if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
             return Err(Error::shutting_down());
         }
-        self.check_eviction_allows(tree, &EvictionTerms { has_sink: true, ..EvictionTerms::default() })?;
+        self.eviction()
+            .check_eviction_allows(tree, &EvictionTerms { has_sink: true, ..EvictionTerms::default() })?;
         check_streams(&self.0.config(), (tree, name), &sink, &options.settings)?;
         let tree = self.tree(tree).await?;
         let cursors = self.0.links.cursors(&tree.identity().tree)?;

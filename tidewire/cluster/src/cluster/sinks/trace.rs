@@ -88,7 +88,8 @@ impl Cluster {
             position = position.filter(|_| staged.get() > 0);
             position.iter_mut().for_each(|position| position.lsn = position.lsn.min(staged));
         }
-        Ok(position.is_some_and(|position| tree.has_passed(position, cursors.filled(&consumer), write)))
+        Ok(position
+            .is_some_and(|position| tree.tracer().has_passed(position, cursors.filled(&consumer), write)))
     }
 }
 

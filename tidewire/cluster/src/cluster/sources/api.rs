@@ -47,7 +47,7 @@ impl Cluster {
         Box::pin(async move {
             let (sources, name) = (&self.0.sources, &key.1);
             check_source(name, &settings)?;
-            self.check_eviction_allows(
+            self.eviction().check_eviction_allows(
                 &key.0,
                 &EvictionTerms { has_source: true, ..EvictionTerms::default() },
             )?;

@@ -5,7 +5,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::Interest;
 use tidewire_core::tree::Tree;
 
-use super::registry::{StoredTree, store};
+use super::registry::{StoredTree, TreeCatalog, store};
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, Problem, TreeConfig};
 use crate::status::{TreeMember, TreeSource};
@@ -47,55 +47,7 @@ impl Cluster {
     /// - `Unavailable` if the settings cannot be stored.
     /// - `Busy` if another settings change takes too long.
     pub async fn create_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
-        self.create_tree_boxed(settings).await
-    }
-
-    #[inline(never)]
-    fn create_tree_boxed(&self, settings: TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
-        Box::pin(async move {
-            let _one = self.0.lock_settings().await?;
-            let name = settings.name.clone();
-            if self.0.source_of(&name) != TreeSource::None {
-                let said = format!(
-                    "tree {name} already exists; change it with `tidewire trees set` (`Cluster::set_tree`)"
-                );
-                return Err(Error::new(ErrorKind::Conflict, said));
-            }
-            self.check_tree(&settings)?;
-            let before = self.0.config();
-            self.0.change_config(|config| {
-                config.trees.retain(|tree| tree.name != name);
-                config.trees.push(settings.clone());
-            });
-            self.0.links.flows.know(&settings);
-            let created = async {
-                let tree = self.tree(&name).await?;
-                check_pinned(&tree, &settings)?;
-                self.0.check_log_provider(&settings)?;
-                if let Ok(wanted) = settings.interest() {
-                    check_kept(&tree, &wanted)?;
-                }
-                let note = StoredTree { deleting: false, kept: Some(settings) };
-                store(&self.0.meta.store(), &name, &note).await?;
-                Ok(tree)
-            };
-            let tree = match created.await {
-                Ok(tree) => tree,
-                Err(error) => {
-                    self.0.change_config(|config| config.trees.clone_from(&before.trees));
-                    return Err(error);
-                }
-            };
-            {
-                let mut roll = self.0.tree_roll.lock();
-                roll.unlisted.remove(&name);
-                roll.kept.insert(name.clone());
-            }
-            self.0.bound_logs();
-            self.await_published(&name).await;
-            tracing::info!(tree = name, "tree created");
-            Ok(tree)
-        })
+        self.catalog().create_tree_boxed(settings).await
     }
 
     /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
@@ -114,74 +66,7 @@ impl Cluster {
     ///
     /// Applying `interest` can also fail as in [`reload`](Self::reload). All other changes are applied in that case.
     pub async fn set_tree(&self, settings: TreeConfig, force: bool) -> Result<Vec<String>, Error> {
-        self.set_tree_boxed(settings, force).await
-    }
-
-    #[inline(never)]
-    fn set_tree_boxed(&self, settings: TreeConfig, force: bool) -> BoxFuture<'_, Result<Vec<String>, Error>> {
-        Box::pin(async move {
-            let _one = self.0.lock_settings().await?;
-            let before = self.tree_settings(&settings.name)?;
-            self.0.check_intact(&settings.name)?;
-            if matches!(self.0.source_of(&settings.name), TreeSource::Listed) {
-                // The file still defines the tree, so the command only confirms its pending interest.
-                if !force || settings != before {
-                    let message = format!(
-                        "tree {0} is listed in the configuration; change it there, or apply its pending interest \
-                         with `tidewire trees set {0} interest={1} --force`, which loses the keys that no peer has",
-                        before.name,
-                        before.interest.join(",")
-                    );
-                    return Err(Error::new(ErrorKind::Conflict, message));
-                }
-                return self.hold(&before).await.map(|_| Vec::new());
-            }
-            self.check_tree(&settings)?;
-            if let Some(tree) = self.find_tree(&settings.name) {
-                check_pinned(&tree, &settings)?;
-                self.0.check_log_provider(&settings)?;
-                self.check_eviction_settings(&tree, &settings)?;
-                if let (false, Ok(wanted)) = (force, settings.interest()) {
-                    check_kept(&tree, &wanted)?;
-                }
-            }
-            let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
-            store(&self.0.meta.store(), &settings.name, &note).await?;
-            self.0.change_config(|config| {
-                let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
-                of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
-            });
-            self.0.bound_logs();
-            if before.canary != settings.canary {
-                self.0.links.probe(&settings, &self.0.random).await?;
-            }
-            self.hold(&settings).await?;
-            Ok(before.waits_for_restart(&settings))
-        })
-    }
-
-    /// Returns the settings of a tree, provided that an admin command may change them or confirm its pending interest.
-    pub(crate) fn tree_settings(&self, name: &str) -> Result<TreeConfig, Error> {
-        let config = self.0.config();
-        let known = config.trees.iter().find(|tree| tree.name == name);
-        match (self.0.source_of(name), known) {
-            (TreeSource::Kept, Some(known)) => Ok(known.clone()),
-            (TreeSource::Listed, Some(known)) if self.0.pending_interests.contains(name) => Ok(known.clone()),
-            (TreeSource::Listed, _) => Err(Error::new(
-                ErrorKind::Conflict,
-                format!(
-                    "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
-                     home, interest, canary, verify_every and the settings for eviction, retention, collection and snapshots immediately"
-                ),
-            )),
-            _ if self.find_tree(name).is_some() => Err(Error::new(
-                ErrorKind::Conflict,
-                format!(
-                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first (`Cluster::create_tree`)"
-                ),
-            )),
-            _ => Err(self.no_tree(name)),
-        }
+        self.catalog().set_tree_boxed(settings, force).await
     }
 
     pub(in crate::cluster) fn no_tree(&self, name: &str) -> Error {
@@ -212,13 +97,132 @@ impl Cluster {
         };
         names.into_iter().map(member).collect()
     }
+}
+
+impl<'a> TreeCatalog<'a> {
+    #[inline(never)]
+    fn create_tree_boxed(self, settings: TreeConfig) -> BoxFuture<'a, Result<Tree, Error>> {
+        Box::pin(async move {
+            let _one = self.cluster.0.lock_settings().await?;
+            let name = settings.name.clone();
+            if self.cluster.0.source_of(&name) != TreeSource::None {
+                let said = format!(
+                    "tree {name} already exists; change it with `tidewire trees set` (`Cluster::set_tree`)"
+                );
+                return Err(Error::new(ErrorKind::Conflict, said));
+            }
+            self.check_tree(&settings)?;
+            let before = self.cluster.0.config();
+            self.cluster.0.change_config(|config| {
+                config.trees.retain(|tree| tree.name != name);
+                config.trees.push(settings.clone());
+            });
+            self.links.flows.know(&settings);
+            let created = async {
+                let tree = self.cluster.tree(&name).await?;
+                check_pinned(&tree, &settings)?;
+                self.cluster.0.check_log_provider(&settings)?;
+                if let Ok(wanted) = settings.interest() {
+                    check_kept(&tree, &wanted)?;
+                }
+                let note = StoredTree { deleting: false, kept: Some(settings) };
+                store(&self.meta.store(), &name, &note).await?;
+                Ok(tree)
+            };
+            let tree = match created.await {
+                Ok(tree) => tree,
+                Err(error) => {
+                    self.cluster.0.change_config(|config| config.trees.clone_from(&before.trees));
+                    return Err(error);
+                }
+            };
+            {
+                let mut roll = self.cluster.0.tree_roll.lock();
+                roll.unlisted.remove(&name);
+                roll.kept.insert(name.clone());
+            }
+            self.cluster.0.bound_logs();
+            self.cluster.await_published(&name).await;
+            tracing::info!(tree = name, "tree created");
+            Ok(tree)
+        })
+    }
+
+    #[inline(never)]
+    fn set_tree_boxed(self, settings: TreeConfig, force: bool) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+        Box::pin(async move {
+            let _one = self.cluster.0.lock_settings().await?;
+            let before = self.tree_settings(&settings.name)?;
+            self.cluster.0.check_intact(&settings.name)?;
+            if matches!(self.cluster.0.source_of(&settings.name), TreeSource::Listed) {
+                // The file still defines the tree, so the command only confirms its pending interest.
+                if !force || settings != before {
+                    let message = format!(
+                        "tree {0} is listed in the configuration; change it there, or apply its pending interest \
+                         with `tidewire trees set {0} interest={1} --force`, which loses the keys that no peer has",
+                        before.name,
+                        before.interest.join(",")
+                    );
+                    return Err(Error::new(ErrorKind::Conflict, message));
+                }
+                return self.cluster.hold(&before).await.map(|_| Vec::new());
+            }
+            self.check_tree(&settings)?;
+            if let Some(tree) = self.cluster.find_tree(&settings.name) {
+                check_pinned(&tree, &settings)?;
+                self.cluster.0.check_log_provider(&settings)?;
+                self.cluster.eviction().check_eviction_settings(&tree, &settings)?;
+                if let (false, Ok(wanted)) = (force, settings.interest()) {
+                    check_kept(&tree, &wanted)?;
+                }
+            }
+            let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
+            store(&self.meta.store(), &settings.name, &note).await?;
+            self.cluster.0.change_config(|config| {
+                let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
+                of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
+            });
+            self.cluster.0.bound_logs();
+            if before.canary != settings.canary {
+                self.links.probe(&settings, &self.cluster.0.random).await?;
+            }
+            self.cluster.hold(&settings).await?;
+            Ok(before.waits_for_restart(&settings))
+        })
+    }
+
+    /// Returns the settings of a tree, provided that an admin command may change them or confirm its pending interest.
+    pub(crate) fn tree_settings(self, name: &str) -> Result<TreeConfig, Error> {
+        let config = self.cluster.0.config();
+        let known = config.trees.iter().find(|tree| tree.name == name);
+        match (self.cluster.0.source_of(name), known) {
+            (TreeSource::Kept, Some(known)) => Ok(known.clone()),
+            (TreeSource::Listed, Some(known)) if self.cluster.0.pending_interests.contains(name) => {
+                Ok(known.clone())
+            }
+            (TreeSource::Listed, _) => Err(Error::new(
+                ErrorKind::Conflict,
+                format!(
+                    "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
+                     home, interest, canary, verify_every and the settings for eviction, retention, collection and snapshots immediately"
+                ),
+            )),
+            _ if self.cluster.find_tree(name).is_some() => Err(Error::new(
+                ErrorKind::Conflict,
+                format!(
+                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first (`Cluster::create_tree`)"
+                ),
+            )),
+            _ => Err(self.cluster.no_tree(name)),
+        }
+    }
 
     /// Validates a tree against the rules of the configuration.
-    fn check_tree(&self, tree: &TreeConfig) -> Result<(), Error> {
-        let mut config = ClusterConfig::clone(&self.0.config());
+    fn check_tree(self, tree: &TreeConfig) -> Result<(), Error> {
+        let mut config = ClusterConfig::clone(&self.cluster.0.config());
         config.trees.retain(|known| known.name != tree.name);
         config.trees.insert(0, tree.clone());
-        let Err(error) = config.validate_with(&self.0.types) else { return Ok(()) };
+        let Err(error) = config.validate_with(&self.cluster.0.types) else { return Ok(()) };
         let own = |problem: &Problem| {
             let key = problem.key.strip_prefix("trees[0].")?;
             Some(format!("{key}: {}", problem.message))

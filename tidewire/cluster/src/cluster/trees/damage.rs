@@ -41,83 +41,97 @@ impl Inner {
     }
 }
 
+/// The part of a site that keeps track of the trees whose files are damaged.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct TreeDamage<'a> {
+    cluster: &'a Cluster,
+}
+
 impl Cluster {
+    pub(in crate::cluster) fn damage(&self) -> TreeDamage<'_> {
+        TreeDamage { cluster: self }
+    }
+}
+
+impl TreeDamage<'_> {
     /// Passes on the result of reading a tree's files, and records the tree as damaged if they are.
-    pub(super) async fn note_damage<T>(&self, tree: &TreeName, result: Result<T, Error>) -> Result<T, Error> {
+    pub(super) async fn note_damage<T>(self, tree: &TreeName, result: Result<T, Error>) -> Result<T, Error> {
         let cause = match result {
-            Err(error) if self.0.tenure.is_none() => error,
+            Err(error) if self.cluster.0.tenure.is_none() => error,
             result => return result,
         };
         if !self.shows_damage(tree, &cause).await? {
             return Err(cause);
         }
-        let features = self.0.meta.store().get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
+        let features = self.cluster.0.meta.store().get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
         if String::from_utf8_lossy(&features)
             .split_whitespace()
             .any(|name| name == TreeFeature::CrossTree.name())
         {
-            self.0.tree_roll.lock().damaged_with_sagas.insert(tree.to_string());
+            self.cluster.0.tree_roll.lock().damaged_with_sagas.insert(tree.to_string());
         }
-        self.0.coordinator.set_aside(tree).await?;
+        self.cluster.0.coordinator.set_aside(tree).await?;
         tracing::error!(%tree, error = %cause, "a tree is damaged; it is not served, and its files are kept");
-        let damage =
-            Error::new(ErrorKind::Corrupt, format!("tree {tree} is damaged on {}: {cause}", self.id()));
-        self.0.tree_roll.lock().damaged.insert(tree.to_string(), damage.clone());
-        self.0.tree_metrics.replay_monitor().forget(tree.as_str());
+        let damage = Error::new(
+            ErrorKind::Corrupt,
+            format!("tree {tree} is damaged on {}: {cause}", self.cluster.id()),
+        );
+        self.cluster.0.tree_roll.lock().damaged.insert(tree.to_string(), damage.clone());
+        self.cluster.0.tree_metrics.replay_monitor().forget(tree.as_str());
         self.announce_damage();
         Err(damage)
     }
 
     /// Returns whether the failure to open a tree is due to its own files, and not to a full disk or the metadata.
-    async fn shows_damage(&self, tree: &TreeName, error: &Error) -> Result<bool, Error> {
+    async fn shows_damage(self, tree: &TreeName, error: &Error) -> Result<bool, Error> {
         // Once the site runs, the caller can try again after an I/O error.
-        let is_starting = self.0.links.server().is_none();
+        let is_starting = self.cluster.0.links.server().is_none();
         if error.kind() != ErrorKind::Unavailable || error.is_shutting_down() || !is_starting {
             return Ok(error.kind() == ErrorKind::Corrupt);
         }
-        let (disk, dir) = (self.0.disk.clone(), self.0.directory.tree(tree.as_str()));
-        self.0.tasks.blocking(move || has_unreadable_file(disk.as_ref(), &dir)).await
+        let (disk, dir) = (self.cluster.0.disk.clone(), self.cluster.0.directory.tree(tree.as_str()));
+        self.cluster.0.tasks.blocking(move || has_unreadable_file(disk.as_ref(), &dir)).await
     }
 
     /// Tells the receiving side of replication which trees are damaged.
-    pub(in crate::cluster) fn announce_damage(&self) {
-        let damaged = self.0.damaged_trees();
+    pub(in crate::cluster) fn announce_damage(self) {
+        let damaged = self.cluster.0.damaged_trees();
         let names: BTreeSet<TreeName> = damaged.keys().filter_map(|name| TreeName::new(name).ok()).collect();
-        self.0.partners.set_damaged_trees(&names);
-        if let Some(server) = self.0.links.server() {
+        self.cluster.0.partners.set_damaged_trees(&names);
+        if let Some(server) = self.cluster.0.links.server() {
             server.set_damaged_trees(names);
         }
     }
 
     /// Refuses an `action` that has to cover all trees, if one of them is damaged.
-    pub(in crate::cluster) fn check_all_intact(&self, action: &str) -> Result<(), Error> {
-        let Some((tree, damage)) = self.0.damaged_trees().pop_first() else { return Ok(()) };
+    pub(in crate::cluster) fn check_all_intact(self, action: &str) -> Result<(), Error> {
+        let Some((tree, damage)) = self.cluster.0.damaged_trees().pop_first() else { return Ok(()) };
         Err(damage.reworded(format!(
             "cannot {action}, because tree {tree} is damaged; repair or delete it first, as `tidewire status` describes"
         )))
     }
 
     /// Refuses an `action` for which no tree was chosen, if a tree is damaged.
-    pub(in crate::cluster) fn check_no_tree_is_skipped(&self, action: &str) -> Result<(), Error> {
+    pub(in crate::cluster) fn check_no_tree_is_skipped(self, action: &str) -> Result<(), Error> {
         self.check_all_intact(action)
             .map_err(|error| error.reworded(format!("{error}, or choose a tree with --tree")))
     }
 
     /// Returns a health problem for each damaged tree.
-    pub(in crate::cluster) fn damage_problems(&self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn damage_problems(self) -> Vec<HealthProblem> {
         let describe = |(tree, damage): (String, Error)| {
-            let dir = self.0.directory.tree(&tree).display().to_string();
-            let is_listed = self.0.source_of(&tree) == TreeSource::Listed;
+            let dir = self.cluster.0.directory.tree(&tree).display().to_string();
+            let is_listed = self.cluster.0.source_of(&tree) == TreeSource::Listed;
             let unlist = if is_listed { "remove it from the configuration, send SIGHUP and " } else { "" };
             let facts: Facts<'_> = &[("error", &damage), ("dir", &dir), ("unlist", &unlist)];
             causes::DAMAGED.problem(ProblemSubject::of_tree(&tree), facts)
         };
-        self.0.damaged_trees().into_iter().map(describe).collect()
+        self.cluster.0.damaged_trees().into_iter().map(describe).collect()
     }
 
     /// Returns whether the subject of a problem belongs to a damaged tree.
-    pub(in crate::cluster) fn is_about_damage(&self, problem: &HealthProblem) -> bool {
-        problem.subject.tree.as_deref().is_some_and(|tree| self.0.is_damaged(tree))
+    pub(in crate::cluster) fn is_about_damage(self, problem: &HealthProblem) -> bool {
+        problem.subject.tree.as_deref().is_some_and(|tree| self.cluster.0.is_damaged(tree))
     }
 }
 

@@ -19,21 +19,34 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a tree may be unable to evict before health says so. A start or a seed takes a moment.
 const GRACE: Duration = Duration::from_secs(5);
 
+/// The part of a site that checks whether its trees may evict keys, and starts that.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct SiteEviction<'a> {
+    cluster: &'a Cluster,
+}
+
 impl Cluster {
+    pub(in crate::cluster) fn eviction(&self) -> SiteEviction<'_> {
+        SiteEviction { cluster: self }
+    }
+}
+
+impl SiteEviction<'_> {
     /// Starts the task that evicts. Call it before the tree's links start, so that its first report has the terms.
-    pub(in crate::cluster) fn start_evicting(&self, tree: &Tree) {
+    pub(in crate::cluster) fn start_evicting(self, tree: &Tree) {
         // `watch_eviction` retries and reports a failure.
-        _ = tree.set_eviction_terms(self.eviction_terms(tree));
+        _ = tree.eviction().set_eviction_terms(self.eviction_terms(tree));
         let (name, evicting) = (&tree.identity().tree, tree.clone());
         tree.tasks().spawn_until_stopped(format!("eviction of {name}"), async move {
-            evicting.keep_evicting().await
+            evicting.eviction().keep_evicting().await
         });
     }
 
     /// Starts the task that updates the terms of all trees, and reports those that cannot evict.
-    pub(in crate::cluster) fn watch_eviction(&self) {
-        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(UPDATE_INTERVAL));
-        self.0.tasks.spawn_until_stopped("eviction terms", async move {
+    pub(in crate::cluster) fn watch_eviction(self) {
+        let (inner, mut rounds) =
+            (Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(UPDATE_INTERVAL));
+        self.cluster.0.tasks.spawn_until_stopped("eviction terms", async move {
             // Each blocked tree has a loop that only holds its problem, which ends when the loop is dropped.
             let mut blocked = BTreeMap::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
@@ -43,7 +56,9 @@ impl Cluster {
                 let mut configured = config.all_eviction_terms();
                 for tree in trees {
                     let terms = configured.remove(tree.identity().tree.as_str()).unwrap_or_default();
-                    let shared = tree.set_eviction_terms(cluster.with_running_connectors(&tree, terms));
+                    let shared = tree
+                        .eviction()
+                        .set_eviction_terms(cluster.eviction().with_running_connectors(&tree, terms));
                     let Some(problem) = blocked_eviction(&tree, shared) else { continue };
                     let name = tree.identity().tree.clone();
                     let mut holder = before
@@ -57,36 +72,41 @@ impl Cluster {
     }
 
     /// Returns the trees that are caches, with the budget of each site that evicts.
-    pub(in crate::cluster) fn evicting_sites(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
-        let of_tree =
-            |tree: &Tree| (tree.identity().tree.to_string(), BTreeMap::from_iter(tree.evicting_sites()));
-        self.trees().iter().map(of_tree).filter(|(_, sites)| !sites.is_empty()).collect()
+    pub(in crate::cluster) fn evicting_sites(self) -> BTreeMap<String, BTreeMap<String, u64>> {
+        let of_tree = |tree: &Tree| {
+            (tree.identity().tree.to_string(), BTreeMap::from_iter(tree.eviction().evicting_sites()))
+        };
+        self.cluster.trees().iter().map(of_tree).filter(|(_, sites)| !sites.is_empty()).collect()
     }
 
-    fn eviction_terms(&self, tree: &Tree) -> EvictionTerms {
-        self.with_running_connectors(tree, self.0.config().eviction_terms(tree.identity().tree.as_str()))
+    fn eviction_terms(self, tree: &Tree) -> EvictionTerms {
+        self.with_running_connectors(
+            tree,
+            self.cluster.0.config().eviction_terms(tree.identity().tree.as_str()),
+        )
     }
 
     /// Adds the sources and sinks that commands or the program have created to the configured terms.
-    fn with_running_connectors(&self, tree: &Tree, mut terms: EvictionTerms) -> EvictionTerms {
+    fn with_running_connectors(self, tree: &Tree, mut terms: EvictionTerms) -> EvictionTerms {
         let name = &tree.identity().tree;
-        let consumers = self.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
+        let consumers =
+            self.cluster.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
         terms.has_sink |= consumers.iter().any(|consumer| consumer.name.starts_with(SINK));
-        terms.has_source |= !self.0.sources.of_tree(name).is_empty();
+        terms.has_source |= !self.cluster.0.sources.of_tree(name).is_empty();
         terms
     }
 
     /// Refuses a new source or sink, which `added` describes, if this site's settings for eviction forbid it.
     pub(in crate::cluster) fn check_eviction_allows(
-        &self,
+        self,
         tree: &str,
         added: &EvictionTerms,
     ) -> Result<(), Error> {
-        refusal(tree, self.0.config().eviction_terms(tree).conflict_with(added))
+        refusal(tree, self.cluster.0.config().eviction_terms(tree).conflict_with(added))
     }
 
     /// Refuses new settings for eviction if a source or a sink of the tree forbids them.
-    pub(super) fn check_eviction_settings(&self, tree: &Tree, settings: &TreeConfig) -> Result<(), Error> {
+    pub(super) fn check_eviction_settings(self, tree: &Tree, settings: &TreeConfig) -> Result<(), Error> {
         refusal(&settings.name, settings.eviction_terms().conflict_with(&self.eviction_terms(tree)))
     }
 }
@@ -100,7 +120,9 @@ fn refusal(tree: &str, conflict: Option<&str>) -> Result<(), Error> {
 fn blocked_eviction(tree: &Tree, shared: Result<(), Error>) -> Option<HealthProblem> {
     let subject = ProblemSubject::of_tree(&tree.identity().tree);
     Some(match shared {
-        Ok(()) => causes::EVICTION_BLOCKED.problem(subject, &[("reason", &tree.eviction_obstacle()?)]),
+        Ok(()) => {
+            causes::EVICTION_BLOCKED.problem(subject, &[("reason", &tree.eviction().eviction_obstacle()?)])
+        }
         Err(error) => causes::EVICTION_UNANNOUNCED.problem(subject, &[("error", &error)]),
     })
 }

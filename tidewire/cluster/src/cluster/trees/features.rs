@@ -9,7 +9,8 @@ use tidewire_core::id::TreeTag;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::{Feature, LogView, Tree};
 
-use crate::cluster::handle::{Cluster, Inner};
+use super::registry::TreeCatalog;
+use crate::cluster::handle::Inner;
 
 fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     let parse = |name: &str| {
@@ -35,10 +36,11 @@ impl Inner {
     }
 }
 
-impl Cluster {
+impl TreeCatalog<'_> {
     /// Returns the trees that cannot merge deadlines yet, with the sites that they are waiting for.
-    pub(in crate::cluster) fn awaited_upgrades(&self) -> BTreeMap<String, Vec<String>> {
+    pub(in crate::cluster) fn awaited_upgrades(self) -> BTreeMap<String, Vec<String>> {
         let all = self
+            .cluster
             .trees()
             .into_iter()
             .map(|tree| (tree.identity().tree.to_string(), tree.sites_awaiting_upgrade()));
@@ -46,12 +48,12 @@ impl Cluster {
     }
 
     /// Tells a newly opened tree which features it has, how to store them, and how to name the site's other trees.
-    pub(in crate::cluster) async fn load_features(&self, tree: &Tree) -> Result<(), Error> {
+    pub(in crate::cluster) async fn load_features(self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.as_str();
-        let (meta, key) = (self.0.meta.store(), keys::FEATURES.of(name));
+        let (meta, key) = (self.meta.store(), keys::FEATURES.of(name));
         let stored = parse_features(name, &meta.get(&key).await?.unwrap_or_default())?;
         let (layout, disk, tasks) =
-            (self.0.directory.layout.clone(), self.0.disk.clone(), self.0.tasks.clone());
+            (self.directory.layout.clone(), self.cluster.0.disk.clone(), self.tasks.clone());
         let store = move |features: &[Feature]| {
             let (layout, disk, tasks) = (layout.clone(), disk.clone(), tasks.clone());
             let names: Vec<&str> = features.iter().map(|feature| feature.name()).collect();
@@ -65,20 +67,20 @@ impl Cluster {
         // A tree that was adopted without the metadata or without `VERSION` keeps its features too.
         let used: Vec<Feature> =
             Feature::all().filter(|feature| stored.contains(feature) || tree.has_feature(*feature)).collect();
-        if !used.is_empty() && (used != stored || !self.0.directory.layout.allows_features()) {
+        if !used.is_empty() && (used != stored || !self.directory.layout.allows_features()) {
             store(&used).await?;
         }
-        tree.declare_feature_store(&used, store);
-        tree.load_partners(self.0.meta.store()).await?;
-        let site = Arc::downgrade(&self.0);
-        tree.declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
-        if let Some(tenure) = &self.0.tenure {
-            tree.declare_node_features(tenure.follow_common_features());
+        tree.upgrades().declare_feature_store(&used, store);
+        tree.partners().load_partners(self.meta.store()).await?;
+        let site = Arc::downgrade(&self.cluster.0);
+        tree.upgrades().declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
+        if let Some(tenure) = &self.cluster.0.tenure {
+            tree.upgrades().declare_node_features(tenure.follow_common_features());
         }
-        let of_nodes = self.0.tenure.as_ref().map(|tenure| tenure.follow_common_features());
+        let of_nodes = self.cluster.0.tenure.as_ref().map(|tenure| tenure.follow_common_features());
         let (follower, stop) = (tree.clone(), tree.tasks().stop_token());
         tree.tasks().spawn(format!("upgrade of {name}"), async move {
-            stop.run_until_cancelled(follower.follow_deadline_support(of_nodes)).await;
+            stop.run_until_cancelled(follower.upgrades().follow_deadline_support(of_nodes)).await;
         });
         Ok(())
     }

@@ -112,35 +112,48 @@ pub(super) async fn narrows(wanted: &TreeConfig) -> Result<bool, Error> {
         && !wanted.interest.includes(&wanted.stored_interest().await?))
 }
 
+/// The part of a site that changes which keys of a tree it stores.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct Interests<'a> {
+    cluster: &'a Cluster,
+    pending: &'a PendingInterests,
+}
+
 impl Cluster {
+    pub(in crate::cluster) fn interests(&self) -> Interests<'_> {
+        Interests { cluster: self, pending: &self.0.pending_interests }
+    }
+}
+
+impl Interests<'_> {
     /// Applies the interest of a tree in the configuration. It stays pending if it relies on a slow or silent peer.
     ///
     /// # Errors
     /// Returns `Conflict` if no other site is known to have the keys or streams that it would remove. Otherwise fails
-    /// like [`hold`](Self::hold).
-    pub(in crate::cluster) async fn hold_listed(&self, settings: &config::TreeConfig) -> Result<bool, Error> {
-        let (Some(tree), Ok(wanted)) = (self.find_tree(&settings.name), settings.interest()) else {
-            return self.hold(settings).await;
+    /// like [`hold`](Cluster::hold).
+    pub(in crate::cluster) async fn hold_listed(self, settings: &config::TreeConfig) -> Result<bool, Error> {
+        let (Some(tree), Ok(wanted)) = (self.cluster.find_tree(&settings.name), settings.interest()) else {
+            return self.cluster.hold(settings).await;
         };
-        let (name, pending) = (&tree.identity().tree, &self.0.pending_interests);
+        let (name, pending) = (&tree.identity().tree, self.pending);
         if pending.settings(name).is_some_and(|earlier| earlier.interest != settings.interest) {
             self.forget_pending_interest(name);
         }
-        let mut search = CopySearch::new(wanted, self.0.clock.last());
+        let mut search = CopySearch::new(wanted, self.cluster.0.clock.last());
         // A confirmation by mail can take days, so it must not fail the reload.
-        let has_mailboxes = !self.0.links.longest_mailbox_delay(&tree).is_zero();
+        let has_mailboxes = !self.cluster.0.links.longest_mailbox_delay(&tree).is_zero();
         search.needs_confirmation = !has_mailboxes;
         search.counts_silent_peers = true;
         self.await_copies(&tree, &mut search).await.inspect_err(|error| pending.note_failure(name, error))?;
         if !search.removes_data {
-            return self.hold(settings).await;
+            return self.cluster.hold(settings).await;
         }
         // A pending interest has been announced already.
         let mut announcement = Announcement(pending.settings(name).is_none().then(|| tree.clone()));
         if announcement.0.is_some() {
             // If two sites do this at once, at least the later one hears of the other before its second check.
             announce(&tree, &settings.interest);
-            sleep(self.0.links.timeout_for_all(REPORT_DELAY)).await;
+            sleep(self.cluster.0.links.timeout_for_all(REPORT_DELAY)).await;
             self.await_copies(&tree, &mut search).await?;
         }
         search.needs_confirmation = true;
@@ -156,27 +169,28 @@ impl Cluster {
             }
             return Ok(has_widened);
         }
-        self.hold(settings).await
+        self.cluster.hold(settings).await
     }
 
     /// Adds the new prefixes of an interest that has to wait, unless there are too many. Returns whether there were any.
-    async fn add_prefixes(&self, tree: &Tree, wanted: &Interest) -> Result<bool, Error> {
+    async fn add_prefixes(self, tree: &Tree, wanted: &Interest) -> Result<bool, Error> {
         let held = tree.interest();
         let both = Interest::new([held.prefixes(), wanted.prefixes()].concat()).ok();
         let Some(both) = both.filter(|_| !held.includes(wanted)) else { return Ok(false) };
-        let (name, cluster) = (tree.identity().tree.clone(), self.clone());
+        let (name, cluster) = (tree.identity().tree.clone(), self.cluster.clone());
         let what = format!("adding prefixes to {name}");
-        self.0
+        self.cluster
+            .0
             .tasks
             .finish(what, async move { cluster.0.links.hold(&name, both, &cluster.0.random).await })
             .await
     }
 
     /// Waits briefly until other sites are known to have what the new interest would remove.
-    async fn await_copies(&self, tree: &Tree, search: &mut CopySearch) -> Result<(), Error> {
+    async fn await_copies(self, tree: &Tree, search: &mut CopySearch) -> Result<(), Error> {
         let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
         while let Err(missing) = self.search_copies(tree, search).await {
-            if !missing.is_transient || Instant::now() >= deadline || self.peers().is_empty() {
+            if !missing.is_transient || Instant::now() >= deadline || self.cluster.peers().is_empty() {
                 return Err(missing.error);
             }
             sleep(CHECK_PAUSES.0).await;
@@ -184,15 +198,15 @@ impl Cluster {
         Ok(())
     }
 
-    async fn search_copies(&self, tree: &Tree, search: &mut CopySearch) -> Result<(), MissingCopy> {
-        let (links, name) = (&self.0.links, &tree.identity().tree);
+    async fn search_copies(self, tree: &Tree, search: &mut CopySearch) -> Result<(), MissingCopy> {
+        let (links, name) = (&self.cluster.0.links, &tree.identity().tree);
         search.run(tree, &links.peer_roles(name), &links.keys_readable_by_peers(name)).await
     }
 
     /// Narrows a tree that was just opened with its previous prefixes too, if that removes nothing. Otherwise the change
     /// waits for the other sites.
-    pub(super) async fn narrow_opened(&self, tree: &Tree, settings: &config::TreeConfig, wanted: Interest) {
-        let mut search = CopySearch::new(wanted.clone(), self.0.clock.last());
+    pub(super) async fn narrow_opened(self, tree: &Tree, settings: &config::TreeConfig, wanted: Interest) {
+        let mut search = CopySearch::new(wanted.clone(), self.cluster.0.clock.last());
         let narrowing = async {
             TreeHomes::check_interest(tree, &wanted)?;
             self.search_copies(tree, &mut search).await.map_err(|missing| missing.error)?;
@@ -201,13 +215,13 @@ impl Cluster {
         if let Err(error) = narrowing.await {
             announce(tree, &settings.interest);
             let pending = PendingInterest { settings: settings.clone(), reason: error.to_string() };
-            self.0.pending_interests.0.lock().insert(tree.identity().tree.clone(), pending);
+            self.pending.0.lock().insert(tree.identity().tree.clone(), pending);
         }
     }
 
     /// Applies the interests that wait for other sites, at the end of a start. Those that take longer are left to tasks.
-    pub(in crate::cluster) async fn apply_pending_interests(&self) {
-        let pending = &self.0.pending_interests;
+    pub(in crate::cluster) async fn apply_pending_interests(self) {
+        let pending = self.pending;
         let names: Vec<TreeName> = pending.0.lock().keys().cloned().collect();
         let settings: Vec<_> = names.iter().filter_map(|name| pending.settings(name)).collect();
         let attempts: Vec<_> = settings.iter().map(|settings| self.hold_listed(settings)).collect();
@@ -218,20 +232,20 @@ impl Cluster {
     }
 
     /// Starts a task that applies a tree's pending interest as soon as that is safe, if it has one.
-    pub(in crate::cluster) fn watch_pending_interest(&self, name: &TreeName) {
-        let Some(settings) = self.0.pending_interests.settings(name) else { return };
+    pub(in crate::cluster) fn watch_pending_interest(self, name: &TreeName) {
+        let Some(settings) = self.pending.settings(name) else { return };
         let Ok(wanted) = settings.interest() else { return };
         tracing::info!(
             tree = %name, %wanted,
             "the new interest waits until other sites have the keys that it removes"
         );
-        let (inner, name) = (Arc::downgrade(&self.0), name.clone());
-        let mut search = CopySearch::new(wanted, self.0.clock.last());
+        let (inner, name) = (Arc::downgrade(&self.cluster.0), name.clone());
+        let mut search = CopySearch::new(wanted, self.cluster.0.clock.last());
         let (first, longest) = CHECK_PAUSES;
-        let mut rounds = self.0.tasks.background_loop(first).with_backoff(first, longest);
-        self.0.tasks.spawn_until_stopped(format!("interest of {name}"), async move {
+        let mut rounds = self.cluster.0.tasks.background_loop(first).with_backoff(first, longest);
+        self.cluster.0.tasks.spawn_until_stopped(format!("interest of {name}"), async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                match cluster.try_pending_interest(&name, &mut search).await {
+                match cluster.interests().try_pending_interest(&name, &mut search).await {
                     Ok(()) => return,
                     Err(error) => cluster.0.pending_interests.note_failure(&name, &error),
                 }
@@ -241,41 +255,41 @@ impl Cluster {
     }
 
     /// Succeeds once the tree has no pending interest.
-    async fn try_pending_interest(&self, name: &TreeName, search: &mut CopySearch) -> Result<(), Error> {
-        let _one = self.0.reloading.lock().await;
-        let pending = self.find_tree(name.as_str()).zip(self.0.pending_interests.settings(name));
+    async fn try_pending_interest(self, name: &TreeName, search: &mut CopySearch) -> Result<(), Error> {
+        let _one = self.cluster.0.reloading.lock().await;
+        let pending = self.cluster.find_tree(name.as_str()).zip(self.pending.settings(name));
         let Some((tree, settings)) = pending else { return Ok(()) };
         if !settings.interest().is_ok_and(|wanted| wanted == search.wanted) {
             // A reload has replaced the interest, and has started another task for it.
             return Ok(());
         }
         self.search_copies(&tree, search).await.map_err(|missing| missing.error)?;
-        self.hold(&settings).await.map(drop)
+        self.cluster.hold(&settings).await.map(drop)
     }
 
     /// Ends the wait of a tree whose interest was not applied when it was opened.
-    pub(in crate::cluster) fn forget_pending_interest(&self, name: &TreeName) {
-        let was_pending = self.0.pending_interests.0.lock().remove(name).is_some();
-        if let Some(tree) = self.find_tree(name.as_str()).filter(|_| was_pending) {
+    pub(in crate::cluster) fn forget_pending_interest(self, name: &TreeName) {
+        let was_pending = self.pending.0.lock().remove(name).is_some();
+        if let Some(tree) = self.cluster.find_tree(name.as_str()).filter(|_| was_pending) {
             announce(&tree, &[]);
         }
     }
 
     /// Returns a health problem for each tree whose configured interest is not applied yet.
-    pub(in crate::cluster) fn unapplied_interests(&self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn unapplied_interests(self) -> Vec<HealthProblem> {
         let describe = |(name, pending): (&TreeName, &PendingInterest)| {
             let subject = ProblemSubject::of_tree(name);
             causes::INTEREST_NOT_APPLIED.problem(subject, &[("reason", &pending.reason)])
         };
-        self.0.pending_interests.0.lock().iter().map(describe).collect()
+        self.pending.0.lock().iter().map(describe).collect()
     }
 
     /// Returns a health problem for each tree whose keys are being removed.
-    pub(in crate::cluster) fn dropping(&self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn dropping(self) -> Vec<HealthProblem> {
         let describe = |tree: &Tree| {
             let subject = ProblemSubject::of_tree(&tree.identity().tree);
             causes::DROPPING_KEYS.problem(subject, &[("interest", &tree.interest())])
         };
-        self.trees().iter().filter(|tree| tree.is_dropping()).map(describe).collect()
+        self.cluster.trees().iter().filter(|tree| tree.is_dropping()).map(describe).collect()
     }
 }

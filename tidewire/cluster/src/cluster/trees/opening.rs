@@ -13,7 +13,7 @@ use tidewire_core::tree::{CloseCause, Consistency, LogView, MergeMode, Tree, Tre
 use tidewire_core::wal::file::FileSource;
 
 use super::interest::narrows;
-use crate::cluster::handle::Cluster;
+use super::registry::TreeCatalog;
 use crate::config::{self, ClusterConfig};
 
 /// How many trees are opened at once when a cluster starts.
@@ -26,30 +26,32 @@ enum InterestSource {
     Files,
 }
 
-impl Cluster {
+impl<'a> TreeCatalog<'a> {
     /// Opens the configured trees. A damaged tree is left out, unless there is no other.
-    pub(in crate::cluster) async fn open_trees(&self, config: &ClusterConfig) -> Result<(), Error> {
+    pub(in crate::cluster) async fn open_trees(self, config: &ClusterConfig) -> Result<(), Error> {
         let opened = self.open_all(&config.trees).await;
         let is_any_open = opened.iter().any(Result::is_ok);
-        let is_needed = |tree: &config::TreeConfig| !is_any_open || !self.0.is_damaged(&tree.name);
+        let is_needed = |tree: &config::TreeConfig| !is_any_open || !self.cluster.0.is_damaged(&tree.name);
         let mut needed = config.trees.iter().zip(opened).filter(|(tree, _)| is_needed(tree));
         needed.try_for_each(|(_, opened)| opened.map(drop))
     }
 
     /// Opens the trees that the program has opened in earlier runs. One that fails does not keep the site from starting,
-    /// because the program may no longer need it. [`Cluster::tree`] returns its error.
-    pub(in crate::cluster) async fn open_remembered_trees(&self) -> Result<(), Error> {
-        let remembered = self.0.tree_roll.lock().remembered.clone();
+    /// because the program may no longer need it. [`Cluster::tree`](crate::cluster::Cluster::tree) returns its error.
+    pub(in crate::cluster) async fn open_remembered_trees(self) -> Result<(), Error> {
+        let remembered = self.cluster.0.tree_roll.lock().remembered.clone();
         if remembered.is_empty() {
             return Ok(());
         }
-        let stored = self.0.stored_trees().into_iter().filter(|name| remembered.contains(name));
+        let stored = self.cluster.0.stored_trees().into_iter().filter(|name| remembered.contains(name));
         let trees: Vec<_> = stored.map(config::TreeConfig::new).collect();
         for (tree, opened) in trees.iter().zip(self.open_all(&trees).await) {
             match opened {
                 // A node recovers from a failed start by downloading its files again.
-                Err(error) if error.is_shutting_down() || self.0.tenure.is_some() => return Err(error),
-                Err(error) if !self.0.is_damaged(&tree.name) => {
+                Err(error) if error.is_shutting_down() || self.cluster.0.tenure.is_some() => {
+                    return Err(error);
+                }
+                Err(error) if !self.cluster.0.is_damaged(&tree.name) => {
                     tracing::warn!(tree = tree.name, %error, "cannot reopen a tree; it is not served, and its files are kept");
                 }
                 _ => {}
@@ -59,16 +61,16 @@ impl Cluster {
     }
 
     /// Opens several trees at a time, because most of the time is spent waiting for the disk.
-    async fn open_all(&self, trees: &[config::TreeConfig]) -> Vec<Result<Tree, Error>> {
-        let _one = self.0.opening.lock().await;
+    async fn open_all(self, trees: &[config::TreeConfig]) -> Vec<Result<Tree, Error>> {
+        let _one = self.cluster.0.opening.lock().await;
         // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
         let opening: Vec<_> =
             trees.iter().map(|tree| self.open_alone(tree, InterestSource::Settings)).collect();
         futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await
     }
 
-    pub(in crate::cluster) async fn open_tree(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
-        let guard = self.0.opening.lock().await;
+    pub(in crate::cluster) async fn open_tree(self, settings: &config::TreeConfig) -> Result<Tree, Error> {
+        let guard = self.cluster.0.opening.lock().await;
         let tree = self.open_alone(settings, InterestSource::Settings).await;
         drop(guard);
         tree
@@ -76,38 +78,38 @@ impl Cluster {
 
     /// Opens a tree whose settings are unknown. It keeps its log provider, and its interest, because a change of that is
     /// stored.
-    pub(in crate::cluster) async fn open_unconfigured_tree(&self, name: &str) -> Result<Tree, Error> {
-        let _one = self.0.opening.lock().await;
-        let provider = self.0.logs.provider_of(name).unwrap_or_else(|| FileSource::NAME.to_owned());
+    pub(in crate::cluster) async fn open_unconfigured_tree(self, name: &str) -> Result<Tree, Error> {
+        let _one = self.cluster.0.opening.lock().await;
+        let provider = self.cluster.0.logs.provider_of(name).unwrap_or_else(|| FileSource::NAME.to_owned());
         let settings = config::TreeConfig { log_provider: Some(provider), ..config::TreeConfig::new(name) };
         self.open_alone(&settings, InterestSource::Files).await
     }
 
     /// Opens a tree. The caller must hold the `opening` lock.
     #[inline(never)]
-    fn open_alone<'a>(
-        &'a self,
+    fn open_alone(
+        self,
         settings: &'a config::TreeConfig,
         source: InterestSource,
     ) -> BoxFuture<'a, Result<Tree, Error>> {
         Box::pin(async move {
-            if let Some(tree) = self.find_tree(&settings.name) {
+            if let Some(tree) = self.cluster.find_tree(&settings.name) {
                 return Ok(tree);
             }
             self.check_may_open(&settings.name)?;
             let name = TreeName::new(&settings.name)?;
             self.finish_removal(name.as_str()).await?;
             let most = settings.dead_letter_bytes.get();
-            let letters = TreeLetters::open(self.0.meta.store(), &name, most).await?;
-            let disk = Arc::new(FencedDisk::new(self.0.disk.clone()));
-            let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
-            let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
-            let log = match &self.0.tenure {
+            let letters = TreeLetters::open(self.meta.store(), &name, most).await?;
+            let disk = Arc::new(FencedDisk::new(self.cluster.0.disk.clone()));
+            let (dir, tasks) = (self.directory.tree(&settings.name), self.tasks.part());
+            let files = FileSource::new(disk.clone(), &dir, self.cluster.0.limits.clone(), tasks.clone());
+            let log = match &self.cluster.0.tenure {
                 Some(tenure) => tenure.ownership.journaled().log_source(),
-                None => self.0.log_source(settings, files).await?,
+                None => self.cluster.0.log_source(settings, files).await?,
             };
             let mut tree_config = TreeConfig {
-                cluster: self.0.id.clone(),
+                cluster: self.cluster.0.id.clone(),
                 name,
                 dir,
                 partitions: settings.partitions,
@@ -121,70 +123,70 @@ impl Cluster {
                 interest: settings.interest().map_err(|error| {
                     Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", settings.name))
                 })?,
-                limits: settings.limits(&self.0.limits),
+                limits: settings.limits(&self.cluster.0.limits),
                 disk: disk.clone(),
                 log,
-                clock: self.0.clock.clone(),
+                clock: self.cluster.0.clock.clone(),
                 letters: Some(Arc::new(letters)),
                 tasks,
-                runner: self.0.runner.clone(),
-                random: self.incarnation_source(&settings.name),
-                wal_metrics: self.0.wal_metrics.clone(),
-                tree_metrics: self.0.tree_metrics.clone(),
+                runner: self.cluster.0.runner.clone(),
+                random: self.cluster.restoration().incarnation_source(&settings.name),
+                wal_metrics: self.cluster.0.wal_metrics.clone(),
+                tree_metrics: self.cluster.0.tree_metrics.clone(),
             };
             let narrowing = self.choose_interest(&mut tree_config, source).await;
-            let narrowing = self.note_damage(&tree_config.name, narrowing).await?;
+            let narrowing = self.cluster.damage().note_damage(&tree_config.name, narrowing).await?;
             let tree = self.recover_tree(tree_config).await?;
-            self.0.record_log_created(&settings.name).await?;
+            self.cluster.0.record_log_created(&settings.name).await?;
             if source == InterestSource::Settings {
                 self.remember_tree(&settings.name).await?;
             }
-            tree.record_start().await?;
+            tree.history().record_start().await?;
             self.load_features(&tree).await?;
-            self.discard_damaged_records(&tree).await?;
-            self.read_last_batches(&tree).await?;
-            self.0.homes.load(self, &tree).await?;
+            self.cluster.discard_damaged_records(&tree).await?;
+            self.cluster.read_last_batches(&tree).await?;
+            self.cluster.0.homes.load(self.cluster, &tree).await?;
             if let Some(wanted) = narrowing {
-                self.narrow_opened(&tree, settings, wanted).await;
+                self.cluster.interests().narrow_opened(&tree, settings, wanted).await;
             }
-            self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
-            self.0.trees.insert(settings.name.clone(), tree.clone());
+            self.cluster.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
+            self.cluster.0.trees.insert(settings.name.clone(), tree.clone());
             // The reason and the limits may have changed while the tree was not listed.
-            self.hold_writes(&tree);
+            self.cluster.restoration().hold_writes(&tree);
             tree.resize_cache();
-            if let Some(cause) = self.0.stopping.cause.get() {
+            if let Some(cause) = self.cluster.0.stopping.cause.get() {
                 tree.close(*cause);
             }
-            self.check_last_batches().await;
+            self.cluster.check_last_batches().await;
             Ok(tree)
         })
     }
 
-    fn check_may_open(&self, tree: &str) -> Result<(), Error> {
-        if let Some(cause @ CloseCause::RuntimeGone) = self.0.stopping.cause.get() {
+    fn check_may_open(self, tree: &str) -> Result<(), Error> {
+        if let Some(cause @ CloseCause::RuntimeGone) = self.cluster.0.stopping.cause.get() {
             return Err(cause.error(tree));
         }
-        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+        if self.cluster.stop_token().is_cancelled() || self.links.is_stopping() {
             return Err(Error::shutting_down());
         }
-        self.0.site_files.loss().map_or_else(|| self.0.check_intact(tree), Err)
+        self.cluster.0.site_files.loss().map_or_else(|| self.cluster.0.check_intact(tree), Err)
     }
 
     /// Replays a tree's log, completes its last batches, and checks that the log has not lost its end.
-    async fn recover_tree(&self, config: TreeConfig) -> Result<Tree, Error> {
+    async fn recover_tree(self, config: TreeConfig) -> Result<Tree, Error> {
         let (name, mut opened) = (config.name.clone(), None);
-        let has_segments = self.check_log_has_segments(&name).await;
-        self.note_damage(&name, has_segments).await?;
+        let has_segments = self.cluster.check_log_has_segments(&name).await;
+        self.cluster.damage().note_damage(&name, has_segments).await?;
         // The upkeep of consumers may write at once, which a restored or retired site must not do.
         let prepare = |tree: &Tree| {
             opened = Some(LogView::standing(tree));
-            self.hold_writes(tree);
-            self.0.apply_snapshot_triggers(tree);
+            self.cluster.restoration().hold_writes(tree);
+            self.cluster.0.apply_snapshot_triggers(tree);
         };
-        let tree = self.0.coordinator.open_tree_with(config, prepare).await;
-        let tree = self.note_damage(&name, tree).await?;
+        let tree = self.cluster.0.coordinator.open_tree_with(config, prepare).await;
+        let tree = self.cluster.damage().note_damage(&name, tree).await?;
         if let Some(opened) = &opened {
-            self.check_log_end(&tree, opened).await?;
+            self.cluster.check_log_end(&tree, opened).await?;
         }
         Ok(tree)
     }
@@ -192,7 +194,7 @@ impl Cluster {
     /// Sets the interest with which a tree is opened. If the wanted one has to be checked against the open tree first,
     /// returns it.
     async fn choose_interest(
-        &self,
+        self,
         config: &mut TreeConfig,
         source: InterestSource,
     ) -> Result<Option<Interest>, Error> {
@@ -211,8 +213,9 @@ impl Cluster {
     }
 
     /// Whether a tree keeps its interest, because the new one would remove keys and may come from an outdated file.
-    async fn postpones_narrowing(&self, wanted: &TreeConfig) -> Result<bool, Error> {
-        let Some(tenure) = self.0.tenure.as_ref().filter(|tenure| tenure.has_unconfirmed_settings()) else {
+    async fn postpones_narrowing(self, wanted: &TreeConfig) -> Result<bool, Error> {
+        let Some(tenure) = self.cluster.0.tenure.as_ref().filter(|tenure| tenure.has_unconfirmed_settings())
+        else {
             return Ok(false);
         };
         let narrows = narrows(wanted).await?;

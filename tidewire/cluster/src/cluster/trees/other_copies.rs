@@ -195,7 +195,7 @@ impl CopySearch {
             let is_unaware = self.needs_confirmation
                 && sites.receivers.contains(&site.tag())
                 && report.as_ref().is_some_and(|report| board.is_interest_unconfirmed(report))
-                && tree.is_site_upgraded(&site) == Some(true);
+                && tree.upgrades().is_site_upgraded(&site) == Some(true);
             match copy {
                 None if is_heard => sites.silent.extend(peers.get(&site).map(|role| (site.tag(), *role))),
                 Some(copy) if is_heard && is_reachable && !is_unaware && !copy.incomplete => {

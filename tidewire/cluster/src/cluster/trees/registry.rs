@@ -15,9 +15,13 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::LogBounds;
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{SnapshotTriggers, Tree};
 
+use crate::cluster::directory::DataDirectory;
 use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::meta_store::Meta;
+use crate::cluster::peers::links::Links;
 use crate::config::TreeConfig;
 use crate::status::causes::trees as causes;
 use crate::status::{HealthProblem, ProblemSubject, TreeSource};
@@ -100,10 +104,32 @@ pub(super) async fn end_of_deletion(meta: &dyn MetaStore, tree: &str) -> Result<
     change_to(tree, &StoredTree { deleting: false, kept: note.and_then(|note| note.kept) })
 }
 
+/// The part of a site that creates, opens, remembers and deletes its trees.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct TreeCatalog<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) tasks: &'a Tasks,
+    pub(super) directory: &'a DataDirectory,
+    pub(super) meta: &'a Meta,
+    pub(super) links: &'a Links,
+}
+
 impl Cluster {
+    pub(in crate::cluster) fn catalog(&self) -> TreeCatalog<'_> {
+        TreeCatalog {
+            cluster: self,
+            tasks: &self.0.tasks,
+            directory: &self.0.directory,
+            meta: &self.0.meta,
+            links: &self.0.links,
+        }
+    }
+}
+
+impl TreeCatalog<'_> {
     /// Removes the remains of a deleted tree with this name, so that a new tree does not inherit them.
-    pub(in crate::cluster) async fn finish_removal(&self, name: &str) -> Result<(), Error> {
-        let Some(note) = self.0.meta.store().get(&keys::TREE.of(name)).await? else { return Ok(()) };
+    pub(in crate::cluster) async fn finish_removal(self, name: &str) -> Result<(), Error> {
+        let Some(note) = self.meta.store().get(&keys::TREE.of(name)).await? else { return Ok(()) };
         if decode(&note).is_some_and(|note| note.deleting) {
             self.remove_remains(name).await?;
         }
@@ -111,23 +137,25 @@ impl Cluster {
     }
 
     /// Makes later starts open a tree, unless it has settings.
-    pub(super) async fn remember_tree(&self, name: &str) -> Result<(), Error> {
-        let (meta, key) = (self.0.meta.store(), keys::TREE.of(name));
-        if self.0.config().trees.iter().all(|tree| tree.name != name) && meta.get(&key).await?.is_none() {
+    pub(super) async fn remember_tree(self, name: &str) -> Result<(), Error> {
+        let (meta, key) = (self.meta.store(), keys::TREE.of(name));
+        if self.cluster.0.config().trees.iter().all(|tree| tree.name != name)
+            && meta.get(&key).await?.is_none()
+        {
             meta.commit(vec![MetaChange::put(key, REMEMBERED)]).await?;
-            self.0.tree_roll.lock().remembered.insert(name.to_owned());
+            self.cluster.0.tree_roll.lock().remembered.insert(name.to_owned());
         }
         Ok(())
     }
 
     /// Completes interrupted deletions, and adds the trees created at run time to the configuration.
-    pub(in crate::cluster) async fn recall_trees(&self) -> Result<(), Error> {
-        let listed = self.0.config();
-        for (key, value) in self.0.meta.store().list(keys::TREE.prefix()).await? {
+    pub(in crate::cluster) async fn recall_trees(self) -> Result<(), Error> {
+        let listed = self.cluster.0.config();
+        for (key, value) in self.meta.store().list(keys::TREE.prefix()).await? {
             let name = &key[keys::TREE.prefix().len()..];
             match decode(&value) {
                 None => {
-                    self.0.tree_roll.lock().unreadable.insert(name.to_owned());
+                    self.cluster.0.tree_roll.lock().unreadable.insert(name.to_owned());
                     tracing::error!(
                         tree = name,
                         "cannot read the stored settings of a tree, which a newer version may have written; \
@@ -147,12 +175,12 @@ impl Cluster {
                     self.forget_kept_tree(name).await?;
                 }
                 Some(StoredTree { kept: Some(kept), .. }) => {
-                    self.0.tree_roll.lock().kept.insert(name.to_owned());
-                    self.0.links.flows.know(&kept);
-                    self.0.change_config(|config| config.trees.push(kept));
+                    self.cluster.0.tree_roll.lock().kept.insert(name.to_owned());
+                    self.links.flows.know(&kept);
+                    self.cluster.0.change_config(|config| config.trees.push(kept));
                 }
                 Some(StoredTree { kept: None, .. }) => {
-                    self.0.tree_roll.lock().remembered.insert(name.to_owned());
+                    self.cluster.0.tree_roll.lock().remembered.insert(name.to_owned());
                 }
             }
         }
@@ -160,21 +188,21 @@ impl Cluster {
     }
 
     /// Returns a health problem for each tree whose stored settings are unreadable, and have not been replaced.
-    pub(in crate::cluster) fn unreadable_trees(&self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn unreadable_trees(self) -> Vec<HealthProblem> {
         let describe =
             |tree: &String| causes::SETTINGS_UNREADABLE.problem(ProblemSubject::of_tree(tree), &[]);
-        let trees = self.0.tree_roll.lock().unreadable.clone();
-        trees.iter().filter(|tree| self.0.source_of(tree) == TreeSource::None).map(describe).collect()
+        let trees = self.cluster.0.tree_roll.lock().unreadable.clone();
+        trees.iter().filter(|tree| self.cluster.0.source_of(tree) == TreeSource::None).map(describe).collect()
     }
 
     /// Deletes a tree's stored settings, because the configuration lists it.
-    pub(in crate::cluster) async fn forget_kept_tree(&self, name: &str) -> Result<(), Error> {
+    pub(in crate::cluster) async fn forget_kept_tree(self, name: &str) -> Result<(), Error> {
         tracing::info!(
             tree = name,
             "the configuration lists this tree, which replaces the settings given at run time"
         );
-        store(&self.0.meta.store(), name, &StoredTree::default()).await?;
-        let mut roll = self.0.tree_roll.lock();
+        store(&self.meta.store(), name, &StoredTree::default()).await?;
+        let mut roll = self.cluster.0.tree_roll.lock();
         roll.kept.remove(name);
         roll.remembered.remove(name);
         Ok(())

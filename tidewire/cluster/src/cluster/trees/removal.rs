@@ -13,7 +13,7 @@ use tidewire_core::id::TreeName;
 use tidewire_core::meta::{KeyFamily, keys};
 use tidewire_core::tree::{LogView, Tree};
 
-use super::registry::{StoredTree, end_of_deletion, store};
+use super::registry::{StoredTree, TreeCatalog, end_of_deletion, store};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::PEER;
 use crate::status::TreeSource;
@@ -35,24 +35,26 @@ impl Cluster {
     pub async fn delete_tree(&self, name: &str, force: bool) -> Result<u64, Error> {
         let (cluster, tree) = (self.clone(), TreeName::new(name)?);
         // Run to completion even if the caller is gone.
-        let work = async move { cluster.delete(&tree, force).await };
+        let work = async move { cluster.catalog().delete(&tree, force).await };
         self.0.tasks.finish(format!("deleting tree {name}"), work).await
     }
+}
 
-    async fn delete(&self, name: &TreeName, force: bool) -> Result<u64, Error> {
-        let _one = self.0.lock_settings().await?;
+impl TreeCatalog<'_> {
+    async fn delete(self, name: &TreeName, force: bool) -> Result<u64, Error> {
+        let _one = self.cluster.0.lock_settings().await?;
         let text = name.as_str();
-        if self.0.source_of(text) == TreeSource::Listed {
+        if self.cluster.0.source_of(text) == TreeSource::Listed {
             let said = format!(
                 "tree {name} is listed in the configuration, which would create it again; \
                  remove it from the file, send SIGHUP, then delete it"
             );
             return Err(Error::new(ErrorKind::Conflict, said));
         }
-        if !self.tree_members().iter().any(|member| member.name == text)
+        if !self.cluster.tree_members().iter().any(|member| member.name == text)
             && !self.is_half_deleted(text).await?
         {
-            return Err(self.no_tree(text));
+            return Err(self.cluster.no_tree(text));
         }
         let needs = self.needs_of(name).await?;
         if !force && !needs.is_empty() {
@@ -64,14 +66,14 @@ impl Cluster {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         // Nobody opens it meanwhile.
-        let _closed = self.0.opening.lock().await;
+        let _closed = self.cluster.0.opening.lock().await;
         let paused = self.record_deletion(text).await?;
-        self.0.change_config(|config| {
+        self.cluster.0.change_config(|config| {
             config.trees.retain(|tree| tree.name != text);
             config.sinks.retain(|sink| sink.tree != text);
             config.sources.retain(|source| source.tree != text);
         });
-        let freed = match self.0.trees.remove(text) {
+        let freed = match self.cluster.0.trees.remove(text) {
             Some((_, tree)) => {
                 // A stopped writer takes no part of a batch, so other batches need not wait for the links and sinks.
                 tree.kill().await;
@@ -79,97 +81,97 @@ impl Cluster {
                 self.end_tree(name, &tree).await?
             }
             None => {
-                self.0.sinks.end_all(name).await;
+                self.cluster.0.sinks.end_all(name).await;
                 0
             }
         };
         self.forget_deleted(text).await?;
-        self.0.metrics.remove_tree(text);
-        self.0.tree_metrics.replay_monitor().forget(text);
-        self.publish_trees();
+        self.cluster.0.metrics.remove_tree(text);
+        self.cluster.0.tree_metrics.replay_monitor().forget(text);
+        self.cluster.publish_trees();
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");
         Ok(freed)
     }
 
     /// Removes a deleted tree from the registry. If it was damaged, releases what has waited for it.
-    async fn forget_deleted(&self, name: &str) -> Result<(), Error> {
-        let was_damaged = self.0.is_damaged(name);
-        self.0.tree_roll.lock().forget(name);
+    async fn forget_deleted(self, name: &str) -> Result<(), Error> {
+        let was_damaged = self.cluster.0.is_damaged(name);
+        self.cluster.0.tree_roll.lock().forget(name);
         if was_damaged {
-            self.announce_damage();
-            if self.catching_up().is_none() {
-                self.clear_restore_mark().await?;
+            self.cluster.damage().announce_damage();
+            if self.cluster.restoration().catching_up().is_none() {
+                self.cluster.restoration().clear_restore_mark().await?;
             }
         }
         Ok(())
     }
 
     /// Records that a tree is deleted. Keep the result until the tree's writer has stopped.
-    async fn record_deletion(&self, name: &str) -> Result<Option<Paused>, Error> {
+    async fn record_deletion(self, name: &str) -> Result<Option<Paused>, Error> {
         // A tree that has had no batch is deleted even if batches cannot be paused, so it must not get its first one now.
-        let tree = self.find_tree(name);
+        let tree = self.cluster.find_tree(name);
         if let Some(tree) = &tree {
-            tree.freeze_features(true).await;
+            tree.upgrades().freeze_features(true).await;
         }
         let record = async {
-            let paused = self.pause_batches_to_delete(name).await?;
-            store(&self.0.meta.store(), name, &StoredTree { deleting: true, kept: None }).await?;
+            let paused = self.cluster.pause_batches_to_delete(name).await?;
+            store(&self.meta.store(), name, &StoredTree { deleting: true, kept: None }).await?;
             Ok::<_, Error>(paused)
         };
         let recorded = record.await;
         if let Some(tree) = tree.filter(|_| recorded.is_err()) {
-            tree.freeze_features(false).await;
+            tree.upgrades().freeze_features(false).await;
         }
         recorded
     }
 
-    async fn is_half_deleted(&self, tree: &str) -> Result<bool, Error> {
-        Ok(self.0.meta.store().get(&keys::TREE.of(tree)).await?.is_some())
+    async fn is_half_deleted(self, tree: &str) -> Result<bool, Error> {
+        Ok(self.meta.store().get(&keys::TREE.of(tree)).await?.is_some())
     }
 
     /// Stops everything that uses an open tree. Returns the size of its log in bytes.
-    async fn end_tree(&self, name: &TreeName, tree: &Tree) -> Result<u64, Error> {
+    async fn end_tree(self, name: &TreeName, tree: &Tree) -> Result<u64, Error> {
         let bytes = tree.bounds().physical_bytes;
-        self.0.sources.forget_tree(name);
-        self.0.sinks.end_all(name).await;
-        self.0.links.close_tree(name).await;
-        self.0.partners.remove(name);
+        self.cluster.0.sources.forget_tree(name);
+        self.cluster.0.sinks.end_all(name).await;
+        self.links.close_tree(name).await;
+        self.cluster.0.partners.remove(name);
         self.close_files(tree).await?;
         Ok(bytes)
     }
 
     /// Ends the tasks of a tree that has no links or sinks, and waits until nothing accesses its files.
-    pub(in crate::cluster) async fn close_files(&self, tree: &Tree) -> Result<(), Error> {
+    pub(in crate::cluster) async fn close_files(self, tree: &Tree) -> Result<(), Error> {
         tree.end_for_good().await;
-        self.0.homes.forget(tree);
-        let disk = self.0.tree_roll.lock().disks.remove(tree.identity().tree.as_str());
+        self.cluster.0.homes.forget(tree);
+        let disk = self.cluster.0.tree_roll.lock().disks.remove(tree.identity().tree.as_str());
         if let Some(disk) = disk {
-            self.0.tasks.blocking(move || disk.close()).await?;
+            self.tasks.blocking(move || disk.close()).await?;
         }
         Ok(())
     }
 
     /// Removes the files of a deleted tree, then its metadata together with the record of the deletion.
-    pub(in crate::cluster) async fn remove_remains(&self, name: &str) -> Result<(), Error> {
-        if let Some(tenure) = &self.0.tenure {
+    pub(in crate::cluster) async fn remove_remains(self, name: &str) -> Result<(), Error> {
+        if let Some(tenure) = &self.cluster.0.tenure {
             tenure.ownership.journaled().remove_tree(&TreeName::new(name)?).await?;
         }
-        let (disk, tasks, dir) = (self.0.disk.clone(), self.0.tasks.clone(), self.0.directory.tree(name));
+        let (disk, tasks, dir) = (self.cluster.0.disk.clone(), self.tasks.clone(), self.directory.tree(name));
         let shown = dir.display().to_string();
-        self.0.tasks.blocking(move || remove_all(disk.as_ref(), &tasks, &dir)).await?.map_err(|error| {
+        self.tasks.blocking(move || remove_all(disk.as_ref(), &tasks, &dir)).await?.map_err(|error| {
             let said = format!(
                 "tree {name} is deleted, but {shown} cannot be removed; \
                  run `trees delete` again, or the next start will retry"
             );
             Error::new(ErrorKind::Unavailable, said).with_source(error)
         })?;
-        self.0.remove_log(name).await?;
-        let (meta, tree) = (self.0.meta.store(), TreeName::new(name)?);
-        self.0.coordinator.remove_set_aside(&tree).await?;
+        self.cluster.0.remove_log(name).await?;
+        let (meta, tree) = (self.meta.store(), TreeName::new(name)?);
+        self.cluster.0.coordinator.remove_set_aside(&tree).await?;
         tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
-        self.0.log_ends.forget(&tree).await;
-        self.forget_pending_interest(&tree);
+        self.cluster.0.log_ends.forget(&tree).await;
+        self.cluster.interests().forget_pending_interest(&tree);
         // Leases stay: their numbers are never given out again.
         let mut gone = KeyFamily::removals(meta.as_ref(), &tree, None).await?;
         gone.push(end_of_deletion(meta.as_ref(), name).await?);
@@ -177,16 +179,16 @@ impl Cluster {
     }
 
     /// Who still needs a tree, for people.
-    async fn needs_of(&self, name: &TreeName) -> Result<Vec<String>, Error> {
+    async fn needs_of(self, name: &TreeName) -> Result<Vec<String>, Error> {
         let mut needs: Vec<String> =
-            self.0.sinks.of_tree(name).iter().map(|sink| format!("sink {sink}")).collect();
-        needs.extend(self.0.sources.of_tree(name).iter().map(|source| format!("source {source}")));
-        let Some(tree) = self.find_tree(name.as_str()) else {
-            let registry = Registry::open(self.0.meta.store(), name).await?;
+            self.cluster.0.sinks.of_tree(name).iter().map(|sink| format!("sink {sink}")).collect();
+        needs.extend(self.cluster.0.sources.of_tree(name).iter().map(|source| format!("source {source}")));
+        let Some(tree) = self.cluster.find_tree(name.as_str()) else {
+            let registry = Registry::open(self.meta.store(), name).await?;
             needs.extend(registry.consumers().into_iter().map(|known| known.name));
             return Ok(needs);
         };
-        let registry = self.0.links.cursors(name)?;
+        let registry = self.links.cursors(name)?;
         registry.flush().await?;
         let bounds = tree.bounds();
         let all = Retention::of_consumers(registry.consumers(), tree.identity().incarnation, &bounds);

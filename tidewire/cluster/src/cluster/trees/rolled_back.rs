@@ -109,7 +109,7 @@ impl Search {
                 return;
             }
         }
-        let (paths, after) = tree.find_rolled_back(self.after.as_deref(), STEP_EPOCHS);
+        let (paths, after) = tree.stream_admin().find_rolled_back(self.after.as_deref(), STEP_EPOCHS);
         self.after = after;
         for path in paths {
             self.found.entry(path).or_insert_with(Instant::now);

@@ -10,7 +10,7 @@ use crate::status::StableStatus;
 
 /// Returns the stable frontier of each origin, by name.
 pub(in crate::cluster) fn stable_status(tree: &Tree) -> BTreeMap<String, StableStatus> {
-    StableStatus::by_origin(&tree.stability())
+    StableStatus::by_origin(&tree.stability().by_origin())
 }
 
 /// Returns the sites that count for the stable frontier but have not reported since this site started.
@@ -23,7 +23,7 @@ impl Cluster {
     /// Updates the gauges of a tree's stable frontier, and removes those of sealed origins.
     pub(in crate::cluster) fn show_stability(&self, tree: &Tree) {
         let (metrics, tree_name) = (&self.0.metrics, tree.identity().tree.as_str());
-        let origins = tree.stability();
+        let origins = tree.stability().by_origin();
         for (origin, _) in tree.frontier().iter() {
             let name = tree.origin_name(origin);
             if origins.iter().all(|shown| shown.origin != name) {

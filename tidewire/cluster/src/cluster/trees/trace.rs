@@ -57,8 +57,9 @@ impl Cluster {
         // Look at the queues first. A write that leaves them in the meantime then shows as the last write.
         let (mut waiting, searched_queues) = self.waiting_writes(&tree, key).await;
         let is_held = tree.interest().contains(key);
-        let write = tree.last_write(key).await?.filter(|_| is_held);
-        let (item_key, item_write) = tree.last_item_write(key).await?.filter(|_| write.is_none()).unzip();
+        let write = tree.tracer().last_write(key).await?.filter(|_| is_held);
+        let (item_key, item_write) =
+            tree.tracer().last_item_write(key).await?.filter(|_| write.is_none()).unzip();
         let write = write.or(item_write);
         waiting.retain(|(version, _)| {
             write.as_ref().is_none_or(|last| last.is_merged || last.version < *version)
@@ -158,7 +159,7 @@ fn queued_write(tree: &Tree, write: &QueuedWrite, now_ms: u64) -> WaitingWrite {
 }
 
 fn trace_reader(tree: &Tree, reader: &ReaderInfo, key: &[u8], write: &LastWrite) -> DeliveryTrace {
-    let (state, reason) = if tree.reader_has_passed(&reader.name, key, write) {
+    let (state, reason) = if tree.tracer().reader_has_passed(&reader.name, key, write) {
         (DeliveryState::Passed, None)
     } else if reader.is_over {
         (DeliveryState::Pending, Some("the reader has expired and must start over".to_owned()))

@@ -18,17 +18,31 @@ pub(in crate::cluster) use self::schedule::ScheduledComparisons;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::peers::links::Links;
 
+/// The part of a site that compares its trees with other sites, and repairs or reseeds them.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct Repairs<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) links: &'a Links,
+    pub(super) comparisons: &'a Arc<ScheduledComparisons>,
+}
+
 impl Cluster {
+    pub(in crate::cluster) fn repairs(&self) -> Repairs<'_> {
+        Repairs { cluster: self, links: &self.0.links, comparisons: &self.0.comparisons }
+    }
+}
+
+impl Repairs<'_> {
     /// Lets a tree be compared with its peers' copies, in both directions.
-    pub(in crate::cluster) fn let_compare(&self, tree: &Tree) {
-        let (cluster, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
-        tree.declare_replicas(move |peer| running(&cluster)?.links.replica(peer, &name));
-        let (cluster, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
-        tree.declare_barred_origins(move || {
+    pub(in crate::cluster) fn let_compare(self, tree: &Tree) {
+        let (cluster, name) = (Arc::downgrade(&self.cluster.0), tree.identity().tree.clone());
+        tree.comparisons().declare_replicas(move |peer| running(&cluster)?.links.replica(peer, &name));
+        let (cluster, name) = (Arc::downgrade(&self.cluster.0), tree.identity().tree.clone());
+        tree.comparisons().declare_barred_origins(move || {
             running(&cluster).map(|cluster| cluster.links.barred_origins(&name)).unwrap_or_default()
         });
-        let Some(server) = self.0.links.server() else { return };
-        let cluster = Arc::downgrade(&self.0);
+        let Some(server) = self.links.server() else { return };
+        let cluster = Arc::downgrade(&self.cluster.0);
         server.let_compare(Arc::new(move |peer, name, keys| {
             let cluster = running(&cluster)?;
             cluster.links.check_reader(peer, name)?;

@@ -21,7 +21,7 @@ type VersionedWrite = (Operation, Option<u64>, Version);
 impl Api {
     pub(crate) async fn import_if_newer(&self, tree: &Tree, body: Bytes) -> Result<Response, Error> {
         let writes = self.tasks.blocking(move || parse(&body)).await??;
-        match tree.import_if_newer(writes.clone()).await {
+        match tree.transfers().import_if_newer(writes.clone()).await {
             Ok(count) => Ok(json_answer(&json!({"count": count, "skipped": writes.len() - count}))),
             Err(error) if may_concern_one_operation(&error) => {
                 let steps =

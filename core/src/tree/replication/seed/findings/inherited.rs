@@ -13,8 +13,8 @@ use crate::contract::{LogView, Progress, SeedPartners};
 use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::id::{Hlc, OriginTag, TreeTag, Version};
 use crate::record::Interest;
-use crate::tree::Tree;
 use crate::tree::replication::dropped_letters::still_survives;
+use crate::tree::replication::seed::Seeds;
 use crate::tree::store::State;
 use crate::tree::write::loss_causes;
 
@@ -63,15 +63,15 @@ fn has_flag(list: &DroppedWrites, flag: &[u8]) -> bool {
     list.writes().any(|(version, key)| version.hlc == Hlc::ZERO && key.strip_prefix(&STREAMS) == Some(flag))
 }
 
-impl Tree {
+impl Seeds<'_> {
     /// Adds this site's dropped deletes and incomplete batches to the list for a seed of `interest`.
     pub(in crate::tree::replication::seed) fn with_gaps(
-        &self,
+        self,
         mut list: DroppedWrites,
         state: &State,
         interest: &Interest,
     ) -> DroppedWrites {
-        if let Some(letters) = &self.0.letters {
+        if let Some(letters) = &self.tree.0.letters {
             let mut deletes = letters.dropped_deletes().get();
             deletes.retain(|delete| {
                 !matches!(delete, Dropped::Write(_, key) if !interest.contains(key))
@@ -79,11 +79,11 @@ impl Tree {
             });
             add_deletes(&mut list, &deletes);
         }
-        let mut parts = self.lone_parts();
-        parts.retain(|(origin, _, up_to)| *origin != self.0.identity.origin() || *up_to == Hlc::MAX);
-        let version = Version { hlc: Hlc::ZERO, origin: self.0.identity.origin() };
+        let mut parts = self.tree.partners().lone_parts();
+        parts.retain(|(origin, _, up_to)| *origin != self.identity.origin() || *up_to == Hlc::MAX);
+        let version = Version { hlc: Hlc::ZERO, origin: self.identity.origin() };
         if parts.len() > MAX_LONE_PARTS
-            || self.loss_notes().all().contains_key(&loss_causes::UNLISTED_BATCHES.id)
+            || self.tree.loss_notes().all().contains_key(&loss_causes::UNLISTED_BATCHES.id)
         {
             list.insert(version, &[&STREAMS[..], UNLISTED].concat());
         }
@@ -91,25 +91,25 @@ impl Tree {
             let key = [STREAMS, tree.get().to_le_bytes(), up_to.get().to_le_bytes()].concat();
             list.insert(Version { hlc: Hlc::ZERO, origin }, &key);
         }
-        if self.has_freed_early() {
+        if self.tree.has_freed_early() {
             list.insert(version, &[&STREAMS[..], FREED_EARLY].concat());
         }
         list
     }
 
     /// Returns the trees that may lack parts of the lost batches which a seed returns to this site, each with the HLC up
-    /// to which it needs this site's writes. [`Tree::settle_own_parts`] decides at the end of the restore.
+    /// to which it needs this site's writes. `Partners::settle_own_parts` decides at the end of the restore.
     pub(in crate::tree::replication::seed) fn trees_lacking_own_parts(
-        &self,
+        self,
         list: &DroppedWrites,
         partners: &SeedPartners,
         theirs: &Progress,
     ) -> Vec<(TreeTag, Hlc)> {
-        let own = self.0.identity.origin();
+        let own = self.identity.origin();
         let newest = |marks: &OriginMarks| marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
-        let (kept, returned) = (newest(&self.own_marks()), newest(&self.own_marks_of(theirs)));
-        if !LogView::is_catching_up(self) {
-            if returned <= *self.0.partners.lone_parts.recorded_end.lock() {
+        let (kept, returned) = (newest(&self.tree.own_marks()), newest(&self.tree.own_marks_of(theirs)));
+        if !LogView::is_catching_up(self.tree) {
+            if returned <= *self.tree.0.partners.lone_parts.recorded_end.lock() {
                 return Vec::new();
             }
             // The heartbeats of a copy that was made by hand have ended the peers' waits, so nothing can confirm a batch.
@@ -128,18 +128,19 @@ impl Tree {
     /// Removes the incomplete batches from a seed's list, and returns those that the seed can bring here. A batch that
     /// this site already has is left out, because an operator may have accepted it.
     pub(in crate::tree::replication::seed) fn split_lone_parts(
-        &self,
+        self,
         list: &mut DroppedWrites,
         theirs: &Progress,
     ) -> Vec<(OriginTag, TreeTag, Hlc)> {
         let is_new = |&(origin, _, up_to): &(OriginTag, TreeTag, Hlc)| {
-            let is_behind = self.applied_up_to(origin) < up_to.min(theirs.frontier.get(origin));
-            origin != self.0.identity.origin() && (is_behind || self.0.seeds.widening().is_some())
+            let is_behind =
+                self.tree.partners().applied_up_to(origin) < up_to.min(theirs.frontier.get(origin));
+            origin != self.identity.origin() && (is_behind || self.book.widening().is_some())
         };
         let parts: Vec<_> =
             list.writes().filter_map(|(version, key)| parse_lone_part(*version, key)).collect();
         if parts.len() > MAX_LONE_PARTS || has_flag(list, UNLISTED) {
-            self.loss_notes().note(loss_causes::UNLISTED_BATCHES.id, || MAX_LONE_PARTS.to_string());
+            self.tree.loss_notes().note(loss_causes::UNLISTED_BATCHES.id, || MAX_LONE_PARTS.to_string());
         }
         let parts = parts.into_iter().filter(is_new).take(MAX_LONE_PARTS).collect();
         list.retain(|entry| !matches!(entry, Dropped::Write(version, _) if version.hlc == Hlc::ZERO));

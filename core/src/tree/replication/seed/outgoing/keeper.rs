@@ -14,9 +14,9 @@ use crate::contract::LogView;
 use crate::error::{Error, ErrorKind};
 use crate::id::OriginTag;
 use crate::tree::Tree;
-use crate::tree::replication::seed::SeedBook;
 use crate::tree::replication::seed::resume::RESUME_WINDOW;
 use crate::tree::replication::seed::staging::ROOM_LEFT;
+use crate::tree::replication::seed::{SeedBook, Seeds};
 
 /// The number of chunks that are written before their reader is woken, and before the saved entries are measured.
 const CHUNKS_PER_STEP: usize = 4;
@@ -29,16 +29,16 @@ const HEADROOM: usize = 4;
 /// How often a complete spool is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-impl Tree {
+impl Seeds<'_> {
     /// Starts to write a scan to a spool, and returns its reader. Returns the scan if the disk has no room for it.
     /// `header` is the encoded header of the seed.
     pub(in crate::tree) async fn spool(
-        &self,
+        self,
         scan: SeedScan,
         head: SpoolHead,
         header: &[u8],
     ) -> Result<SpoolReader, SeedScan> {
-        let (seeds, spools) = (self.0.seeds.clone(), &self.0.seeds.spools);
+        let (seeds, spools) = (self.book.clone(), &self.book.spools);
         spools.release(Duration::ZERO, |receiver| head.receiver == Some(receiver));
         if spools.has_failed.swap(false, Ordering::SeqCst) {
             return Err(scan);
@@ -46,9 +46,9 @@ impl Tree {
         // The header has the time, so a spool of another run has another number.
         let salt = head.fingerprint.wrapping_add(spools.started.fetch_add(1, Ordering::SeqCst));
         let number = xxh3_64_with_seed(header, salt).max(1);
-        let spilled = self.0.applied.read().spilled_bytes();
-        let needed = (self.bytes_of_entries() + spilled).saturating_add(self.room_after_spools());
-        let tree = self.clone();
+        let spilled = self.applied.read().spilled_bytes();
+        let needed = (self.tree.bytes_of_entries() + spilled).saturating_add(self.room_after_spools());
+        let tree = self.tree.clone();
         // The file must get its task even if the caller is dropped.
         let create = async move {
             let created = tree.0.tasks.blocking(move || {
@@ -57,15 +57,15 @@ impl Tree {
             });
             let spool = created.await??;
             tree.0.seeds.spools.open.lock().push(spool.clone());
-            Ok((SpoolReader::new(spool.clone()), tree.keep_spool(spool)))
+            Ok((SpoolReader::new(spool.clone()), tree.seeds().keep_spool(spool)))
         };
-        match self.0.tasks.finish(format!("spool of {}", self.0.identity.tree), create).await {
+        match self.tasks.finish(format!("spool of {}", self.identity.tree), create).await {
             Ok((reader, filler)) => {
                 scan.entries.set_max_saved_bytes(scan.max_saved_bytes.saturating_mul(HEADROOM));
                 filler.send(scan).map(|()| reader)
             }
             Err(error) => {
-                tracing::warn!(tree = %self.0.identity.tree, %error, "sending a snapshot without a file; it cannot resume");
+                tracing::warn!(tree = %self.identity.tree, %error, "sending a snapshot without a file; it cannot resume");
                 Err(scan)
             }
         }
@@ -73,8 +73,8 @@ impl Tree {
 
     /// Returns the free bytes that spools must leave for the log and for the next snapshot, without which the log cannot
     /// be trimmed. Nothing reserves them, so every spool keeps checking.
-    fn room_after_spools(&self) -> u64 {
-        let (snapshot, limits) = (self.bytes_of_entries(), &self.0.limits);
+    fn room_after_spools(self) -> u64 {
+        let (snapshot, limits) = (self.tree.bytes_of_entries(), self.limits);
         // A tree with values on disk needs more than that, or it refuses writes.
         let for_values =
             if limits.values_on_disk { snapshot.saturating_add(limits.value_reserve_bytes) } else { 0 };
@@ -82,21 +82,20 @@ impl Tree {
     }
 
     /// Removes the files of the interrupted seeds whose receivers `is_done` selects. It is not called if there are none.
-    #[doc(hidden)]
-    pub fn release_seeds(&self, is_done: &dyn Fn(OriginTag) -> bool) {
-        self.0.seeds.spools.release(CHECK_INTERVAL, is_done);
+    pub fn release_seeds(self, is_done: &dyn Fn(OriginTag) -> bool) {
+        self.book.spools.release(CHECK_INTERVAL, is_done);
     }
 
     /// Watches the spools that an earlier run completed, and removes the others.
-    pub(in crate::tree) fn tend_spools(&self) {
-        let spools = &self.0.seeds.spools;
+    pub(in crate::tree) fn tend_spools(self) {
+        let spools = &self.book.spools;
         let open = spools.open.lock().clone();
         open.into_iter().for_each(|spool| drop(self.keep_spool(spool)));
-        let (leftovers, seeds) = (std::mem::take(&mut *spools.leftovers.lock()), self.0.seeds.clone());
+        let (leftovers, seeds) = (std::mem::take(&mut *spools.leftovers.lock()), self.book.clone());
         if !leftovers.is_empty() {
             // After a failure, the next start removes them.
             drop(
-                self.0.tasks.begin_blocking(move || {
+                self.tasks.begin_blocking(move || {
                     leftovers.iter().for_each(|path| drop(seeds.disk().remove(path)))
                 }),
             );
@@ -104,14 +103,14 @@ impl Tree {
     }
 
     /// Starts the task of a spool. It first writes the scan that it is sent, if any.
-    fn keep_spool(&self, spool: Arc<Spool>) -> tokio::sync::oneshot::Sender<SeedScan> {
+    fn keep_spool(self, spool: Arc<Spool>) -> tokio::sync::oneshot::Sender<SeedScan> {
         let (filler, scan) = tokio::sync::oneshot::channel();
-        let (weak, seeds, tasks) = (Arc::downgrade(&self.0), self.0.seeds.clone(), self.0.tasks.clone());
-        let name = self.0.identity.tree.clone();
-        self.0.tasks.spawn(format!("spool of {name}"), async move {
+        let (weak, seeds, tasks) = (Arc::downgrade(&self.tree.0), self.book.clone(), self.tasks.clone());
+        let name = self.identity.tree.clone();
+        self.tasks.spawn(format!("spool of {name}"), async move {
             let keep = async {
                 if let (Ok(scan), Some(tree)) = (scan.await, weak.upgrade().map(Tree))
-                    && let Err(error) = tree.fill(&spool, scan).await
+                    && let Err(error) = tree.seeds().fill(&spool, scan).await
                 {
                     if error.kind() == ErrorKind::Corrupt {
                         spool.written.set(Err(error.clone()));
@@ -120,7 +119,7 @@ impl Tree {
                 }
                 while spool.discarded.run_until_cancelled(sleep(CHECK_INTERVAL)).await.is_some() {
                     let Some(tree) = weak.upgrade().map(Tree) else { return };
-                    if let Some(reason) = tree.why_spool_is_useless(&spool).await {
+                    if let Some(reason) = tree.seeds().why_spool_is_useless(&spool).await {
                         tracing::info!(tree = %name, reason, "discarded the file of an outgoing snapshot");
                         spool.discard(reason);
                     }
@@ -140,14 +139,14 @@ impl Tree {
     }
 
     /// Writes all chunks of a scan. Writers wait while it has saved too many entries.
-    async fn fill(&self, spool: &Arc<Spool>, mut scan: SeedScan) -> Result<(), Error> {
+    async fn fill(self, spool: &Arc<Spool>, mut scan: SeedScan) -> Result<(), Error> {
         let (mut pause, mut steps) = (None, 0_u64);
         while !spool.discarded.is_cancelled() {
             let is_behind = scan.entries.saved_bytes() > scan.max_saved_bytes;
-            pause = is_behind.then(|| pause.take().unwrap_or_else(|| self.0.writer.pause()));
+            pause = is_behind.then(|| pause.take().unwrap_or_else(|| self.writer.pause()));
             steps += 1;
-            let (seeds, spool, room) = (self.0.seeds.clone(), spool.clone(), self.room_after_spools());
-            let mut step = self.0.tasks.begin_blocking(move || {
+            let (seeds, spool, room) = (self.book.clone(), spool.clone(), self.room_after_spools());
+            let mut step = self.tasks.begin_blocking(move || {
                 let is_complete =
                     write_step(&seeds, &spool, &mut scan, room, steps.is_multiple_of(STEPS_PER_SYNC))?;
                 Ok::<_, Error>((!is_complete).then_some(scan))
@@ -167,13 +166,13 @@ impl Tree {
         Ok(())
     }
 
-    async fn why_spool_is_useless(&self, spool: &Spool) -> Option<&'static str> {
-        let (seeds, needed) = (self.0.seeds.clone(), self.room_after_spools());
-        if self.0.tasks.blocking(move || check_room(&seeds, needed)).await.is_ok_and(|room| room.is_err()) {
+    async fn why_spool_is_useless(self, spool: &Spool) -> Option<&'static str> {
+        let (seeds, needed) = (self.book.clone(), self.room_after_spools());
+        if self.tasks.blocking(move || check_room(&seeds, needed)).await.is_ok_and(|room| room.is_err()) {
             return Some("the log and the next snapshot need its disk space");
         }
         let idle = spool.idle_since()?.elapsed();
-        if spool.head.position < LogView::first(self).lsn {
+        if spool.head.position < LogView::first(self.tree).lsn {
             Some("the log was trimmed past its position")
         } else {
             (idle >= RESUME_WINDOW).then_some("it has not resumed for a day")

@@ -34,7 +34,7 @@ async fn sender(disk: Arc<dyn Disk>) -> (Site, Tree) {
 }
 
 fn give(tree: &Tree) -> Giving {
-    let mut seed = tree.give_seed(&Interest::all()).unwrap();
+    let mut seed = tree.seeds().give_seed(&Interest::all()).unwrap();
     seed.set_receiver(RECEIVER);
     seed
 }
@@ -50,7 +50,7 @@ async fn read_all(seed: &mut Giving) -> Result<Option<Bytes>, Error> {
 
 async fn files(tree: &Tree) -> Vec<String> {
     sleep(MOMENT).await;
-    tree.0.seeds.disk().list(&tree.seed_dir()).unwrap_or_default()
+    tree.0.seeds.disk().list(&tree.seeds().seed_dir()).unwrap_or_default()
 }
 
 #[tokio::test(start_paused = true)]
@@ -61,7 +61,7 @@ async fn a_receiver_has_one_spool_until_it_is_released_or_expires() {
     assert_eq!(files(&tree).await.len(), 0, "no resume point was taken");
     read_all(&mut give(&tree)).await.unwrap();
     sleep(Duration::from_secs(5)).await;
-    tree.release_seeds(&|receiver| receiver == RECEIVER);
+    tree.seeds().release_seeds(&|receiver| receiver == RECEIVER);
     assert_eq!(files(&tree).await.len(), 0);
 
     read_all(&mut give(&tree)).await.unwrap();
@@ -82,12 +82,13 @@ async fn an_unfinished_or_truncated_spool_is_removed_when_the_tree_opens() {
         let mut seed = give(&tree);
         seed.next().await.unwrap();
         if is_complete {
-            let file = disk.open(&tree.seed_dir().join(&files(&tree).await[0]), OpenMode::Write).unwrap();
+            let file =
+                disk.open(&tree.seeds().seed_dir().join(&files(&tree).await[0]), OpenMode::Write).unwrap();
             file.set_len(file.len().unwrap() - 20).unwrap();
             assert!(read_all(&mut seed).await.is_err(), "the seed must not seem to end early");
         }
         let left = disk.kill();
-        assert_eq!(left.list(&tree.seed_dir()).unwrap().len(), 1);
+        assert_eq!(left.list(&tree.seeds().seed_dir()).unwrap().len(), 1);
         let tree = site.open(Arc::new(left)).await.unwrap();
         assert_eq!(files(&tree).await.len(), 0, "complete: {is_complete}");
     }

@@ -41,7 +41,7 @@ impl Host {
     }
 
     async fn resumes(&self, token: &[u8]) -> bool {
-        self.tree.continue_seed(&Interest::all(), None, token).await.unwrap().is_some()
+        self.tree.seeds().continue_seed(&Interest::all(), None, token).await.unwrap().is_some()
     }
 
     async fn reaps(&self) -> bool {
@@ -77,13 +77,13 @@ async fn transfer(reader: &mut dyn SeedReader, staging: &mut dyn Staging, pieces
 
 /// Starts a seed and interrupts it. Returns the stored token and the sender's pin.
 async fn interrupted(sender: &Host, receiver: &Host) -> (Bytes, Option<SeedPin>) {
-    let mut reader = sender.tree.give_seed(&Interest::all()).unwrap();
+    let mut reader = sender.tree.seeds().give_seed(&Interest::all()).unwrap();
     let mut staging = receiver.tree.stage_from(&name("a"), &[]).await.unwrap();
     transfer(&mut reader, staging.as_mut(), 4).await;
     staging.suspend().await;
     // The sender completes its file.
     sleep(Duration::from_millis(1)).await;
-    (receiver.tree.partial_seed().unwrap().point.token, reader.pin())
+    (receiver.tree.seeds().partial_seed().unwrap().point.token, reader.pin())
 }
 
 #[tokio::test(start_paused = true)]
@@ -92,7 +92,8 @@ async fn a_seed_resumes_after_both_sites_crash_and_leaves_no_files() {
     let (token, _) = interrupted(&sender, &receiver).await;
     sender.reopen(sender.disk.crash(1)).await;
     receiver.reopen(receiver.disk.crash(2)).await;
-    let mut reader = sender.tree.continue_seed(&Interest::all(), None, &token).await.unwrap().unwrap();
+    let mut reader =
+        sender.tree.seeds().continue_seed(&Interest::all(), None, &token).await.unwrap().unwrap();
     let mut staging = receiver.tree.stage_from(&name("a"), &token).await.unwrap();
     assert!(staging.bytes() > 0 && staging.bytes() == reader.resumed_bytes());
     transfer(&mut reader, staging.as_mut(), usize::MAX).await;
@@ -117,7 +118,7 @@ async fn a_seed_starts_over_for_another_interest_or_after_the_sender_was_seeded(
     let (sender, receiver) = pair().await;
     let (token, _pin) = interrupted(&sender, &receiver).await;
     let narrower = Interest::new(["key 1"]).unwrap();
-    assert!(sender.tree.continue_seed(&narrower, None, &token).await.unwrap().is_none());
+    assert!(sender.tree.seeds().continue_seed(&narrower, None, &token).await.unwrap().is_none());
     for length in 0..token.len() {
         assert!(!sender.resumes(&token[..length]).await);
     }
@@ -131,12 +132,12 @@ async fn a_seed_starts_over_for_another_interest_or_after_the_sender_was_seeded(
 #[tokio::test(start_paused = true)]
 async fn an_older_copy_of_the_sender_does_not_resume_even_if_it_has_written_as_much() {
     let (mut sender, receiver) = pair().await;
-    let mut reader = sender.tree.give_seed(&Interest::all()).unwrap();
+    let mut reader = sender.tree.seeds().give_seed(&Interest::all()).unwrap();
     let (copy, mut staging) = (sender.disk.copy(), receiver.tree.stage_from(&name("a"), &[]).await.unwrap());
     sender.tree.put("key 00", "only in the seed").await.unwrap();
     transfer(&mut reader, staging.as_mut(), 4).await;
     staging.suspend().await;
-    let token = receiver.tree.partial_seed().unwrap().point.token;
+    let token = receiver.tree.seeds().partial_seed().unwrap().point.token;
     sender.reopen(copy).await;
     assert!(!sender.resumes(&token).await);
     sender.tree.put("key 00", "another write at the same offset").await.unwrap();
@@ -162,15 +163,16 @@ async fn damaged_files_are_removed_when_the_tree_opens() {
     for file in ["RESUME", "00000000000000000000.snap"] {
         let (sender, mut receiver) = pair().await;
         interrupted(&sender, &receiver).await;
-        let end = receiver.tree.partial_seed().unwrap().point.bytes;
-        let damaged = receiver.disk.open(&receiver.tree.seed_dir().join(file), OpenMode::Write).unwrap();
+        let end = receiver.tree.seeds().partial_seed().unwrap().point.bytes;
+        let damaged =
+            receiver.disk.open(&receiver.tree.seeds().seed_dir().join(file), OpenMode::Write).unwrap();
         damaged
             .write_all_at(&mut [IoSlice::new(b"oops")], if file == "RESUME" { 30 } else { end - 4 })
             .unwrap();
         damaged.sync_data().unwrap();
         receiver.reopen(receiver.disk.crash(1)).await;
         sleep(Duration::from_secs(1)).await;
-        assert!(receiver.tree.partial_seed().is_none() && !receiver.has_seed_files(), "{file}");
+        assert!(receiver.tree.seeds().partial_seed().is_none() && !receiver.has_seed_files(), "{file}");
         assert!(receiver.tree.seed_wish().is_some());
     }
 }
@@ -191,13 +193,13 @@ async fn a_token_cannot_name_the_file_of_a_seed_with_other_keys() {
     let (sender, receiver) = pair().await;
     let (of_all_keys, _pin) = interrupted(&sender, &receiver).await;
     let interest = Interest::new(["key 1"]).unwrap();
-    let mut reader = sender.tree.give_seed(&interest).unwrap();
+    let mut reader = sender.tree.seeds().give_seed(&interest).unwrap();
     while reader.next().await.unwrap().is_some() {
         let Some(point) = reader.take_resume_point() else { continue };
         let spool = ResumeToken::decode(&of_all_keys).unwrap().spool;
         let altered = ResumeToken { spool, ..ResumeToken::decode(&point.token).unwrap() }.encode();
-        assert!(sender.tree.continue_seed(&interest, None, &point.token).await.unwrap().is_some());
-        assert!(sender.tree.continue_seed(&interest, None, &altered).await.unwrap().is_none());
+        assert!(sender.tree.seeds().continue_seed(&interest, None, &point.token).await.unwrap().is_some());
+        assert!(sender.tree.seeds().continue_seed(&interest, None, &altered).await.unwrap().is_none());
         return;
     }
     panic!("the seed has no resume point");

@@ -20,7 +20,7 @@ use super::change::{EntryChange, EntryChanges};
 use crate::error::Error;
 use crate::id::{ClusterId, Version};
 use crate::record::merged::is_merged_key;
-use crate::tree::Tree;
+use crate::tree::replication::verify::Comparisons;
 use crate::tree::replication::verify::sums::Era;
 use crate::tree::sagas::find_second_outcome;
 use crate::tree::snapshot::{ChunkBuilder, cannot_write};
@@ -31,18 +31,18 @@ use crate::tree::write::loss_notes::LossNotes;
 /// How many times faster than a routine snapshot the snapshot of a repair is written. An operator is waiting for it.
 const SPEEDUP: u64 = 4;
 
-impl Tree {
+impl Comparisons<'_> {
     /// Applies the changes, and returns the keys that they changed. Runs to completion even if the future is dropped.
     pub(super) async fn commit_repair(
-        &self,
+        self,
         changes: EntryChanges,
         era: Era,
         guard: ReapGuard,
         peer: ClusterId,
     ) -> Result<BTreeSet<Bytes>, Error> {
-        let tree = self.clone();
+        let tree = self.tree.clone();
         let commit = async move {
-            let changed = tree.store_and_apply(Arc::new(changes), &era).await?;
+            let changed = tree.comparisons().store_and_apply(Arc::new(changes), &era).await?;
             drop(guard);
             tree.0.gauges.repaired.inc_by(changed.len() as u64);
             for (_, version) in &changed {
@@ -50,73 +50,78 @@ impl Tree {
                 tracing::info!(tree = %tree.0.identity.tree, %peer, origin, hlc = %version.hlc, "repaired a key");
             }
             // Remove the repaired writes from the list of dropped writes. After a failure, the collector does that.
-            tree.forget_outlived().await;
-            tree.take_another_snapshot();
+            tree.letters().forget_outlived().await;
+            tree.seeds().take_another_snapshot();
             Ok(changed.into_iter().map(|(key, _)| key).collect())
         };
-        self.0.tasks.finish(format!("repair of {}", self.0.identity.tree), commit).await
+        self.tasks.finish(format!("repair of {}", self.identity.tree), commit).await
     }
 
     async fn store_and_apply(
-        &self,
+        self,
         changes: Arc<EntryChanges>,
         era: &Era,
     ) -> Result<Vec<(Bytes, Version)>, Error> {
         // This lock keeps out seeds, replays of dead letters and other repairs.
-        let _one = self.0.snapshots.writing.lock().await;
+        let _one = self.tree.0.snapshots.writing.lock().await;
         self.check_era(era)?;
-        self.check_memory(changes.values().map(EntryChange::bytes).sum())?;
-        if let Some(refusal) = self.0.writer.closure_refusal() {
+        self.tree.check_memory(changes.values().map(EntryChange::bytes).sum())?;
+        if let Some(refusal) = self.tree.0.writer.closure_refusal() {
             return Err(refusal);
         }
         let mut missing = BTreeSet::new();
         for (key, change) in changes.iter() {
-            missing.extend(self.0.applied.features().missing_for(key, change.value()));
+            missing.extend(self.applied.features().missing_for(key, change.value()));
         }
         for feature in missing {
-            self.adopt_feature(feature).await?;
+            self.tree.upgrades().adopt_feature(feature).await?;
         }
         if changes.keys().any(|key| is_merged_key(key)) {
             // An increment must not continue a total of this site that is about to be corrected.
-            self.0.merging.instances.await_seed(self.0.clock.last());
+            self.tree.0.merging.instances.await_seed(self.tree.0.clock.last());
         }
-        self.0.seeds.count_replay(true).await?;
+        self.seeds.count_replay(true).await?;
         self.store_repaired_state(&changes).await?;
         let changed = Arc::new(Mutex::new(Vec::new()));
-        let (tree, result) = (self.clone(), changed.clone());
-        self.before_next_round(Box::new(move || *result.lock() = tree.apply_in_memory(&changes))).await;
+        let (tree, result) = (self.tree.clone(), changed.clone());
+        self.tree
+            .letters()
+            .before_next_round(Box::new(move || {
+                *result.lock() = tree.comparisons().apply_in_memory(&changes)
+            }))
+            .await;
         Ok(std::mem::take(&mut *changed.lock()))
     }
 
     /// Writes a snapshot that contains the changes, and retires the older snapshots.
-    async fn store_repaired_state(&self, changes: &Arc<EntryChanges>) -> Result<(), Error> {
-        let (snapshots, changes) = (self.0.snapshots.clone(), changes.clone());
+    async fn store_repaired_state(self, changes: &Arc<EntryChanges>) -> Result<(), Error> {
+        let (snapshots, changes) = (self.tree.0.snapshots.clone(), changes.clone());
         let number = snapshots.next_number();
-        let (header, _reading) = self.snapshot_header(number);
-        let pace = self.0.limits.snapshot_bytes_per_second.saturating_mul(SPEEDUP);
-        let tree = self.clone();
+        let (header, _reading) = self.tree.snapshot_header(number);
+        let pace = self.limits.snapshot_bytes_per_second.saturating_mul(SPEEDUP);
+        let tree = self.tree.clone();
         let read = move |applied: &AppliedState, chunk: &mut ChunkBuilder, after: Option<&[u8]>, most| {
             let (last, bytes) = read_repaired(applied, &changes, tree.loss_notes(), chunk, after, most);
             if last.is_none() {
                 // The snapshot stores these notes. A restart examines only the writes after its end.
-                tree.find_replaced_items(&applied.read(), &changes);
+                tree.comparisons().find_replaced_items(&applied.read(), &changes);
             }
             (last, bytes)
         };
-        if let Err(error) = self.write_snapshot_with(&header, pace, Arc::new(read)).await {
+        if let Err(error) = self.tree.write_snapshot_with(&header, pace, Arc::new(read)).await {
             // The file may be complete, and a restart would then show a repair that has failed.
             let remove = move || snapshots.take_back(number).map_err(|error| cannot_write(&snapshots, error));
-            if self.0.tasks.blocking(remove).await?? {
-                self.store_snapshots().await?;
+            if self.tasks.blocking(remove).await?? {
+                self.tree.store_snapshots().await?;
             }
             return Err(error);
         }
-        match self.0.seeds.require_snapshot(number).await {
-            Ok(()) => self.0.tasks.blocking(move || snapshots.drop_below(number)).await,
+        match self.seeds.require_snapshot(number).await {
+            Ok(()) => self.tasks.blocking(move || snapshots.drop_below(number)).await,
             // The repair is durable without this step, so it has to become visible too.
             Err(error) => {
                 tracing::warn!(
-                    tree = %self.0.identity.tree,
+                    tree = %self.identity.tree,
                     %error,
                     "cannot retire the snapshots from before a repair; later snapshots will replace them"
                 );
@@ -129,25 +134,25 @@ impl Tree {
     ///
     /// A repair does not look for rival homes of consumers and Redis streams. Those checks rely on the order in which
     /// writes first arrive, so a former home's write that was merely damaged here would look like a rival's.
-    fn find_replaced_items(&self, state: &State, changes: &EntryChanges) {
+    fn find_replaced_items(self, state: &State, changes: &EntryChanges) {
         for (key, change) in changes {
             if let EntryChange::Plain(entry) = change
                 && let Some(value) = entry.resident()
             {
-                self.0.streams.find_overwrite(state, key, value, entry.version, self.loss_notes());
+                self.tree.0.streams.find_overwrite(state, key, value, entry.version, self.tree.loss_notes());
             }
         }
     }
 
     /// Applies the changes under one lock, and notifies everything that follows the tree. Returns the changed keys
     /// with their new versions.
-    fn apply_in_memory(&self, changes: &EntryChanges) -> Vec<(Bytes, Version)> {
+    fn apply_in_memory(self, changes: &EntryChanges) -> Vec<(Bytes, Version)> {
         let mut changed = Vec::new();
         let stream_bytes = {
-            let mut state = self.0.applied.decide();
+            let mut state = self.applied.decide();
             self.find_replaced_items(&state, changes);
             for (key, change) in changes {
-                find_second_outcome(&state, key, change.value(), self.loss_notes());
+                find_second_outcome(&state, key, change.value(), self.tree.loss_notes());
                 let Some(entry) = change.resolve(key, &state) else { continue };
                 state.overwrite(&NewEntry::new(
                     key,
@@ -158,14 +163,14 @@ impl Tree {
                 ));
                 changed.push((key.clone(), entry.version));
             }
-            self.0.seeds.note_patched(changed.iter().map(|(key, _)| &key[..]));
-            self.0.seeds.finish_repair();
+            self.seeds.note_patched(changed.iter().map(|(key, _)| &key[..]));
+            self.seeds.finish_repair();
             state.stream_bytes()
         };
-        self.0.streams.set_bytes(stream_bytes);
-        self.0.consumers.wake_all();
-        self.0.merging.watchers.wake_all();
-        self.0.applied.moved.modify(|(_, count)| *count += 1);
+        self.tree.0.streams.set_bytes(stream_bytes);
+        self.tree.0.consumers.wake_all();
+        self.tree.0.merging.watchers.wake_all();
+        self.applied.moved.modify(|(_, count)| *count += 1);
         changed
     }
 }

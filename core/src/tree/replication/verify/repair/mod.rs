@@ -22,12 +22,12 @@ use self::plan::RepairPlan;
 #[cfg(test)]
 pub(super) use self::plan::{Decision, decide};
 pub use self::report::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
+use super::Comparisons;
 use super::background::Refusals;
 use super::run::{Comparison, MOST_FOUND, Replica};
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::id::OriginTag;
-use crate::tree::Tree;
 use crate::tree::store::SumTerms;
 
 /// The number of keys that a repair changes without `force`. More suggest a cause that should be understood first.
@@ -41,13 +41,12 @@ const REQUEST_BYTES: usize = 16 * 1024;
 /// The size of a key in a request, in addition to its bytes.
 const KEY_OVERHEAD: usize = 3;
 
-impl Tree {
+impl<'a> Comparisons<'a> {
     /// Repairs this tree with the entries of another site. Writes of the `barred` origins are not accepted.
     ///
     /// Applications call `Cluster::repair`, which also checks the rights of the peer and documents the errors.
-    #[doc(hidden)]
     pub async fn repair_from(
-        &self,
+        self,
         other: &dyn Replica,
         options: &RepairOptions,
         barred: &BTreeSet<OriginTag>,
@@ -56,8 +55,8 @@ impl Tree {
     }
 
     #[inline(never)]
-    fn repair_from_boxed<'a>(
-        &'a self,
+    fn repair_from_boxed(
+        self,
         other: &'a dyn Replica,
         options: &'a RepairOptions,
         barred: &'a BTreeSet<OriginTag>,
@@ -66,7 +65,7 @@ impl Tree {
             other.check_repair_support()?;
             self.check_repairable(options)?;
             // Sums come from stored digests, which hide the damage that no read has met yet.
-            self.check_values().await?;
+            self.tree.check_values().await?;
             // The comparison waits for writes in transit, so a peer with working links has all of these when it ends.
             let applied = self.newest_writes_to_await();
             let Comparison { verified, refused, terms, refusals, differing, .. } =
@@ -77,7 +76,7 @@ impl Tree {
             let era = self.era()?;
             // A delete that arrives from now on must keep its tombstone until the changes are applied. Otherwise nothing
             // would show that it is newer than the peer's value.
-            let guard = self.0.applied.read().begin_reading();
+            let guard = self.applied.read().begin_reading();
             let mut plan = RepairPlan::new(options.prefer, barred.clone(), applied, self.max_skew_ms());
             let wanted = &differing[..differing.len().min(MOST_FOUND)];
             let planned = self.plan_repair(other, (&terms, &refusals), wanted, &mut plan).await?;
@@ -114,9 +113,9 @@ impl Tree {
     }
 
     /// Returns the newest write of each origin, except for sealed and removed sites, whose last writes a peer may never get.
-    fn newest_writes_to_await(&self) -> VersionVector {
-        let (members, mut newest) = (self.members(), self.0.writer.observed());
-        for (origin, marks) in self.0.applied.read().progress().watermarks.iter() {
+    fn newest_writes_to_await(self) -> VersionVector {
+        let (members, mut newest) = (self.tree.members(), self.tree.0.writer.observed());
+        for (origin, marks) in self.applied.read().progress().watermarks.iter() {
             newest.raise(origin, marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default());
         }
         newest
@@ -125,25 +124,25 @@ impl Tree {
             .collect()
     }
 
-    fn check_repairable(&self, options: &RepairOptions) -> Result<(), Error> {
-        if self.0.seeds.catching_up.load(Ordering::SeqCst) {
+    fn check_repairable(self, options: &RepairOptions) -> Result<(), Error> {
+        if self.seeds.catching_up.load(Ordering::SeqCst) {
             // Its own missing writes would look like damage, but the log has to be brought past them by a seed.
             let message = format!(
                 "tree {} was restored from a backup and is still catching up; repair it when that has finished",
-                self.0.identity.tree
+                self.identity.tree
             );
             return Err(Error::new(ErrorKind::Unavailable, message));
         }
         if options.dry_run {
             return Ok(());
         }
-        self.0.seeds.check_writable()?;
-        self.check_memory(0)
+        self.seeds.check_writable()?;
+        self.tree.check_memory(0)
     }
 
     /// Lists `keys` on both sites and adds them to the plan. Returns how many of them fit.
     async fn plan_repair(
-        &self,
+        self,
         other: &dyn Replica,
         (terms, refusals): (&SumTerms, &Refusals),
         keys: &[Bytes],
@@ -151,7 +150,7 @@ impl Tree {
     ) -> Result<usize, Error> {
         let mut planned = 0;
         // The values are held by the plan, then by the state, and once more while they are written to a file.
-        let max_bytes = (self.0.limits.memory.room_with(0) / 4).clamp(MIN_REPAIR_BYTES, MAX_REPAIR_BYTES);
+        let max_bytes = (self.limits.memory.room_with(0) / 4).clamp(MIN_REPAIR_BYTES, MAX_REPAIR_BYTES);
         while planned < keys.len() && plan.bytes() < max_bytes {
             let batch = next_request(&keys[planned..]);
             let here = self.list_keys(terms, batch).await?;
@@ -172,11 +171,11 @@ impl Tree {
         Ok(planned)
     }
 
-    fn needs_force(&self, keys: usize) -> Error {
+    fn needs_force(self, keys: usize) -> Error {
         let message = format!(
             "the repair would change {keys} keys of tree {}, which is more than {MAX_KEYS_WITHOUT_FORCE}; nothing was \
              changed. Review them with --dry-run, then repeat the command with --force",
-            self.0.identity.tree
+            self.identity.tree
         );
         Error::new(ErrorKind::Conflict, message)
     }

@@ -15,7 +15,7 @@ use crate::tree::{ApplyTarget, EntryId, SeedWish, SumTerms, Tree, TreeHome, Valu
 
 async fn repair(damaged: &Tree, healthy: &Tree) -> Result<RepairReport, Error> {
     let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
-    damaged.repair_from(&Near(healthy.clone()), &options, &BTreeSet::new()).await
+    damaged.comparisons().repair_from(&Near(healthy.clone()), &options, &BTreeSet::new()).await
 }
 
 /// Returns a healthy tree, and a copy on `disk` whose snapshots contain five kinds of damage.
@@ -142,11 +142,12 @@ async fn a_listing_reveals_nothing_outside_the_interest() {
     tree.put("secret", "1").await.expect("put");
     let terms =
         SumTerms { interest: Interest::new(["eu/", "us/"]).expect("prefixes"), ..SumTerms::default() };
-    let refused = tree.list_keys(&terms, &["secret".into()]).await.expect_err("outside the interest");
+    let refused =
+        tree.comparisons().list_keys(&terms, &["secret".into()]).await.expect_err("outside the interest");
     assert_eq!(refused.kind(), ErrorKind::Conflict);
 
     tree.delete_range("a secret", "z").await.expect("deleted");
-    let listing = tree.list_keys(&terms, &["eu/1".into()]).await.expect("listed");
+    let listing = tree.comparisons().list_keys(&terms, &["eu/1".into()]).await.expect("listed");
     let bounds: Vec<_> = listing.deleted.iter().map(|range| (&range.from[..], &range.to[..])).collect();
     assert_eq!(bounds, [(&b"eu/1"[..], &b"eu/1\0"[..])]);
 }
@@ -192,7 +193,7 @@ async fn each_entry_of_a_redis_stream_and_each_long_member_is_compared_and_repai
     assert_eq!(b.stored_keys().len(), 5);
     for (key, is_lost) in b.stored_keys().iter().flat_map(|key| [(key, true), (key, false)]) {
         assert!(if is_lost { b.lose_key(key) } else { b.flip_value(key) });
-        assert_eq!(b.compare(&Near(a.clone())).await.expect("compared").differences.len(), 1);
+        assert_eq!(b.comparisons().compare(&Near(a.clone())).await.expect("compared").differences.len(), 1);
         assert_eq!(repair(&b, &a).await.expect("runs").count(RepairOutcome::Repaired), 1);
         assert_eq!(a.digest().digest, b.digest().digest);
         b.view(|view| {

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::exchange::OpenRequest;
 use super::messages::{Findings, Request, RequestKind, Wait};
 use crate::cluster::handle::Cluster;
+use crate::cluster::retirement::driver::RetirementDriver;
 use crate::retirement::{RetirementState, ReturnMode, ReturnSummary};
 
 /// How long a return may make no progress before the command calls it blocked.
@@ -57,26 +58,28 @@ impl Cluster {
     /// Returns `NotFound` if the site is unknown, `Conflict` if this site is retired or the other one was retired again, and
     /// `Unavailable` if the readmission cannot be stored or this site is stopping.
     pub async fn complete_return(&self, id: &str, mode: ReturnMode) -> Result<ReturnSummary, Error> {
-        self.complete_return_boxed(id, mode).await
+        self.retirement().complete_return_boxed(id, mode).await
     }
+}
 
+impl<'a> RetirementDriver<'a> {
     #[inline(never)]
-    fn complete_return_boxed<'a>(
-        &'a self,
+    fn complete_return_boxed(
+        self,
         id: &'a str,
         mode: ReturnMode,
     ) -> BoxFuture<'a, Result<ReturnSummary, Error>> {
         Box::pin(async move {
             let site = ClusterId::new(id)?;
             self.check_not_retired()?;
-            self.check_all_intact("complete the return of a site from here")?;
-            let is_retired = self.0.retirements.table().is_retired(&site);
-            if !is_retired && site != *self.id() && !self.read_inbox().knows(&site) {
+            self.cluster.damage().check_all_intact("complete the return of a site from here")?;
+            let is_retired = self.state.table().is_retired(&site);
+            if !is_retired && site != *self.cluster.id() && !self.read_inbox().knows(&site) {
                 let message =
                     format!("this site knows no site {site}; `tidewire peers list` shows its peers");
                 return Err(Error::new(ErrorKind::NotFound, message));
             }
-            let mut patience = self.0.retirements.exchange.asking.lock().await;
+            let mut patience = self.state.exchange.asking.lock().await;
             if mode == ReturnMode::Begin {
                 *patience = Patience::default();
             }
@@ -84,14 +87,14 @@ impl Cluster {
                 return self.readmit_for_return(&site, mode).await;
             }
             let kind = if mode == ReturnMode::DryRun { RequestKind::Plan } else { RequestKind::Check };
-            let (open, check) = (OpenRequest(self), self.new_request(kind, &site));
+            let (open, check) = (OpenRequest(self.cluster), self.new_request(kind, &site));
             let (mut findings, silent) = open.ask(&check, |tree| self.awaited_sites(tree)).await?;
             findings.waits.extend(silent.iter().map(|other| no_answer(other, &site)));
             findings.warnings.extend(findings.mailbox_peers.iter().map(|other| not_asked(other, &site)));
             if mode == ReturnMode::DryRun {
                 return Ok(summary(RetirementState::Planned, findings));
             }
-            let is_stuck = patience.observe(&findings) >= self.0.links.timeout_for_all(BLOCKED_AFTER);
+            let is_stuck = patience.observe(&findings) >= self.links.timeout_for_all(BLOCKED_AFTER);
             let state = judge(&findings, is_stuck);
             if state == RetirementState::InProgress {
                 if !findings.planned.is_empty() {
@@ -105,9 +108,9 @@ impl Cluster {
     }
 
     /// Takes the first step for a retired site. The others depend on its writes, which no site accepts before this.
-    async fn readmit_for_return(&self, site: &ClusterId, mode: ReturnMode) -> Result<ReturnSummary, Error> {
+    async fn readmit_for_return(self, site: &ClusterId, mode: ReturnMode) -> Result<ReturnSummary, Error> {
         let mut findings = Findings::default();
-        if self.open_sagas().iter().any(|saga| saga.site == site.as_str()) {
+        if self.cluster.open_sagas().iter().any(|saga| saga.site == site.as_str()) {
             findings.obstacles.push(format!(
                 "{site} has open sagas, which can only expire once it is readmitted; commit or abort them on its \
                  heir (see `tidewire sagas list`), or give them up with `tidewire peers resume {site}`"
@@ -117,7 +120,7 @@ impl Cluster {
             "effects of consumers and commits of sagas that only {site} had are added, although its heir may have \
              repeated them"
         ));
-        findings.warnings.extend(self.0.homes.readmission_warning(site.as_str()));
+        findings.warnings.extend(self.cluster.0.homes.readmission_warning(site.as_str()));
         let state = match mode {
             ReturnMode::DryRun => {
                 findings.planned.push(format!("readmit {site} on all sites"));
@@ -134,7 +137,7 @@ impl Cluster {
             }
             ReturnMode::Begin if !findings.obstacles.is_empty() => RetirementState::Blocked,
             ReturnMode::Begin => {
-                self.resume_peer(site.as_str()).await?;
+                self.cluster.resume_peer(site.as_str()).await?;
                 findings.done.push(format!("readmitted {site} on all sites"));
                 return Ok(ReturnSummary {
                     warnings: findings.warnings.clone(),
@@ -145,28 +148,31 @@ impl Cluster {
         Ok(summary(state, findings))
     }
 
-    fn new_request(&self, kind: RequestKind, site: &ClusterId) -> Request {
-        Request { id: self.0.random.next_u64() as u32, kind, site: site.to_string() }
+    fn new_request(self, kind: RequestKind, site: &ClusterId) -> Request {
+        Request { id: self.cluster.0.random.next_u64() as u32, kind, site: site.to_string() }
     }
 
-    pub(super) fn has_paused_or_sealed(&self, site: &ClusterId) -> bool {
-        self.peers().iter().any(|member| member.id == site.as_str() && (member.paused || member.sealed))
+    pub(super) fn has_paused_or_sealed(self, site: &ClusterId) -> bool {
+        self.cluster
+            .peers()
+            .iter()
+            .any(|member| member.id == site.as_str() && (member.paused || member.sealed))
     }
 
     /// Returns the sites that have a tree and can answer in time, including this one.
-    fn awaited_sites(&self, tree: &Tree) -> BTreeSet<ClusterId> {
+    fn awaited_sites(self, tree: &Tree) -> BTreeSet<ClusterId> {
         let others = tree.reports().sites().into_iter().map(|view| view.site);
-        others.filter(|site| !self.0.links.is_mailbox_peer(site)).chain([self.id().clone()]).collect()
+        others.filter(|site| !self.links.is_mailbox_peer(site)).chain([self.cluster.id().clone()]).collect()
     }
 
     /// Asks the heir of a retired site which of the inherited consumers, sinks and sources do not work there.
     pub(in crate::cluster::retirement) async fn ask_heir(
-        &self,
+        self,
         lost: &ClusterId,
         heir: &ClusterId,
     ) -> Result<Vec<String>, Error> {
-        let _one = self.0.retirements.exchange.asking.lock().await;
-        let (open, request) = (OpenRequest(self), self.new_request(RequestKind::InheritedWork, lost));
+        let _one = self.state.exchange.asking.lock().await;
+        let (open, request) = (OpenRequest(self.cluster), self.new_request(RequestKind::InheritedWork, lost));
         let awaited =
             |tree: &Tree| self.awaited_sites(tree).into_iter().filter(|site| site == heir).collect();
         let (mut findings, silent) = open.ask(&request, awaited).await?;

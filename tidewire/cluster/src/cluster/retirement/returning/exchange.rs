@@ -20,6 +20,7 @@ use super::messages::{
 };
 use super::planning::{Planner, SiteState};
 use crate::cluster::handle::Cluster;
+use crate::cluster::retirement::driver::RetirementDriver;
 
 /// How long the sites have to answer. A report takes up to a second for each link.
 const ANSWER_TIME: Duration = Duration::from_secs(8);
@@ -82,11 +83,11 @@ impl OpenRequest<'_> {
         let deadline = Instant::now() + cluster.0.links.timeout_for_all(ANSWER_TIME);
         self.publish(Some(request));
         loop {
-            cluster.pause_command().await?;
+            cluster.retirement().pause_command().await?;
             let (mut all, mut silent) = (Findings::default(), BTreeSet::new());
             for tree in cluster.trees() {
                 for site in awaited(&tree) {
-                    match cluster.answer_of(&tree, &site, request) {
+                    match cluster.retirement().answer_of(&tree, &site, request) {
                         Some(findings) => all.merge(findings),
                         None => _ = silent.insert(site),
                     }
@@ -94,7 +95,8 @@ impl OpenRequest<'_> {
             }
             // The reports of a site behind another site's mailbox arrive too, but only with the next delivery.
             silent.retain(|site| {
-                !all.mailbox_peers.iter().any(|peer| peer == site.as_str()) || cluster.dials(site)
+                !all.mailbox_peers.iter().any(|peer| peer == site.as_str())
+                    || cluster.retirement().dials(site)
             });
             if silent.is_empty() || Instant::now() >= deadline {
                 return Ok((all, silent));
@@ -139,14 +141,14 @@ impl TreeWork {
     }
 }
 
-impl Cluster {
-    fn dials(&self, site: &ClusterId) -> bool {
-        self.0.links.state.lock().roll.peer(site).is_ok_and(|peer| peer.send && peer.mailbox.is_none())
+impl RetirementDriver<'_> {
+    fn dials(self, site: &ClusterId) -> bool {
+        self.links.state.lock().roll.peer(site).is_ok_and(|peer| peer.send && peer.mailbox.is_none())
     }
 
-    fn answer_of(&self, tree: &Tree, site: &ClusterId, request: &Request) -> Option<Findings> {
-        if site == self.id() {
-            let trees = self.0.retirements.exchange.trees.lock();
+    fn answer_of(self, tree: &Tree, site: &ClusterId, request: &Request) -> Option<Findings> {
+        if site == self.cluster.id() {
+            let trees = self.state.exchange.trees.lock();
             let (answered, findings) = trees.get(&tree.identity().tree)?.requests.get(site)?;
             return findings.clone().filter(|_| answered == request);
         }
@@ -156,27 +158,27 @@ impl Cluster {
     }
 
     /// Returns the open requests about a tree, each with whether its site is authorized.
-    fn requests_about(&self, tree: &Tree) -> SmallMap<ClusterId, (Request, bool)> {
+    fn requests_about(self, tree: &Tree) -> SmallMap<ClusterId, (Request, bool)> {
         let mut requests = SmallMap::new();
         for ReceivedReport { report, via } in tree.reports().received() {
             let Some(request) = decode::<Request>(&report, REQUEST_ATTACHMENT) else { continue };
-            let roles = self.0.links.peer_roles(&tree.identity().tree);
+            let roles = self.links.peer_roles(&tree.identity().tree);
             let may_seed = |site: &ClusterId| roles.get(site).map(|role| role.writes && role.may_relay);
             let is_authorized =
                 may_seed(&report.site) != Some(false) && via.iter().any(|peer| may_seed(peer) == Some(true));
             requests.insert(report.site.clone(), (request, is_authorized));
         }
-        let own = self.0.retirements.exchange.own.lock().clone();
-        requests.extend(own.map(|request| (self.id().clone(), (request, true))));
+        let own = self.state.exchange.own.lock().clone();
+        requests.extend(own.map(|request| (self.cluster.id().clone(), (request, true))));
         requests
     }
 
     /// Starts a task for each new request, and withdraws the answers to those that have ended.
-    pub(in crate::cluster::retirement) fn answer_requests(&self) {
+    pub(in crate::cluster::retirement) fn answer_requests(self) {
         let mut jobs = Vec::new();
-        for tree in self.trees() {
+        for tree in self.cluster.trees() {
             let (requests, name) = (self.requests_about(&tree), &tree.identity().tree);
-            let mut trees = self.0.retirements.exchange.trees.lock();
+            let mut trees = self.state.exchange.trees.lock();
             if requests.is_empty() && trees.get(name).is_none_or(|work| work.requests.is_empty()) {
                 continue;
             }
@@ -192,19 +194,19 @@ impl Cluster {
         if jobs.is_empty() {
             return;
         }
-        let state = Arc::new(SiteState::of(self));
+        let state = Arc::new(SiteState::of(self.cluster));
         for job in jobs {
-            let (cluster, state) = (self.clone(), state.clone());
-            self.0
-                .tasks
-                .spawn_until_stopped("return of a site", async move { cluster.run_job(job, &state).await });
+            let (cluster, state) = (self.cluster.clone(), state.clone());
+            self.cluster.0.tasks.spawn_until_stopped("return of a site", async move {
+                cluster.retirement().run_job(job, &state).await
+            });
         }
     }
 
-    async fn run_job(&self, job: Job, state: &SiteState) {
-        let (me, name) = (self.id(), &job.tree.identity().tree);
+    async fn run_job(self, job: Job, state: &SiteState) {
+        let (me, name) = (self.cluster.id(), &job.tree.identity().tree);
         let planner = ClusterId::new(&job.request.site).ok().map(|site| Planner {
-            cluster: self,
+            cluster: self.cluster,
             state,
             tree: &job.tree,
             requester: &job.requester,
@@ -246,8 +248,8 @@ impl Cluster {
         }
     }
 
-    pub(super) fn with_work<T>(&self, tree: &TreeName, change: impl FnOnce(&mut TreeWork) -> T) -> T {
-        change(self.0.retirements.exchange.trees.lock().entry(tree.clone()).or_default())
+    pub(super) fn with_work<T>(self, tree: &TreeName, change: impl FnOnce(&mut TreeWork) -> T) -> T {
+        change(self.state.exchange.trees.lock().entry(tree.clone()).or_default())
     }
 }
 

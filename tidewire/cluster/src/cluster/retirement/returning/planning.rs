@@ -122,7 +122,7 @@ impl Planner<'_> {
         self.check_other_trees(&mut findings);
         findings.planned = steps.iter().map(|step| self.describe(step)).collect();
         if steps.is_empty() && findings.waits.is_empty() {
-            self.cluster.with_work(&self.tree.identity().tree, |work| work.reseeds = 0);
+            self.cluster.retirement().with_work(&self.tree.identity().tree, |work| work.reseeds = 0);
         }
         (steps, findings)
     }
@@ -212,8 +212,9 @@ impl Planner<'_> {
         };
         // The refusal is still shown for a moment after the seed has brought the writes.
         let report = self.tree.reports().site(site).and_then(|view| view.report);
-        report.is_some_and(|report| report.newest.get(site.tag()) > self.tree.applied_up_to(site.tag()))
-            && self.state.links.iter().any(is_refused)
+        report.is_some_and(|report| {
+            report.newest.get(site.tag()) > self.tree.partners().applied_up_to(site.tag())
+        }) && self.state.links.iter().any(is_refused)
             && self.state.peer(site).is_some_and(|peer| can_seed(peer, name))
     }
 
@@ -238,7 +239,8 @@ impl Planner<'_> {
     /// A pause or a seal applies to all trees, so lifting it takes the same rights as a readmission.
     fn may_resume(&self) -> bool {
         let (me, notice) = (self.cluster.id(), Notice::readmission(1, self.requester, &self.site));
-        self.requester == me || self.cluster.read_inbox().is_authorized(me, &notice, &[self.requester])
+        self.requester == me
+            || self.cluster.retirement().read_inbox().is_authorized(me, &notice, &[self.requester])
     }
 
     /// Adds the health problems of the tree to `findings`. Returns the peer from which one of them asks for a seed.
@@ -289,7 +291,7 @@ impl Planner<'_> {
                 Some(peer) => peer.brings(name) && peer.mailbox.is_none(),
                 None => self.tree.origins().iter().any(|(origin, _)| *origin == other),
             };
-            let applied = self.tree.applied_up_to(other.tag());
+            let applied = self.tree.partners().applied_up_to(other.tag());
             let is_dialled = self.state.peer(&other).is_some_and(|peer| peer.send);
             let is_behind = report.map_or(is_dialled, |report| report.newest.get(other.tag()) > applied);
             if is_involved(other.as_str()) && is_received && is_behind {
@@ -307,7 +309,7 @@ impl Planner<'_> {
             letters.iter().filter_map(Tree::stream_of_letter).map(str::to_owned).collect();
         let mut after: Option<String> = None;
         loop {
-            let (found, next) = self.tree.find_rolled_back(after.as_deref(), EPOCHS_AT_ONCE);
+            let (found, next) = self.tree.stream_admin().find_rolled_back(after.as_deref(), EPOCHS_AT_ONCE);
             for path in found {
                 if self.cluster.undismissed_items(self.tree, &path).await.is_some() {
                     paths.insert(path);

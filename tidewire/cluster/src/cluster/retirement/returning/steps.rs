@@ -61,7 +61,8 @@ impl Planner<'_> {
     async fn resume(&self) -> Result<Outcome, Error> {
         let (cluster, site) = (self.cluster, &self.site);
         let _one = cluster.0.retirements.exchange.resuming.lock().await;
-        if !cluster.has_paused_or_sealed(site) || cluster.0.retirements.table().is_retired(site) {
+        if !cluster.retirement().has_paused_or_sealed(site) || cluster.0.retirements.table().is_retired(site)
+        {
             return Ok(Outcome::Unneeded);
         }
         cluster.resume_peer(site.as_str()).await?;
@@ -73,15 +74,15 @@ impl Planner<'_> {
         if self.tree.seed_wish().is_some() {
             return Ok(Outcome::Unneeded);
         }
-        let earlier = self.cluster.with_work(name, |work| std::mem::take(&mut work.reseeds));
+        let earlier = self.cluster.retirement().with_work(name, |work| std::mem::take(&mut work.reseeds));
         if earlier >= MAX_RESEEDS {
             return Ok(Outcome::Refused(format!(
                 "tree {name} still lacks writes after {earlier} seeds; see `tidewire verify {name} --peer {giver}`"
             )));
         }
-        self.cluster.with_work(name, |work| work.reseeds = earlier);
+        self.cluster.retirement().with_work(name, |work| work.reseeds = earlier);
         self.cluster.reseed(giver.as_str(), Some(name.as_str())).await?;
-        self.cluster.with_work(name, |work| work.reseeds += 1);
+        self.cluster.retirement().with_work(name, |work| work.reseeds += 1);
         Ok(Outcome::Done(format!("requested a snapshot of tree {name} from {giver}")))
     }
 
@@ -91,7 +92,7 @@ impl Planner<'_> {
             // A mailbox or a one-way link allows no comparison. The import has its own check.
             return self.reseed(giver).await;
         }
-        let comparison = self.tree.verify_in_detail(giver.as_str()).await?;
+        let comparison = self.tree.comparisons().verify_in_detail(giver.as_str()).await?;
         let (found, reaped) = (&comparison.verified, comparison.reaped_there);
         let mut missing = MissingDeletes::between(&found.here, &found.there, reaped);
         if self.is_older_copy() {
@@ -121,7 +122,7 @@ impl Planner<'_> {
             return false;
         }
         // A witness that is away must not hold the return up. It keeps its values, and is compared after the seed.
-        let Ok(other) = self.tree.verify_in_detail(witness).await else { return false };
+        let Ok(other) = self.tree.comparisons().verify_in_detail(witness).await else { return false };
         let Verified { differences, on_their_way, there, left_out: 0, .. } = &other.verified else {
             return false;
         };
@@ -160,7 +161,8 @@ impl Planner<'_> {
         let seeded = self.tree.seeded();
         let is_over = |part: &Verified| self.tree.seeded() != seeded || shows_loss(part);
         if shows_loss(found)
-            || found.left_out > 0 && self.tree.search_differences(giver.as_str(), &is_over).await?
+            || found.left_out > 0
+                && self.tree.comparisons().search_differences(giver.as_str(), &is_over).await?
         {
             if self.tree.seeded() != seeded {
                 return Ok(Outcome::Unneeded);
@@ -269,11 +271,14 @@ impl Planner<'_> {
                 // An operator has settled it in the meantime.
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
                 // A comparison proves nothing about a record that this site cannot apply at all.
-                Err(error) if error.kind() == ErrorKind::Conflict && !self.tree.can_apply_letter(letter) => {
+                Err(error)
+                    if error.kind() == ErrorKind::Conflict
+                        && !self.tree.letters().can_apply_letter(letter) =>
+                {
                     return Ok(Outcome::Refused(format!("tree {name}: {error}")));
                 }
                 Err(error) if error.kind() == ErrorKind::Conflict => {
-                    self.tree.drop_compared_letter(letter.dot()).await?;
+                    self.tree.letters().drop_compared_letter(letter.dot()).await?;
                     dropped += 1;
                 }
                 Err(error) => return Err(error),
@@ -288,7 +293,9 @@ impl Planner<'_> {
     /// origin and runs on an older copy. Such a site sends nothing, so this site's frontier ends before its start.
     fn has_kept_its_writes(&self, holder: &ClusterId, origin: OriginTag) -> bool {
         let copy = self.tree.reports().site(holder).and_then(|view| view.copy);
-        copy.is_some_and(|copy| holder.tag() != origin || self.tree.applied_up_to(origin) >= copy.run)
+        copy.is_some_and(|copy| {
+            holder.tag() != origin || self.tree.partners().applied_up_to(origin) >= copy.run
+        })
     }
 }
 

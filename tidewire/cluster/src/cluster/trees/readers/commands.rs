@@ -5,25 +5,26 @@ use tidewire_core::error::{Error, ErrorKind};
 
 use crate::admin::AdminRequest;
 use crate::admin::readers::{ListReaders, ReaderList};
-use crate::cluster::handle::Cluster;
+use crate::cluster::trees::gc::LogRetention;
 
-impl Cluster {
+impl LogRetention<'_> {
     /// Returns every named reader with the amount of log retained for it.
-    pub(in crate::cluster) fn readers_as_json(&self) -> Value {
-        let readers: Vec<_> = self.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
+    pub(in crate::cluster) fn readers_as_json(self) -> Value {
+        let readers: Vec<_> =
+            self.cluster.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
         ListReaders::respond(ReaderList { readers })
     }
 
     /// Returns `tree`, or else the only tree that has a reader called `name`.
     pub(in crate::cluster) fn tree_or_that_of_reader(
-        &self,
+        self,
         tree: Option<String>,
         name: &str,
     ) -> Result<String, Error> {
         if let Some(tree) = tree {
             return Ok(tree);
         }
-        let named = self.readers().into_iter().filter(|(_, reader)| reader.name.as_str() == name);
+        let named = self.cluster.readers().into_iter().filter(|(_, reader)| reader.name.as_str() == name);
         let trees: Vec<String> = named.map(|(tree, _)| tree).collect();
         match trees.as_slice() {
             [tree] => Ok(tree.clone()),

@@ -12,6 +12,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ReaderName;
 use tidewire_core::tree::Tree;
 
+use super::gc::LogRetention;
 use crate::cluster::handle::Cluster;
 use crate::cluster::log_maintenance::release;
 use crate::metrics::TreeSeries;
@@ -44,16 +45,37 @@ impl ReaderExpiry {
 }
 
 impl Cluster {
+    /// Returns all named readers, each with the name of its tree.
+    pub fn readers(&self) -> Vec<(String, ReaderInfo)> {
+        let of = |tree: &Tree| {
+            let name = tree.identity().tree.to_string();
+            tree.named_readers().into_iter().map(move |reader| (name.clone(), reader)).collect::<Vec<_>>()
+        };
+        self.trees().iter().flat_map(of).collect()
+    }
+
+    /// Removes a named reader and stops retaining the log for it. Returns the number of log bytes that were retained
+    /// only for this reader.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such reader.
+    pub async fn remove_reader(&self, tree: &str, name: &str) -> Result<u64, Error> {
+        self.retention().remove_reader_boxed(tree, name).await
+    }
+}
+
+impl<'a> LogRetention<'a> {
     /// Retains a tree's log for its named readers, and expires those that are idle for too long.
-    pub(in crate::cluster) async fn keep_readers(&self, tree: &Tree) -> Result<(), Error> {
+    pub(in crate::cluster) async fn keep_readers(self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.clone();
-        let cursors = self.0.links.cursors(&name)?;
-        let readers = Arc::new(Readers::open(self.0.meta.store(), &name, cursors.clone()).await?);
+        let cursors = self.links.cursors(&name)?;
+        let readers = Arc::new(Readers::open(self.cluster.0.meta.store(), &name, cursors.clone()).await?);
         if !tree.know_readers(&readers) {
             return Ok(());
         }
-        let ended = TreeSeries::new(&self.0.metrics, [name.as_str()]).readers_fell_off;
-        let keeper = ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.collecting(tree) };
+        let ended = TreeSeries::new(&self.cluster.0.metrics, [name.as_str()]).readers_fell_off;
+        let keeper =
+            ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.cluster.collecting(tree) };
         let stop = tree.tasks().stop_token();
         tree.tasks().spawn(format!("readers of {name}"), async move {
             loop {
@@ -82,34 +104,17 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns all named readers, each with the name of its tree.
-    pub fn readers(&self) -> Vec<(String, ReaderInfo)> {
-        let of = |tree: &Tree| {
-            let name = tree.identity().tree.to_string();
-            tree.named_readers().into_iter().map(move |reader| (name.clone(), reader)).collect::<Vec<_>>()
-        };
-        self.trees().iter().flat_map(of).collect()
-    }
-
-    /// Removes a named reader and stops retaining the log for it. Returns the number of log bytes that were retained
-    /// only for this reader.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such reader.
-    pub async fn remove_reader(&self, tree: &str, name: &str) -> Result<u64, Error> {
-        self.remove_reader_boxed(tree, name).await
-    }
-
     #[inline(never)]
-    fn remove_reader_boxed<'a>(&'a self, tree: &'a str, name: &'a str) -> BoxFuture<'a, Result<u64, Error>> {
+    fn remove_reader_boxed(self, tree: &'a str, name: &'a str) -> BoxFuture<'a, Result<u64, Error>> {
         Box::pin(async move {
             let name = ReaderName::new(name)?;
             let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
-            let tree = self.find_tree(tree).ok_or_else(nothing)?;
-            let cursors = self.0.links.cursors(&tree.identity().tree)?;
-            let collecting = self.collecting(&tree);
+            let tree = self.cluster.find_tree(tree).ok_or_else(nothing)?;
+            let cursors = self.links.cursors(&tree.identity().tree)?;
+            let collecting = self.cluster.collecting(&tree);
             let keeper = ReaderExpiry { readers: tree.readers()?, tree, cursors, collecting };
-            self.0
+            self.cluster
+                .0
                 .tasks
                 .finish(format!("removing reader {name}"), async move { keeper.forget(&name).await })
                 .await

@@ -9,24 +9,25 @@ use tidewire_core::id::Version;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Comparison, KeyDifference, KeyRepair, RepairOptions, RepairOutcome, Tree};
 
+use super::Repairs;
 use crate::admin::maintenance::{
     ComparedDigests, DifferingKey, KeyOutcome, LastWrite, TreeComparison, TreeRepair,
 };
-use crate::cluster::handle::Cluster;
 use crate::record_text::version_text;
 
-impl Cluster {
+impl Repairs<'_> {
     /// Compares a tree with a peer's copy.
     pub(in crate::cluster) async fn verify_by_command(
-        &self,
+        self,
         tree: &str,
         peer: &str,
     ) -> Result<TreeComparison, Error> {
-        let there_is_none = || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.id()));
-        let open = self.find_tree(tree).ok_or_else(there_is_none)?;
-        let comparison = open.verify_in_detail(peer).await?;
+        let there_is_none =
+            || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.cluster.id()));
+        let open = self.cluster.find_tree(tree).ok_or_else(there_is_none)?;
+        let comparison = open.comparisons().verify_in_detail(peer).await?;
         let found = &comparison.verified;
-        self.0.comparisons.record(tree, peer, found.differences.len(), super::uncompared(found));
+        self.comparisons.record(tree, peer, found.differences.len(), super::uncompared(found));
         tracing::info!(
             tree,
             peer,
@@ -39,19 +40,19 @@ impl Cluster {
 
     /// Repairs a tree with a peer's data.
     pub(in crate::cluster) async fn repair_by_command(
-        &self,
+        self,
         tree: &str,
         peer: &str,
         options: &RepairOptions,
     ) -> Result<TreeRepair, Error> {
-        let open = self.find_tree(tree).ok_or_else(|| self.no_tree(tree))?;
-        let report = self.repair(tree, peer, options).await?;
+        let open = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.no_tree(tree))?;
+        let report = self.cluster.repair(tree, peer, options).await?;
         let with_outcome = |key: &KeyRepair| KeyOutcome {
             found: shown_key(&open, &key.found, key.outcome == RepairOutcome::Refused),
             outcome: key.outcome.name().to_owned(),
         };
         Ok(TreeRepair {
-            site: self.id().to_string(),
+            site: self.cluster.id().to_string(),
             tree: tree.to_owned(),
             peer: peer.to_owned(),
             dry_run: report.dry_run,

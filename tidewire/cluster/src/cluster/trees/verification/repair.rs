@@ -7,6 +7,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::tree::{RepairOptions, RepairOutcome, RepairReport, Tree};
 
+use super::Repairs;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 
@@ -44,24 +45,26 @@ impl Cluster {
         peer: &str,
         options: &RepairOptions,
     ) -> Result<RepairReport, Error> {
-        self.repair_boxed(tree, peer, options).await
+        self.repairs().repair_boxed(tree, peer, options).await
     }
+}
 
+impl<'a> Repairs<'a> {
     #[inline(never)]
-    fn repair_boxed<'a>(
-        &'a self,
+    fn repair_boxed(
+        self,
         tree: &'a str,
         peer: &'a str,
         options: &'a RepairOptions,
     ) -> BoxFuture<'a, Result<RepairReport, Error>> {
         Box::pin(async move {
-            let open: Tree = self.find_tree(tree).ok_or_else(|| self.no_tree(tree))?;
+            let open: Tree = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.no_tree(tree))?;
             let name = &open.identity().tree;
-            let replica = self.0.links.replica(peer, name)?;
-            let barred = self.0.links.check_repair_source(replica.site(), name)?;
-            let report = open.repair_from(&*replica, options, &barred).await?;
+            let replica = self.links.replica(peer, name)?;
+            let barred = self.links.check_repair_source(replica.site(), name)?;
+            let report = open.comparisons().repair_from(&*replica, options, &barred).await?;
             let uncompared = report.left_out + report.count(RepairOutcome::InFlight) as u64;
-            self.0.comparisons.record(tree, peer, report.remaining(), uncompared);
+            self.comparisons.record(tree, peer, report.remaining(), uncompared);
             tracing::info!(
                 tree,
                 peer,

@@ -16,6 +16,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
+use super::Repairs;
 use crate::cluster::handle::Cluster;
 use crate::metrics::ComparisonSeries;
 use crate::status::causes::links as causes;
@@ -144,42 +145,42 @@ impl ScheduledComparisons {
     }
 }
 
-impl Cluster {
+impl Repairs<'_> {
     /// Durably requests a comparison of each of `trees` with its peers, which starts a minute after any pending seed.
     ///
     /// # Errors
     /// Returns `Unavailable` if the request cannot be stored.
-    pub(in crate::cluster) async fn request_comparisons(&self, trees: &[Tree]) -> Result<(), Error> {
+    pub(in crate::cluster) async fn request_comparisons(self, trees: &[Tree]) -> Result<(), Error> {
         let mut names: BTreeSet<String> = trees.iter().map(|tree| tree.identity().tree.to_string()).collect();
         names.retain(|name| self.verify_every(name).is_none());
         if names.is_empty() {
             return Ok(());
         }
-        let _one = self.0.comparisons.storing.lock().await;
+        let _one = self.comparisons.storing.lock().await;
         let requests = names.iter().map(|name| MetaChange::put(keys::COMPARISON_REQUEST.of(name), ""));
-        self.0.meta.store().commit(requests.collect()).await?;
+        self.cluster.0.meta.store().commit(requests.collect()).await?;
         // An earlier result says nothing about this event.
         for (_, schedule) in
-            self.0.comparisons.schedules.lock().iter_mut().filter(|(pair, _)| names.contains(&pair.0))
+            self.comparisons.schedules.lock().iter_mut().filter(|(pair, _)| names.contains(&pair.0))
         {
             (schedule.scheduled_at, schedule.attempted_at, schedule.verified_at) =
                 (Instant::now(), None, None);
         }
-        self.0.comparisons.requested.lock().extend(names);
+        self.comparisons.requested.lock().extend(names);
         Ok(())
     }
 
     /// Reads the requests that earlier runs have stored.
-    async fn recall_requests(&self) -> Result<(), Error> {
-        let requests = self.0.meta.store().list(keys::COMPARISON_REQUEST.prefix()).await?;
+    async fn recall_requests(self) -> Result<(), Error> {
+        let requests = self.cluster.0.meta.store().list(keys::COMPARISON_REQUEST.prefix()).await?;
         let names = requests.iter().map(|(key, _)| key[keys::COMPARISON_REQUEST.prefix().len()..].to_owned());
-        self.0.comparisons.requested.lock().extend(names);
+        self.comparisons.requested.lock().extend(names);
         Ok(())
     }
 
     /// Removes the requests of the trees that have agreed with all their peers.
-    async fn finish_requests(&self) {
-        let comparisons = &self.0.comparisons;
+    async fn finish_requests(self) {
+        let comparisons = self.comparisons;
         let _one = comparisons.storing.lock().await;
         let mut finished = comparisons.requested.lock().clone();
         finished.retain(|name| {
@@ -190,6 +191,7 @@ impl Cluster {
         for name in finished {
             // After a failure, the next tick tries again.
             if self
+                .cluster
                 .0
                 .meta
                 .store()
@@ -203,22 +205,22 @@ impl Cluster {
     }
 
     /// Returns the `verify_every` of a tree, if it is set. Zero turns requested comparisons off too.
-    fn verify_every(&self, tree: &str) -> Option<Duration> {
-        let config = self.0.config();
+    fn verify_every(self, tree: &str) -> Option<Duration> {
+        let config = self.cluster.0.config();
         Some(config.trees.iter().find(|settings| settings.name == tree)?.verify_every?.get())
     }
 
     /// Starts the task that runs the scheduled comparisons, one at a time.
-    pub(in crate::cluster) fn start_scheduled_comparisons(&self) {
-        let inner = Arc::downgrade(&self.0);
+    pub(in crate::cluster) fn start_scheduled_comparisons(self) {
+        let inner = Arc::downgrade(&self.cluster.0);
         let comparing = async move {
             let mut is_recalled = false;
             loop {
                 sleep(TICK).await;
                 while let Some(cluster) = inner.upgrade().map(Cluster) {
-                    is_recalled = is_recalled || cluster.recall_requests().await.is_ok();
-                    cluster.update_schedules();
-                    cluster.finish_requests().await;
+                    is_recalled = is_recalled || cluster.repairs().recall_requests().await.is_ok();
+                    cluster.repairs().update_schedules();
+                    cluster.repairs().finish_requests().await;
                     let Some((name, peer)) = cluster.0.comparisons.next_due() else { break };
                     let Some(tree) = cluster.find_tree(&name) else { break };
                     // A comparison takes a while, and must not keep a dropped cluster alive.
@@ -242,40 +244,41 @@ impl Cluster {
                 }
             }
         };
-        self.0.tasks.spawn_until_stopped("scheduled comparisons", comparing);
+        self.cluster.0.tasks.spawn_until_stopped("scheduled comparisons", comparing);
     }
 
     /// Schedules each open tree that sets `verify_every` or has a request, with each peer that exchanges it in both
     /// directions. A peer that is reached through a mailbox cannot answer a comparison.
-    fn update_schedules(&self) {
-        let (config, requested) = (self.0.config(), self.0.comparisons.requested.lock().clone());
-        let is_due = |name: &&String| self.find_tree(name).is_some_and(|tree| tree.seed_wish().is_none());
+    fn update_schedules(self) {
+        let (config, requested) = (self.cluster.0.config(), self.comparisons.requested.lock().clone());
+        let is_due =
+            |name: &&String| self.cluster.find_tree(name).is_some_and(|tree| tree.seed_wish().is_none());
         let mut wanted: SmallMap<&String, Duration> =
             requested.iter().filter(is_due).map(|name| (name, REQUESTED_INTERVAL)).collect();
         wanted.extend(config.trees.iter().filter_map(|tree| Some((&tree.name, tree.verify_every?.get()))));
         let mut intervals = SmallMap::new();
         for (name, interval) in wanted.into_iter().filter(|(_, interval)| !interval.is_zero()) {
-            let Some(tree) = self.find_tree(name) else { continue };
-            let (name, state) = (&tree.identity().tree, self.0.links.state.lock());
+            let Some(tree) = self.cluster.find_tree(name) else { continue };
+            let (name, state) = (&tree.identity().tree, self.links.state.lock());
             let peers = state.roll.peers().filter(|(id, peer)| {
                 state.roll.sends(id, name) && peer.brings(name) && peer.mailbox.is_none()
             });
             intervals.extend(peers.map(|(id, _)| ((name.to_string(), id.to_string()), interval)));
         }
-        self.0.comparisons.update(intervals, &self.0.metrics);
+        self.comparisons.update(intervals, &self.cluster.0.metrics);
     }
 
     /// Updates the gauges of the scheduled comparisons.
-    pub(in crate::cluster) fn show_comparisons(&self) {
+    pub(in crate::cluster) fn show_comparisons(self) {
         self.update_schedules();
-        self.0.comparisons.show(&self.0.metrics);
+        self.comparisons.show(&self.cluster.0.metrics);
     }
 
     /// Returns a health problem for each tree and peer whose last comparison found differences, or whose comparisons
     /// keep failing.
-    pub(in crate::cluster) fn comparison_problems(&self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn comparison_problems(self) -> Vec<HealthProblem> {
         self.update_schedules();
-        let schedules = self.0.comparisons.schedules.lock();
+        let schedules = self.comparisons.schedules.lock();
         let differing = schedules.iter().filter(|(_, schedule)| schedule.differences > 0);
         let differences = differing.map(|((tree, peer), schedule)| {
             let keys = match schedule.differences {
