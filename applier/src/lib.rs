@@ -54,25 +54,23 @@ mod protocol;
 mod settings;
 
 pub use apply::applier::Applier;
-#[doc(hidden)]
-pub use apply::levelling::LevellingRequest;
-#[doc(hidden)]
-pub use links::clients::{ClientHandler, ClientPermit, REDIS_CONNECTION};
-#[doc(hidden)]
-pub use links::comparing::{ASK_INCARNATION, ReadableTree, parse_known_incarnation};
 pub use links::server::{Server, ServerConfig};
 #[doc(hidden)]
 pub use observe::blocked_origins::BlockedOrigin as Held;
 pub use observe::blocked_origins::{BlockedOrigin, HeldPart};
-#[doc(hidden)]
-pub use observe::explanation::LongWait;
 pub use observe::metrics::ApplierMetrics;
 pub use observe::queued_writes::QueuedWrite;
 pub use observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
-#[doc(hidden)]
-pub use partners::board::PartnerTrees;
 pub use protocol::certificates::RefusedCaller;
-#[doc(hidden)]
-pub use protocol::refusal_cause::RefusalCause;
 pub use protocol::rights::PeerRights;
 pub use settings::Settings;
+
+#[doc(hidden)]
+pub use {
+    apply::levelling::LevellingRequest,
+    links::clients::{ClientHandler, ClientPermit, REDIS_CONNECTION},
+    links::comparing::{ASK_INCARNATION, ReadableTree, parse_known_incarnation},
+    observe::explanation::LongWait,
+    partners::board::PartnerTrees,
+    protocol::refusal_cause::RefusalCause,
+};

@@ -144,12 +144,6 @@ impl Server {
     /// Describes the writes of `tree` that this site has been missing for at least `least`, either because other writes
     /// depend on them or because a peer has them. Each description says what to do.
     #[doc(hidden)]
-    pub fn missing_writes(&self, tree: &TreeName, least: Duration) -> Vec<String> {
-        self.long_waits(tree, least).into_iter().map(|wait| wait.description).collect()
-    }
-
-    /// Like [`missing_writes`](Self::missing_writes), but also says whose writes they are and how long they have waited.
-    #[doc(hidden)]
     pub fn long_waits(&self, tree: &TreeName, least: Duration) -> Vec<LongWait> {
         let state = self.inner.state.lock();
         let Some(applier) = state.trees.get(tree) else { return Vec::new() };

@@ -111,7 +111,6 @@ impl PartnerTrees {
 
     /// Sets the trees that are not open because their files are damaged. Parts wait for such a tree, whereas they do not
     /// wait for one that the site does not have.
-    #[doc(hidden)]
     pub fn set_damaged_trees(&self, trees: &BTreeSet<TreeName>) {
         *self.0.damaged.lock() = trees.iter().map(|tree| (tree.tag(), tree.clone())).collect();
         self.members().values().for_each(|member| member.wake.notify_one());

@@ -47,98 +47,56 @@ mod write;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
-pub use crate::contract::item_name;
 pub use crate::contract::{
     Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
     SeedPartners, SeedReader, SeedWish, Staging, Standing, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
 pub use crate::contract::{Consistency, Feature, TreeFeature, TreeIdentity};
-#[doc(hidden)]
-pub use crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind};
 pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
-#[doc(hidden)]
-pub use crate::contract::{SourceRecord, SourceRecordKind, SourceView};
 pub use commit::batch::Committed;
 pub(crate) use commit::closed::ClosedTree;
-#[doc(hidden)]
-pub use commit::closed::DecidePart;
 #[cfg(feature = "typed")]
 pub use consumers::ItemHandler;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
     Handling, Lease, Outcome, SkippedItem, Source, StuckStream,
 };
-#[doc(hidden)]
-pub use consumers::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
-#[doc(hidden)]
-pub use formats::exported::ExportedRecord;
-#[doc(hidden)]
-pub use formats::field_list::FieldList;
 pub use formats::read_position::ReadPosition;
 pub use handle::{Digest, Tree, TreeSize};
-#[doc(hidden)]
-pub use lifecycle::backup::{TreeBackup, discard_snapshots_past, settle_restored};
-#[doc(hidden)]
-pub use lifecycle::closing::{CloseCause, watch_runtime};
-#[doc(hidden)]
-pub use lifecycle::eviction::EvictionTerms;
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::replay_monitor::ReplayMonitor;
-#[doc(hidden)]
-pub use lifecycle::value_copies::{ValueFileCheck, check_value_files};
 pub(crate) use merged::PartDecider;
 pub use merged::{
     Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,
     MergeOperation, OperationError, Pipeline, Submitted, Transaction, TreeHome,
 };
-#[doc(hidden)]
-pub use merged::{RedisStream, StreamHead, stored_name};
 pub use metrics::TreeMetrics;
 pub use read::changes::{Changes, Event};
 pub use read::conflicts::{Conflict, ConflictEvent, Conflicts};
 pub use read::filtered_feed::{FilteredFeed, PartitionPage};
 pub use read::keys::Page;
-#[doc(hidden)]
-pub use read::keys::{KeyPage, KeyVersion};
-#[doc(hidden)]
-pub use read::last_write::LastWrite;
 pub use read::named_changes::{NamedChanges, NamedStart};
 pub use read::token::Token;
-#[doc(hidden)]
-pub use replication::lone_parts::lone_parts_key;
 #[cfg(any(test, feature = "test-util"))]
 pub use replication::mem_target::MemTarget;
 pub use replication::members::Members;
-#[doc(hidden)]
-pub use replication::partners::partners_key;
 pub use replication::seed::{LateRows, SeedLack};
 pub use replication::stability::{OriginStability, UnstableWrites};
-#[doc(hidden)]
-pub use replication::verify::Comparison;
 pub use replication::verify::{
     DeletedRange, Difference, KeyDifference, ListedKey, Listing, RangeSums, Reach, Replica, Verified,
 };
 pub use replication::verify::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
-#[doc(hidden)]
-pub use sagas::{FailedStep, PreparedWrite, SagaHost, SagaLocks, SagaPart};
 pub use sagas::{Saga, SagaInfo, SagaState};
 pub use snapshot::{SnapshotInfo, SnapshotReport, SnapshotTriggers};
-#[doc(hidden)]
-pub use sources::{SourceChanges, SourceKeys, SourceWrite};
 pub use store::{ContributionCounts, Graves, KeyInfo, KeyRanges, RangeSum, Row, SumTerms, Value, ValueType};
-#[doc(hidden)]
-pub use store::{FetchedValues, ValuePrefetch, ValueUse};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, OldestTrim, Stream, StreamEpoch,
     StreamInfo, StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
-#[doc(hidden)]
-pub use transfer::{CollectionExport, ElementRecord, StreamExport};
 #[doc(hidden)]
 #[cfg(feature = "typed")]
 pub use typed::AddSink;
@@ -147,19 +105,41 @@ pub use typed::{Destination, DestinationSink, Feed, Step, Typed, Update};
 pub use values::ValueUsage;
 pub use write::batch::Batch;
 pub use write::conditions::Condition;
-#[doc(hidden)]
-pub use write::conditions::FailedCondition;
 pub use write::delete_where::{DeletedKeys, KeySelection, ValueFilter};
-#[doc(hidden)]
-pub use write::key_changes::FailedMerge;
 pub use write::observer::{ObservedWrite, Observer, Observing};
 pub use write::operation::{Operation, PutOptions};
-#[doc(hidden)]
-pub use write::{loss_causes, loss_notes::LossNotes};
-#[doc(hidden)]
-pub use {snapshot::snapshot_value_files, store::VALUES_DIR, store::ValueFileInfo};
 
 pub use crate::record::merged::Number;
-#[doc(hidden)]
-pub use crate::record::merged::{EntryId, is_name_digest};
 pub use crate::record::{MergeMode, ReadyGroup};
+
+#[doc(hidden)]
+pub use {
+    crate::contract::item_name,
+    crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind},
+    crate::contract::{SourceRecord, SourceRecordKind, SourceView},
+    crate::record::merged::{EntryId, is_name_digest},
+    commit::closed::DecidePart,
+    consumers::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake},
+    formats::exported::ExportedRecord,
+    formats::field_list::FieldList,
+    lifecycle::backup::{TreeBackup, discard_snapshots_past, settle_restored},
+    lifecycle::closing::{CloseCause, watch_runtime},
+    lifecycle::eviction::EvictionTerms,
+    lifecycle::value_copies::{ValueFileCheck, check_value_files},
+    merged::{RedisStream, StreamHead, stored_name},
+    read::keys::{KeyPage, KeyVersion},
+    read::last_write::LastWrite,
+    replication::lone_parts::lone_parts_key,
+    replication::partners::partners_key,
+    replication::verify::Comparison,
+    sagas::{FailedStep, PreparedWrite, SagaHost, SagaLocks, SagaPart},
+    snapshot::snapshot_value_files,
+    sources::{SourceChanges, SourceKeys, SourceWrite},
+    store::VALUES_DIR,
+    store::ValueFileInfo,
+    store::{FetchedValues, ValuePrefetch, ValueUse},
+    transfer::{CollectionExport, ElementRecord, StreamExport},
+    write::conditions::FailedCondition,
+    write::key_changes::FailedMerge,
+    write::{loss_causes, loss_notes::LossNotes},
+};

@@ -39,13 +39,11 @@ impl SourceKeys {
     }
 
     /// Returns the key in which `site` stores the timeline that its position belongs to.
-    #[doc(hidden)]
     pub fn timeline(&self, site: &ClusterId) -> Bytes {
         self.key(TIMELINE, site.as_str().as_bytes())
     }
 
     /// Returns the key of the description of the table whose keys start with `prefix`. All sites share it.
-    #[doc(hidden)]
     pub fn table(&self, prefix: &[u8]) -> Bytes {
         self.key(TABLE, prefix)
     }

@@ -21,10 +21,7 @@ mod sink;
 mod tests;
 
 pub use config::HttpConfig;
-#[doc(hidden)]
-pub use secrets::check_secret_file;
-#[doc(hidden)]
-pub use service::ServiceClient;
-#[doc(hidden)]
-pub use signing_keys::SigningKey;
 pub use sink::HttpSink;
+
+#[doc(hidden)]
+pub use {secrets::check_secret_file, service::ServiceClient, signing_keys::SigningKey};

@@ -16,11 +16,9 @@ use super::verifiers::ServerVerifier;
 use super::{cryptography, pem};
 
 /// A TLS connection over a blocking stream.
-#[doc(hidden)]
 pub type BlockingTlsStream<S> = StreamOwned<ClientConnection, S>;
 
 /// What a client verifies in the certificate of a server.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ServerCheck {
     /// That it is trusted, valid and issued for the host.
@@ -33,7 +31,6 @@ pub enum ServerCheck {
 }
 
 /// Opens TLS connections, and verifies that the server's certificate is trusted, valid and issued for the host.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct TlsClient(Arc<ClientConfig>);
 
@@ -47,13 +44,11 @@ impl TlsClient {
     }
 
     /// Like [`trusting`](Self::trusting). `pair` names the files of a client certificate and its private key.
-    #[doc(hidden)]
     pub fn with_certificate(ca_file: Option<&Path>, pair: Option<(&Path, &Path)>) -> Result<Self, LinkError> {
         Self::checking(ServerCheck::Full, ca_file, pair)
     }
 
     /// Like [`with_certificate`](Self::with_certificate), but verifies only what `check` says.
-    #[doc(hidden)]
     pub fn checking(
         check: ServerCheck,
         ca_file: Option<&Path>,
@@ -86,7 +81,6 @@ impl TlsClient {
     }
 
     /// Returns the settings, for a library that performs the handshake itself.
-    #[doc(hidden)]
     pub fn config(&self) -> &ClientConfig {
         &self.0
     }

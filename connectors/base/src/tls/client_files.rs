@@ -11,7 +11,6 @@ use super::report::CertificateReport;
 use super::{key_pair, pem};
 
 /// The PEM files of a TLS client.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientFiles {
     /// The trusted authorities.

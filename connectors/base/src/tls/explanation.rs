@@ -36,7 +36,6 @@ impl From<AuthorityAsEndpoint> for Error {
 
 /// Returns the cause of a TLS failure in words, or `None` if the error does not come from TLS. `trust_setting` is the
 /// setting or flag that names the trusted authorities.
-#[doc(hidden)]
 pub fn explain_failure(error: &io::Error, trust_setting: &str) -> Option<String> {
     error.get_ref()?.downcast_ref().map(|error| explain(error, trust_setting))
 }

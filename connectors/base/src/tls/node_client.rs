@@ -29,7 +29,6 @@ const CA_FILE_CACHE: Duration = Duration::from_secs(10);
 ///
 /// A node is accepted if it presents this node's own certificate. It is also accepted if a trusted authority has issued
 /// its certificate, either for the host that was dialled or for the node's cluster.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct NodeTlsClient {
     own: Option<Arc<ServerCertificate>>,

@@ -68,7 +68,6 @@ pub(super) fn check_renewal(
 }
 
 /// Reloads a certificate now, and logs the outcome. This blocks while the files are read.
-#[doc(hidden)]
 pub fn renew_now(certificate: &dyn Renewable) {
     if let Err(error) = renew(certificate) {
         log_refusal(&error);

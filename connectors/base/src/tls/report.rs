@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 /// The state of the certificates that a listener, the links or a sink use.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct CertificateReport {
     /// One entry for each certificate, including intermediates and authorities.
@@ -29,7 +28,6 @@ pub struct Expiry {
 }
 
 /// The place of a certificate in a chain.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChainRole {
     /// The certificate that belongs to the private key.
@@ -52,7 +50,6 @@ impl ChainRole {
 }
 
 /// A reason why a certificate that can be loaded may still be refused.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Defect {
     /// The category.
@@ -62,7 +59,6 @@ pub struct Defect {
 }
 
 /// The category of a [`Defect`].
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DefectKind {
     /// The certificate or an intermediate has expired.

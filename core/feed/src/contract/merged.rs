@@ -101,7 +101,6 @@ impl MergedChange {
 }
 
 /// Returns the operation of a record as users know it. Removals from merged values are stored as sets.
-#[doc(hidden)]
 pub fn visible_kind(record: &RecordView<'_>) -> Kind {
     let only_removes = is_merged_key(record.key) && contributions(record.value).live().next().is_none();
     if only_removes { Kind::Delete } else { record.kind }
@@ -118,7 +117,6 @@ fn item_id(name: &[u8]) -> Bytes {
 }
 
 /// Returns the name under which the list item with this ID is stored, or `None` if the ID is malformed.
-#[doc(hidden)]
 pub fn item_name(id: &[u8]) -> Option<[u8; ItemName::BYTES]> {
     let digit = |digit: u8| match digit {
         b'0'..=b'9' => Some(digit - b'0'),

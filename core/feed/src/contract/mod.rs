@@ -20,24 +20,23 @@ mod target;
 mod value_type;
 
 pub use change::{BatchPart, Change, ChangeView};
-#[doc(hidden)]
-pub use change::{decode_block, decode_block_with_merged, decode_records, decode_rows};
 pub use feature::{Feature, FeatureSet, TreeFeature};
 pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogView, Standing};
-#[doc(hidden)]
-pub use marks::{MarkTracker, Outlook, ResolvedMark, Writers};
 pub use merged::{ELEMENT_SEPARATOR, MergedChange};
-#[doc(hidden)]
-pub use merged::{item_name, visible_kind};
-#[doc(hidden)]
-pub use restored_tree::RestoredTree;
 pub use seeding::{
     Imported, PartialSeed, ResumePoint, SEED_PIECE_BYTES, SeedPartners, SeedPin, SeedReader, SeedWish,
     Staging,
 };
-#[doc(hidden)]
-pub use source_view::{SourceRecord, SourceRecordKind, SourceView};
 pub use start::Start;
 pub use target::{Applied, ApplyTarget, Applying, Parking, Progress};
 pub use value_type::ValueType;
+
+#[doc(hidden)]
+pub use {
+    change::{decode_block, decode_block_with_merged, decode_records, decode_rows},
+    marks::{MarkTracker, Outlook, ResolvedMark, Writers},
+    merged::{item_name, visible_kind},
+    restored_tree::RestoredTree,
+    source_view::{SourceRecord, SourceRecordKind, SourceView},
+};

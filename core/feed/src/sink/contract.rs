@@ -79,7 +79,6 @@ pub struct SinkContext {
 }
 
 /// What has happened to a sink before a run.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SinkRestart {
     /// The sink is starting over, so it gets a snapshot of the whole tree and no older records.

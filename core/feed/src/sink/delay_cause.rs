@@ -9,7 +9,6 @@ use tokio::time::Instant;
 /// Lets a sink explain a delay that is not an error, such as a quota. Clones share the explanation.
 ///
 /// The status shows it while the sink is behind or failing, and health reports it if the delay lasts.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct DelayCause(Arc<Mutex<Option<(String, Instant)>>>);
 

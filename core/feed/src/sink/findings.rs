@@ -32,7 +32,6 @@ const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
 const UNREQUESTED_MARKS: &str = "unrequested_marks";
 
 /// Returns the metadata key of what a sink's marks have promised, which must be deleted when the sink is removed.
-#[doc(hidden)]
 pub fn stored_promise_key(tree: &TreeName, sink: &SinkName) -> String {
     keys::SINK_MARKS.of_pair(tree, sink)
 }
@@ -123,7 +122,6 @@ struct Found {
 }
 
 /// The findings of one sink, across its runs. Clones share them.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Findings(Arc<Mutex<Found>>);
 

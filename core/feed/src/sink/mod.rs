@@ -30,52 +30,22 @@ mod stateful;
 #[cfg(any(test, feature = "test-util"))]
 mod testing;
 
-#[doc(hidden)]
-pub use backlog::Backlog;
-#[doc(hidden)]
-pub use contract::SinkRestart;
 pub use contract::{Sink, SinkContext};
 pub use dead_letter::DeadLetter;
 pub use dead_letters::DeadLetters;
-#[doc(hidden)]
-pub use delay_cause::DelayCause;
-#[doc(hidden)]
-pub use findings::{Findings, stored_promise_key};
 pub use metrics::SinkMetrics;
-#[doc(hidden)]
-pub use metrics::SinkSeries;
-#[doc(hidden)]
-pub use owner::SinkSharing;
-#[doc(hidden)]
-pub use owner::corrections::DropListener;
-#[doc(hidden)]
-pub use owner::failover::failover_refusal;
-#[doc(hidden)]
-pub use owner::failover::stoppage::Stoppage;
-#[doc(hidden)]
-pub use owner::host::SinkHost;
-#[doc(hidden)]
-pub use owner::items::contract::{ScanBounds, SettledTree, StreamItems};
-#[doc(hidden)]
-pub use owner::ownership::SinkReport;
 pub use owner::ownership::{OwnerRecord, OwnerStatus, Ownership, SinkOwner, SinkRole};
 pub use owner::progress::SinkProgress;
 pub use owner::tenure::SinkTenure;
 pub use position_check::{KeptPosition, PositionCheck, StoredPosition};
-#[doc(hidden)]
-pub use publication::Publication;
 pub use pump::fill::{Fill, OnFilled};
 pub use pump::handle::{PumpHandle, PumpState, PumpStatus};
 pub use pump::requests::Resent;
 pub use pump::{OnDurable, OnPoison, Pump, PumpLog, PumpSettings};
-#[doc(hidden)]
-pub use reader_promises::ReaderPromises;
 pub use resnapshot::OnPositionLost;
 pub use retry_signal::RetrySignal;
 pub use runner::handle::SinkHandle;
 pub use runner::lease::{Lease, Leases, Others};
-#[doc(hidden)]
-pub use runner::restored_log::restored_sinks;
 pub use runner::status::{SinkState, SinkStatus};
 pub use runner::{SinkRunner, SinkSettings};
 pub use stateful::StatefulSink;
@@ -99,3 +69,22 @@ pub use retry_signal::RetrySignal as News;
 #[cfg(any(test, feature = "test-util"))]
 #[doc(hidden)]
 pub use testing::conformance::DeliveredChange as Held;
+
+#[doc(hidden)]
+pub use {
+    backlog::Backlog,
+    contract::SinkRestart,
+    delay_cause::DelayCause,
+    findings::{Findings, stored_promise_key},
+    metrics::SinkSeries,
+    owner::SinkSharing,
+    owner::corrections::DropListener,
+    owner::failover::failover_refusal,
+    owner::failover::stoppage::Stoppage,
+    owner::host::SinkHost,
+    owner::items::contract::{ScanBounds, SettledTree, StreamItems},
+    owner::ownership::SinkReport,
+    publication::Publication,
+    reader_promises::ReaderPromises,
+    runner::restored_log::restored_sinks,
+};

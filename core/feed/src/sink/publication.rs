@@ -18,7 +18,6 @@ struct Shared {
 }
 
 /// The state of a sink whose changes are durable before they are visible. Clones share it.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Publication(Arc<Mutex<Shared>>);
 

@@ -23,7 +23,6 @@ struct NewRows {
 }
 
 /// What the resolved marks of one reader have promised.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct ReaderPromises {
     marks: Findings,

@@ -9,7 +9,6 @@ use crate::error::Error;
 use crate::meta::{Codec, MetaStore, StoredValue};
 
 /// The dropped writes of a tree, stored as one value.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct DroppedStore(StoredValue<DroppedWrites>);
 

@@ -9,7 +9,6 @@ use super::contract::Disk;
 pub(super) const TREE_FOLDERS: [&str; 5] = ["wal", "snapshots", "seed", "resume", "values"];
 
 /// The role of a file in a tree's directory.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TreeFileKind {

@@ -7,7 +7,6 @@ use crate::id::Hlc;
 
 /// Records in one buffer, so that collecting them takes no allocation for each.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct RecordBuffer(Vec<u8>);
 
 impl RecordBuffer {

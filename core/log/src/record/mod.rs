@@ -34,22 +34,16 @@ pub use block::FILTERED_RECORD_BYTES;
 #[doc(hidden)]
 pub use block::FIXED_BYTES as BLOCK_HEADER_BYTES;
 pub use block::{Block, Checked, PartitionRun, Records, Runs};
-#[doc(hidden)]
-pub use buffer::RecordBuffer;
 pub use builder::BlockBuilder;
 pub use checksum::checksum;
 pub use coverage::Coverage;
 pub use cross_tree::{CrossTree, TreeTags};
-#[doc(hidden)]
-pub use cross_tree::{SAGA_KEYS, is_saga_key};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 #[cfg(any(test, feature = "test-util"))]
 #[doc(hidden)]
 pub use decoders::sample_blocks;
 pub use error::FormatError;
-#[doc(hidden)]
-pub use fields::Fields;
 pub use frame::{FRAME_BYTES, Frame};
 pub use group::{FramedBlock, Group};
 pub use interest::{Interest, InterestError, Kept};
@@ -57,3 +51,10 @@ pub use merge::MergeMode;
 pub use mutation::{Kind, Mutation};
 pub use ready::ReadyGroup;
 pub use view::{RECORD_HEADER_BYTES, RecordView};
+
+#[doc(hidden)]
+pub use {
+    buffer::RecordBuffer,
+    cross_tree::{SAGA_KEYS, is_saga_key},
+    fields::Fields,
+};

@@ -24,17 +24,8 @@ pub use commit::{
     Chain, CommitRunner, Conditional, Decide, DurableGroups, Found, Handed, LogSaturation, LogState, Lookup,
     Writer, WriterConfig, WriterStart,
 };
-#[doc(hidden)]
-pub use commit::{
-    ClosedLog, Decider, DraftGroup, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup,
-    SubmittedJob, WritePause,
-};
 pub use metrics::WalMetrics;
 pub use mirror::{Mirror, TreeFile};
-#[doc(hidden)]
-pub use provider::lender::LentThread;
-#[doc(hidden)]
-pub use provider::redo::{FileWrite, RedoStorage};
 pub use provider::{Bounds, Completion, CopiedFile, LogIdentity, StorageOutcome, WalStorage};
 #[cfg(any(test, feature = "test-util"))]
 pub use provider::{
@@ -48,3 +39,13 @@ pub use source::{FoundLog, LogSource, LogStart, Visitor};
 /// The name of [`StorageOutcome`] in earlier versions.
 #[doc(hidden)]
 pub use provider::StorageOutcome as Fate;
+
+#[doc(hidden)]
+pub use {
+    commit::{
+        ClosedLog, Decider, DraftGroup, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup,
+        SubmittedJob, WritePause,
+    },
+    provider::lender::LentThread,
+    provider::redo::{FileWrite, RedoStorage},
+};

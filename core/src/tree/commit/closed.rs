@@ -13,7 +13,6 @@ use crate::tree::{MergeAnswer, Transaction};
 use crate::wal::ClosedLog;
 
 /// A function that decides what a batch across trees does in one tree. It may be called more than once.
-#[doc(hidden)]
 pub type DecidePart = Box<dyn FnMut(&mut Transaction<'_>) -> Result<Vec<MergeAnswer>, Error> + Send>;
 
 /// A tree whose log is closed, and whose writes are all applied.

@@ -54,7 +54,6 @@ pub fn settle_restored(
 ///
 /// # Errors
 /// Fails if the snapshots cannot be listed or removed.
-#[doc(hidden)]
 pub fn discard_snapshots_past(
     disk: &Arc<dyn Disk>,
     dir: &Path,
@@ -72,7 +71,6 @@ pub fn discard_snapshots_past(
 }
 
 /// A tree that has a recent snapshot, and whose files are about to be copied.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct TreeBackup {
     tree: Tree,

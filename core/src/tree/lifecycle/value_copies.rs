@@ -13,7 +13,6 @@ use crate::tree::{VALUES_DIR, ValueFileInfo, snapshot_value_files};
 const READ_BYTES: usize = 256 * 1024;
 
 /// Compares the bytes of a value file with its name, which is their checksum.
-#[doc(hidden)]
 pub struct ValueFileCheck {
     id: u64,
     hasher: Box<Xxh3>,
@@ -52,7 +51,6 @@ impl ValueFileCheck {
 ///
 /// # Errors
 /// Fails if the directory or a snapshot cannot be read.
-#[doc(hidden)]
 pub fn check_value_files(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<(PathBuf, Option<String>)>> {
     let mut names = BTreeSet::new();
     for (path, _) in TreeFileKind::list(disk, dir)?.iter().filter(|(_, kind)| *kind == TreeFileKind::Snapshot)

@@ -24,7 +24,6 @@ pub struct Page {
 }
 
 /// A [`Page`] without its values.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct KeyPage {
     /// The keys, in order.
@@ -34,7 +33,6 @@ pub struct KeyPage {
 }
 
 /// A [`Row`] without its value.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct KeyVersion {
     /// The key.

@@ -143,11 +143,6 @@ impl Stability<'_> {
         sites
     }
 
-    /// Returns, for each origin, the timestamp up to which this site and at least `sites - 1` others have its writes.
-    pub fn replicated_frontier(self, sites: usize) -> VersionVector {
-        self.reports.replicated(sites, &self.tree.seen_now(), &self.tree.interest())
-    }
-
     /// Waits until `is_done` returns `true` or the tree stops. It is checked whenever any site makes progress.
     async fn until(self, is_done: impl Fn() -> bool) {
         tokio::task::consume_budget().await;

@@ -11,7 +11,6 @@ use crate::latest::Latest;
 use crate::tree::{Transaction, Tree};
 
 /// What sagas need from their site.
-#[doc(hidden)]
 #[async_trait]
 pub trait SagaHost: Send + Sync {
     /// Returns the ID of the site.
@@ -49,7 +48,6 @@ pub trait SagaHost: Send + Sync {
 type Decide = Box<dyn FnMut(&mut Transaction<'_>) -> Result<(), Error> + Send>;
 
 /// The change of a saga in one tree.
-#[doc(hidden)]
 pub struct SagaPart {
     /// The tree.
     pub tree: Tree,
@@ -68,7 +66,6 @@ impl std::fmt::Debug for SagaPart {
 /// The names of the sagas that are being changed on a site.
 ///
 /// Comparing records cannot replace the lock, because the first two steps of a saga may have no tree in common.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct SagaLocks {
     held: Mutex<BTreeSet<String>>,

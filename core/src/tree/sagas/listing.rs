@@ -14,7 +14,6 @@ const PREVIEW_BYTES: usize = 80;
 const PREVIEW_ELEMENTS: usize = 3;
 
 /// One write that the commit of a saga would make.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct PreparedWrite {
     /// The name of its step.

@@ -19,7 +19,6 @@ use crate::wal::Conditional;
 pub(super) const ATTEMPTS: usize = 4;
 
 /// The source of an error that one step of a saga has caused in a tree.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct FailedStep {

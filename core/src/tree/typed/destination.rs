@@ -71,7 +71,6 @@ pub trait Destination<T = Bytes>: Send + 'static {
 }
 
 /// Starts a named sink of one tree.
-#[doc(hidden)]
 pub type AddSink = Box<dyn Fn(String, Box<dyn Sink>) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
 
 impl Tree {

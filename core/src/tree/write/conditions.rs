@@ -139,7 +139,6 @@ impl Tree {
 }
 
 /// The source of the error of a batch that has several conditions, one of which does not hold.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct FailedCondition {

@@ -20,7 +20,6 @@ pub(in crate::tree) struct BatchedMerge {
 }
 
 /// The source of an error that one merge operation of a batch caused.
-#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct FailedMerge {

@@ -125,7 +125,6 @@ impl DropListener {
     ///
     /// # Errors
     /// Fails if they cannot be stored.
-    #[doc(hidden)]
     pub async fn before_seed(&self, dropped: &DroppedWrites) -> Result<(), Error> {
         let Some(owned) = self.0.upgrade().filter(|_| !dropped.is_empty()) else { return Ok(()) };
         owned.note_unseeded_items(dropped).await?;
@@ -137,7 +136,6 @@ impl DropListener {
     ///
     /// # Errors
     /// Fails if that cannot be stored.
-    #[doc(hidden)]
     pub async fn note_reused_offsets(&self) -> Result<(), Error> {
         let Some(owned) = self.0.upgrade().filter(|owned| owned.items.is_some()) else { return Ok(()) };
         owned.doubt(Doubt::ReusedOffsets).await

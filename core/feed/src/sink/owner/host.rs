@@ -17,7 +17,6 @@ use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::reports::ReportBoard;
 
 /// Connects a sink to the other sites of its tree. A tree implements this trait.
-#[doc(hidden)]
 #[async_trait]
 pub trait SinkHost: Send + Sync + 'static {
     /// Returns what the other sites last reported about their sinks.

@@ -52,7 +52,6 @@ impl RestoredLog {
 ///
 /// # Errors
 /// Returns `Corrupt` if a numeric entry of the metadata cannot be parsed.
-#[doc(hidden)]
 pub fn restored_sinks(
     stored: &[(String, Bytes)],
     tree: &TreeName,

@@ -140,7 +140,6 @@ impl WriterShared {
 
 /// The contents of the group that is appended to a closed log.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct LogPart {
     /// Records of this site, with ascending HLCs that were issued after the log had closed.
     pub local: RecordBuffer,
@@ -156,14 +155,12 @@ impl LogPart {
 }
 
 /// A closed log. Dropping it opens the log, unless it is [bound](Self::bind) to a part.
-#[doc(hidden)]
 pub struct ClosedLog {
     pub(super) shared: Arc<WriterShared>,
     is_bound: bool,
 }
 
 /// The durable group of a closed log, which its owner has to apply.
-#[doc(hidden)]
 pub struct RestingGroup(Landed);
 
 impl RestingGroup {

@@ -30,7 +30,6 @@ type Commit = Box<dyn FnOnce() + Send>;
 ///
 /// Its threads end once all handles are dropped and all tasks have ended.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct EventLoop(Arc<Owner>);
 
 impl std::fmt::Debug for EventLoop {

@@ -15,7 +15,6 @@ use crate::error::Error;
 use crate::record::RecordView;
 
 /// Work for the [`Decider`] of a log.
-#[doc(hidden)]
 pub struct Job {
     /// The work, which only the decider understands.
     pub work: Box<dyn Any + Send>,
@@ -33,7 +32,6 @@ pub struct Job {
 
 /// Whether a round has dealt with a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum JobProgress {
     /// The job is handed back to its caller, who submits it again if it is not finished.
     Returned,
@@ -42,7 +40,6 @@ pub enum JobProgress {
 }
 
 /// Decides the jobs of one round.
-#[doc(hidden)]
 pub trait Decider {
     /// Takes note of a local record that precedes the next job and is not applied yet.
     fn absorb(&mut self, record: &RecordView<'_>);
@@ -53,7 +50,6 @@ pub trait Decider {
 
 /// A job that was submitted. It is decided even if this handle is dropped.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct SubmittedJob(Arc<Waiter>);
 
 impl SubmittedJob {

@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use super::writer::{Writer, WriterShared};
 
 /// Keeps a log from accepting writes until it is dropped. Writes that were accepted earlier continue.
-#[doc(hidden)]
 #[must_use]
 pub struct WritePause(Arc<WriterShared>);
 

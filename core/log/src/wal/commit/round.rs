@@ -131,7 +131,6 @@ pub(super) struct DecidedRound {
 }
 
 /// A round as its jobs see it: a source of HLCs, and a place for records.
-#[doc(hidden)]
 pub struct OpenRound<'a> {
     clock: &'a HybridClock,
     wall: u64,

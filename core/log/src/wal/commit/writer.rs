@@ -4,7 +4,7 @@
 //! is never assigned twice, and a failed group leaves a gap. The committer writes and applies the groups.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -180,17 +180,6 @@ impl Writer {
     pub async fn append(&self, mutations: &[Mutation]) -> Result<Hlc, Error> {
         let hlc = self.append_guarded(mutations, &|| true).await?;
         Ok(hlc.expect("the guard always passes"))
-    }
-
-    /// Like [`append`](Self::append), but writes nothing and returns `None` if `flag` is set. The flag is read when
-    /// the positions are assigned, so the records precede every write that is queued after it was set.
-    #[doc(hidden)]
-    pub async fn append_unless(
-        &self,
-        mutations: &[Mutation],
-        flag: &AtomicBool,
-    ) -> Result<Option<Hlc>, Error> {
-        self.append_guarded(mutations, &|| !flag.load(Ordering::Acquire)).await
     }
 
     /// Like [`append`](Self::append), but writes nothing and returns `None` unless `guard` returns `true`. It is called

@@ -24,7 +24,6 @@ impl ThreadLender {
 
 /// The permission to block one thread of the runtime, until it is dropped.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct LentThread(Arc<AtomicUsize>);
 
 impl Drop for LentThread {

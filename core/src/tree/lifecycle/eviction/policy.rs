@@ -9,7 +9,6 @@ use crate::tree::{Tree, TreeHome};
 pub(super) const ATTACHMENT: &str = attachments::EVICTION.name;
 
 /// The settings of one site that concern eviction.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct EvictionTerms {
     /// The value of `evict_above`, or zero.

@@ -9,7 +9,6 @@ use crate::tree::store::{StoredValue, ValueHandle};
 pub(crate) const FETCH_BYTES: usize = 256 * 1024;
 
 /// What a transaction is going to do with a key.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueUse {
     /// It reads the plain value.
@@ -19,13 +18,11 @@ pub enum ValueUse {
 }
 
 /// The values on disk that a reader is about to need.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 #[must_use = "nothing is read until `fetch` is awaited"]
 pub struct ValuePrefetch(Vec<ValueHandle>);
 
 /// Values that were read ahead. They are found by a digest of key, version and bytes, so none can be stale.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct FetchedValues(Vec<(u128, Bytes)>);
 

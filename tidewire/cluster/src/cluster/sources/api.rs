@@ -198,8 +198,8 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns `NotFound` if no tree has one, and `Conflict` if several do.
-    #[doc(hidden)]
-    pub fn tree_of_source(&self, name: &str) -> Result<String, Error> {
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) fn tree_of_source(&self, name: &str) -> Result<String, Error> {
         let running = self.0.sources.running.lock();
         let trees: Vec<&str> =
             running.keys().filter(|(_, source)| source == name).map(|(tree, _)| &**tree).collect();

@@ -31,7 +31,6 @@ const SLOW_READ: Duration = Duration::from_secs(10);
 const UNREADABLE: &str = "this site cannot read the destination's progress";
 
 /// Returns why a sink cannot have the setting `failover_after`, if it cannot.
-#[doc(hidden)]
 pub fn failover_refusal(sink: &mut dyn Sink, has_owner: bool, min_replicas: usize) -> Option<&'static str> {
     if !sink.stateful().is_some_and(|sink| sink.stores_owner() && sink.reads_owner()) {
         Some(
