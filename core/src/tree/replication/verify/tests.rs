@@ -147,14 +147,14 @@ impl Replica for Tired {
     }
 
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.0.comparisons().range_sums(terms).await
+        self.0.range_sums(terms).await
     }
 
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
         if self.1.swap(true, std::sync::atomic::Ordering::Relaxed) {
             return Err(Error::new(ErrorKind::Busy, "it rests"));
         }
-        self.0.comparisons().list_ranges(terms, ranges).await
+        self.0.list_ranges(terms, ranges).await
     }
 }
 
@@ -192,7 +192,7 @@ impl Replica for Older {
     }
 
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
-        self.0.comparisons().list_ranges(terms, ranges).await
+        self.0.list_ranges(terms, ranges).await
     }
 }
 
