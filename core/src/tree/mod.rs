@@ -129,8 +129,6 @@ pub use {
     merged::{RedisStream, StreamHead, stored_name},
     read::keys::{KeyPage, KeyVersion},
     read::last_write::LastWrite,
-    replication::lone_parts::lone_parts_key,
-    replication::partners::partners_key,
     replication::verify::Comparison,
     sagas::{FailedStep, PreparedWrite, SagaHost, SagaLocks, SagaPart},
     snapshot::snapshot_value_files,

@@ -125,7 +125,9 @@ fn places(files: &Files, path: &str, text: &str) -> Vec<String> {
     let missing = named.filter(|name| {
         let folder = name.split('/').next().filter(|folder| folder.len() < name.len());
         let is_path = name.ends_with(".rs") || folder.is_some_and(|folder| FOLDERS.contains(&folder));
-        is_path && !name.starts_with(BENCHMARKS) && !exists(files, name)
+        let is_metadata_key =
+            || text_of(files, "core/log/src/meta/keys.rs").contains(&format!("= {name:?},"));
+        is_path && !name.starts_with(BENCHMARKS) && !exists(files, name) && !is_metadata_key()
     });
     missing.map(|name| format!("{path}: {name} is not there")).collect()
 }

@@ -16,11 +16,6 @@ use crate::tree::handle::Tree;
 /// For each origin and tree, the HLC up to which that tree needs the origin's writes to complete the batches.
 type Needs = SmallMap<(OriginTag, TreeTag), Hlc>;
 
-/// Returns the metadata key under which a tree's lone parts are stored.
-pub fn lone_parts_key(tree: &str) -> String {
-    keys::LONE_PARTS.of(tree)
-}
-
 /// The lone parts of an open tree.
 #[derive(Default)]
 pub(super) struct LoneParts {
@@ -133,7 +128,7 @@ impl Partners<'_> {
         let mut stored = partners.lone_parts.stored.lock().await;
         let current = partners.lone_parts.current.lock().clone();
         let Some(meta) = partners.meta.get().filter(|_| current != *stored) else { return Ok(()) };
-        let key = lone_parts_key(self.identity.tree.as_str());
+        let key = keys::LONE_PARTS.of(&self.identity.tree);
         let change = if current.is_empty() {
             MetaChange::delete(key)
         } else {
@@ -148,7 +143,7 @@ impl Partners<'_> {
     pub(super) async fn load_lone_parts(self) -> Result<(), Error> {
         let partners = self.state;
         let Some(meta) = partners.meta.get() else { return Ok(()) };
-        let key = lone_parts_key(self.identity.tree.as_str());
+        let key = keys::LONE_PARTS.of(&self.identity.tree);
         let bytes = meta.get(&key).await?.unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let mut stored: Needs = text.lines().filter_map(decode_line).collect();

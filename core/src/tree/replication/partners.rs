@@ -11,22 +11,17 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use futures::future::{try_join, try_join5};
-use parking_lot::Mutex;
 
 use super::lone_parts::LoneParts;
 use crate::causal::VersionVector;
 use crate::contract::{SeedPartners, TreeIdentity};
-use crate::error::{Error, ErrorKind};
+use crate::error::Error;
 use crate::id::{Hlc, OriginTag, TreeTag};
-use crate::meta::{MetaChange, MetaStore, keys};
+use crate::meta::{Codec, MetaChange, MetaStore, StoredValue, keys};
 use crate::tree::handle::Tree;
 use crate::tree::write::loss_causes;
-
-/// Returns the metadata key under which a tree's partners are stored.
-pub fn partners_key(tree: &str) -> String {
-    keys::PARTNERS.of(tree)
-}
 
 /// The stored part of [`Partners`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -48,8 +43,8 @@ pub(super) struct EarlierSeeds {
     witnesses: BTreeSet<OriginTag>,
 }
 
-impl PartnerRecord {
-    fn encode(&self) -> String {
+impl Codec for PartnerRecord {
+    fn encode(&self) -> Bytes {
         let trees = self.trees.iter().map(|tree| {
             let kind = if self.absent.contains(tree) { "absent" } else { "tree" };
             format!("{kind} {:016x}\n", tree.get())
@@ -58,7 +53,7 @@ impl PartnerRecord {
         let witnesses = self.witnesses.iter().map(|origin| (*origin, Hlc::ZERO));
         let ahead = witnesses.chain(self.seeded_ahead.iter()).chain(self.partially_seeded.iter());
         let ahead = ahead.map(|(origin, hlc)| format!("ahead {:016x} {:016x}\n", origin.get(), hlc.get()));
-        trees.chain(ahead).collect()
+        trees.chain(ahead).collect::<String>().into()
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
@@ -84,6 +79,12 @@ impl PartnerRecord {
         Some(record)
     }
 
+    fn change(&self, key: &str) -> MetaChange {
+        MetaChange::put(key, self.encode())
+    }
+}
+
+impl PartnerRecord {
     fn end_seeded_ahead(&mut self) {
         self.seeded_ahead = VersionVector::default();
         self.witnesses.clear();
@@ -122,8 +123,7 @@ pub(in crate::tree) struct PartnerState {
     /// Unset for a tree that does not belong to a site.
     pub(super) meta: OnceLock<Arc<dyn MetaStore>>,
     pub(super) lone_parts: LoneParts,
-    record: Mutex<PartnerRecord>,
-    storing: tokio::sync::Mutex<()>,
+    record: StoredValue<PartnerRecord>,
 }
 
 /// The part of a tree that tracks the other trees of its batches, and the parts that they lack.
@@ -198,31 +198,20 @@ impl Partners<'_> {
         let (name, end) = (&self.identity.tree, self.tree.0.storage.bounds().next);
         // The store serves concurrent reads in one round, so they wait only once for its thread and for other commits.
         Box::pin(try_join(
-            self.load_partner_record(meta.as_ref()),
+            self.state.record.load(meta.clone(), keys::PARTNERS.of(name)),
             self.tree.loss_notes().load(meta.clone(), name, end),
         ))
         .await?;
         self.state.meta.get_or_init(|| meta.clone());
         // Once these are loaded, they rely on the notes of losses being stored.
         Box::pin(try_join5(
-            self.tree.0.recovered_rows.load(meta.as_ref(), name, self.tree.loss_notes()),
+            self.tree.0.recovered_rows.load(meta.clone(), name, self.tree.loss_notes()),
             self.tree.0.streams.missed_visits.load(meta.clone(), self.tree),
             self.tree.load_early_expiry(meta.clone()),
             self.tree.load_skipped_deletes(meta.clone()),
             self.load_lone_parts(),
         ))
         .await?;
-        Ok(())
-    }
-
-    async fn load_partner_record(self, meta: &dyn MetaStore) -> Result<(), Error> {
-        let key = partners_key(self.identity.tree.as_str());
-        let stored = meta.get(&key).await?.unwrap_or_default();
-        let damaged = || {
-            let message = format!("the metadata entry {key} is damaged; restore this site from a backup");
-            Error::new(ErrorKind::Corrupt, message)
-        };
-        *self.state.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
         Ok(())
     }
 
@@ -385,19 +374,7 @@ impl Partners<'_> {
 
     /// Stores a change and then makes it visible. Returns whether anything changed.
     async fn change_partners(self, change: &(dyn Fn(&mut PartnerRecord) + Sync)) -> Result<bool, Error> {
-        let partners = self.state;
-        let _one = partners.storing.lock().await;
-        let mut record = partners.record.lock().clone();
-        change(&mut record);
-        if record == *partners.record.lock() {
-            return Ok(false);
-        }
-        if let Some(meta) = partners.meta.get() {
-            let key = partners_key(self.identity.tree.as_str());
-            meta.commit(vec![MetaChange::put(key, record.encode().into_bytes())]).await?;
-        }
-        *partners.record.lock() = record;
-        Ok(true)
+        self.state.record.update(change).await
     }
 }
 
@@ -419,7 +396,7 @@ mod tests {
         let text = "ahead 0000000000000007 000000000000000a\nahead 0000000000000007 0000000000000010\n";
         let record = PartnerRecord::decode(text.as_bytes()).unwrap();
         let marks = [&record.seeded_ahead, &record.partially_seeded].map(|mark| mark.get(OriginTag::new(7)));
-        assert_eq!((marks, record.encode().as_str()), ([Hlc::new(10), Hlc::new(16)], text));
+        assert_eq!((marks, record.encode()), ([Hlc::new(10), Hlc::new(16)], Bytes::from(text)));
         let text = format!("ahead 0000000000000007 0000000000000000\n{text}");
         let record = PartnerRecord::decode(text.as_bytes()).unwrap();
         assert_eq!(record.witnesses, [OriginTag::new(7)].into());

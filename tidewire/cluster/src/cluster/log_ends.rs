@@ -165,11 +165,10 @@ impl LogEnds {
         MetaChange::put(keys::LOG_END.of(name), self.last_batches.lock().encode_with(name, end.encode()))
     }
 
-    /// Forgets a tree that is no longer open, and returns the key of its stored end.
-    pub(super) async fn forget(&self, tree: &TreeName) -> String {
+    /// Forgets a tree that is no longer open.
+    pub(super) async fn forget(&self, tree: &TreeName) {
         self.stored.lock().await.remove(tree);
         self.shortened.lock().remove(tree);
-        keys::LOG_END.of(tree)
     }
 
     pub(super) fn is_shortened(&self, tree: &TreeName) -> bool {

@@ -24,9 +24,6 @@ use crate::status::{HealthProblem, ProblemSubject};
 /// The delay before storing the names again after a failure.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// Follows the name of a peer in the key of the features that it supports.
-const SUPPORT_SUFFIX: &str = "/supports";
-
 /// Why the names cannot be stored, while that is the case.
 pub(super) type StoreFailure = Arc<Mutex<Option<String>>>;
 
@@ -99,7 +96,9 @@ pub(super) async fn recall_sites(meta: &dyn MetaStore, tree: &Tree) -> Result<BT
         stored.iter().filter_map(|(key, _)| ClusterId::new(&key[prefix.len()..]).ok()).collect();
     sites.iter().for_each(|site| tree.reports().recall(site));
     for (key, names) in &stored {
-        if let Some(Ok(peer)) = key[prefix.len()..].strip_suffix(SUPPORT_SUFFIX).map(ClusterId::new) {
+        if keys::PEER_SUPPORT.contains(key)
+            && let Some(Ok(peer)) = key[prefix.len()..].split('/').next().map(ClusterId::new)
+        {
             let names = String::from_utf8_lossy(names);
             tree.upgrades().set_peer_support(&peer, names.split_whitespace().map(str::to_owned).collect());
         }
@@ -127,12 +126,12 @@ pub(super) fn keep_reporting(
 }
 
 async fn store_support(meta: &dyn MetaStore, tree: &Tree, mut stored: SmallMap<ClusterId, BTreeSet<String>>) {
-    let (prefix, mut changes) = (prefix(tree), tree.upgrades().follow_peer_support());
+    let mut changes = tree.upgrades().follow_peer_support();
     loop {
         let support = changes.get_and_mark_seen();
         let mut commit = Vec::new();
         for (peer, names) in support.iter().filter(|(peer, names)| stored.get(*peer) != Some(*names)) {
-            let key = format!("{prefix}{peer}{SUPPORT_SUFFIX}");
+            let key = keys::PEER_SUPPORT.of_pair(&tree.identity().tree, peer);
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
             commit.push(if names.is_empty() {
                 MetaChange::delete(key)

@@ -208,8 +208,8 @@ impl SeedReview {
             let others = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
             tree.loss_notes().note(kind, || format!("\"{key}\"{others}"));
         }
-        if let Some(meta) = tree.0.partners.meta.get().filter(|_| !recovered.is_empty()) {
-            tree.0.recovered_rows.add(meta.as_ref(), name, tree.0.seeds.joined(), recovered).await?;
+        if tree.0.partners.meta.get().is_some() && !recovered.is_empty() {
+            tree.0.recovered_rows.add(tree.0.seeds.joined(), recovered).await?;
         }
         tree.loss_notes().store().await
     }
