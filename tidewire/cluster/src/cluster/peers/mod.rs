@@ -25,5 +25,4 @@ mod settings;
 mod shutdown;
 pub(super) mod site_links;
 pub(super) mod transports;
-mod tree_links;
 mod updates;
