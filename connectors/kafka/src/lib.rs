@@ -28,6 +28,8 @@
 #[cfg(feature = "kafka-full")]
 mod authorities;
 mod burst;
+#[doc(hidden)]
+pub mod causes;
 mod client;
 mod config;
 mod connection_reports;

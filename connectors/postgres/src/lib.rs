@@ -2,6 +2,8 @@
 //!
 //! This crate is a part of `tidewire-connectors`, which re-exports the sink and the source, and opens the store.
 
+#[doc(hidden)]
+pub mod causes;
 mod connection;
 mod definitions;
 mod error;

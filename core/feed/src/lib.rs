@@ -14,6 +14,6 @@ pub mod transport;
 #[cfg(any(test, feature = "test-util"))]
 use tidewire_core_log::testing;
 use tidewire_core_log::{
-    backoff, causal, clock, dead_letters, error, id, latest, limits, logging, meta, metrics, ownership,
-    random, record, small_map, tasks, units, wal,
+    backoff, causal, clock, dead_letters, error, health, id, latest, limits, logging, meta, metrics,
+    ownership, random, record, small_map, tasks, units, wal,
 };

@@ -5,8 +5,11 @@
 //! source resumes from the position of the last batch that the tree contains.
 
 mod batch;
+#[doc(hidden)]
+pub mod causes;
 mod context;
 mod error;
+mod finding;
 mod host;
 mod observer;
 mod ownership;
@@ -26,6 +29,8 @@ mod tests;
 pub use batch::{BatchLimits, SourceBatch};
 pub use context::{SourceContext, StoredValue};
 pub use error::{SourceError, SourceErrorKind};
+#[doc(hidden)]
+pub use finding::SourceFinding;
 pub use host::SourceHost;
 #[doc(hidden)]
 pub use observer::SourceObserver;

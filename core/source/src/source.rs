@@ -7,8 +7,10 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 
+use crate::causes;
 use crate::context::SourceContext;
 use crate::error::SourceError;
+use crate::finding::SourceFinding;
 use crate::table::SourceTable;
 
 /// A reader of another system, such as a Kafka topic or a PostgreSQL publication.
@@ -95,6 +97,25 @@ pub trait Source: Send + Sync + 'static {
         None
     }
 
+    /// Returns the possible losses and notices that follow from a stored position and timeline. By default, these are
+    /// the texts of the three methods above.
+    #[doc(hidden)]
+    fn findings(&self, position: &[u8], timeline: &[u8]) -> Vec<SourceFinding> {
+        let texts = [
+            (&causes::DIVERGED, self.divergence(position, timeline)),
+            (&causes::DISCARDED_ROWS, self.discarded_rows(position, timeline)),
+            (&causes::UNAVAILABLE_CHECK, self.unavailable_check(position, timeline)),
+        ];
+        texts
+            .into_iter()
+            .filter_map(|(cause, text)| Some(SourceFinding::new(cause, &[("message", &text?)])))
+            .collect()
+    }
+
+    /// Removes the evidence of one of the `findings`, whose cause ends when it is accepted. It is called between two runs.
+    #[doc(hidden)]
+    fn accept(&self, _finding: &SourceFinding, _position: &mut Bytes, _timeline: &mut Bytes) {}
+
     /// Returns the tables that a stored timeline lists.
     #[doc(hidden)]
     fn tables(&self, _timeline: &[u8]) -> Vec<SourceTable> {
@@ -155,6 +176,14 @@ macro_rules! forward_source {
 
             fn unavailable_check(&self, position: &[u8], timeline: &[u8]) -> Option<String> {
                 (**self).unavailable_check(position, timeline)
+            }
+
+            fn findings(&self, position: &[u8], timeline: &[u8]) -> Vec<SourceFinding> {
+                (**self).findings(position, timeline)
+            }
+
+            fn accept(&self, finding: &SourceFinding, position: &mut Bytes, timeline: &mut Bytes) {
+                (**self).accept(finding, position, timeline);
             }
 
             fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {

@@ -10,6 +10,7 @@ use tidewire_core::disk::{Disk, DiskFile, OpenMode};
 use tidewire_core::sink::Findings;
 use tokio::time::Instant;
 
+use super::causes::ROTATED_LINES;
 use super::file_tail::FileTail;
 use super::kept_lines::{KeptLines, LineKind};
 use super::last_line::{self, LinePrefixes};
@@ -226,11 +227,7 @@ impl LineFile {
     }
 
     fn report_loss(&self, reason: &str) {
-        let cause = format!(
-            "{reason} when its file was truncated, replaced or deleted, so a rotated copy may lack some lines"
-        );
-        let remedy = "rotate by moving the file, and reset the sink to the beginning if lines are missing";
-        self.findings.lock().note_risk("rotated_lines", || (cause, remedy.to_owned()));
+        self.findings.lock().raise(&ROTATED_LINES, &[("reason", &reason)]);
     }
 
     /// Appends lines.

@@ -6,6 +6,8 @@
 //! Delivery is at least once. After a crash, the lines after the stored checkpoint are written again, with the same
 //! `dot` fields. A large batch is appended in chunks, and the position advances only after the last chunk.
 
+#[doc(hidden)]
+pub mod causes;
 mod config;
 mod encode;
 mod file_tail;

@@ -14,6 +14,7 @@ use tidewire_core::disk::{Disk, DiskFile, OpenMode, RealDisk};
 use tidewire_core::sink::Findings;
 use tokio::time::Instant;
 
+use super::causes::{ROTATED_LINES, UNREADABLE_OUTPUT};
 use super::kept_lines::RECENT;
 use super::stdout;
 use super::tail_note::TailNote;
@@ -97,12 +98,7 @@ impl StdoutWatch {
     /// Opens the file behind standard output, if there is one, and gives a notice if that fails.
     fn open_reader(&mut self, file: Option<&Path>) {
         self.reader = file.and_then(|path| RealDisk.open(path, OpenMode::Read).ok());
-        self.findings.set_notice(
-            "unreadable_output",
-            file.is_some() && self.reader.is_none(),
-            "cannot read the file behind standard output, so it may not notice that a rotation has lost lines",
-            "set `path` to a file, or let the node read that file and restart the sink",
-        );
+        self.findings.set_notice(&UNREADABLE_OUTPUT, file.is_some() && self.reader.is_none(), &[]);
     }
 
     /// Returns when to check the file of an idle sink, or `None` if no write is recent.
@@ -118,7 +114,7 @@ impl StdoutWatch {
         {
             self.last_write = None;
             if !last.is_earlier || last.is_missing_from_copy() {
-                self.report_loss();
+                self.findings.raise(&ROTATED_LINES, &[("reason", &"had just written to standard output")]);
             }
         }
         self.last_write = match file {
@@ -142,12 +138,6 @@ impl StdoutWatch {
     fn is_overwritten(&self, last: &LastWrite) -> io::Result<bool> {
         let Some((tail, reader)) = last.tail.zip(self.reader.as_ref()) else { return Ok(false) };
         Ok(!tail.is_in(reader.as_ref())?)
-    }
-
-    fn report_loss(&self) {
-        let cause = "had just written to standard output when its file was truncated, so a rotated copy may lack some lines";
-        let remedy = "set `path` to a file, and reset the sink to the beginning if lines are missing";
-        self.findings.note_risk("rotated_lines", || (cause.to_owned(), remedy.to_owned()));
     }
 }
 

@@ -39,6 +39,7 @@ use super::delivery_tracker::WakeCondition;
 use super::run::KafkaRun;
 use super::topic::state::StateRoom;
 use super::topic::tracker::TopicTracker;
+use crate::causes;
 
 /// Starts the last field of the sink's state, which lists how far the partitions are checked. If the list does not fit,
 /// it is empty, or has a negated number that replaces [`LOOK_BACK`].
@@ -270,10 +271,12 @@ impl KafkaRun {
                     if let Some(key) = self.late.with_repair(|repair| repair.rejected(keys.len())).flatten() {
                         let key = String::from_utf8_lossy(&key[..key.len().min(200)]);
                         tracing::warn!(topic = %self.topic, %error, "a key keeps an old value in the topic");
-                        let cause = "could not repair a key after a late request, because the brokers reject its value";
-                        let remedy =
-                            format!("fix the rejection that the log describes, and resend the key {key:?}");
-                        self.ctx.findings.note_risk("rejected_repair", || (cause.to_owned(), remedy));
+                        // The risks of a sink with an owner reach peers that may have no right to read the key.
+                        let named =
+                            if self.ctx.tenure.is_none() { format!(": {key:?}") } else { String::new() };
+                        self.ctx
+                            .findings
+                            .raise(&causes::REJECTED_REPAIR, &[("topic", &self.topic), ("key", &named)]);
                     }
                     return Err(SinkError::new_run("the brokers reject a key that is sent again"));
                 }

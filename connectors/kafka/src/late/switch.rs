@@ -122,13 +122,3 @@ pub(super) fn earliest_ms(timestamp: Timestamp, version: Version) -> u64 {
         Timestamp::LogAppendTime(_) | Timestamp::NotAvailable => version.hlc.millis(),
     }
 }
-
-pub(super) fn report(ctx: &SinkContext, topic: &str) {
-    ctx.findings.note_risk("late_request", || {
-        let cause = format!(
-            "has found a late request from before its switch to exactly-once delivery in topic {topic}, so old values \
-             may have replaced newer ones"
-        );
-        (cause, format!("run `tidewire sinks reset {} --tree {} --to beginning`", ctx.sink, ctx.tree))
-    });
-}

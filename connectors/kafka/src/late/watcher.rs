@@ -26,6 +26,7 @@ use super::range::SuspectRange;
 use super::suspect::Suspect;
 use super::switch::SwitchOffsets;
 use super::{LateRequests, switch};
+use crate::causes;
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::headers;
@@ -335,8 +336,7 @@ impl Watcher<'_> {
             let last = part.clone().rev().find(is_foreign).unwrap_or(part.start);
             let follows_own = topic.with_offsets(|it| it.follows_own(*partition, last)) == Some(true);
             if self.late.memory.lock().may_miss_key(follows_own) {
-                topic.note_risk(TopicRisk::UnreadMessages);
-                topic.report_risk(&self.ctx);
+                topic.raise_risk(&self.ctx, TopicRisk::UnreadMessages);
             }
             let suspects = by_partition.remove(partition).unwrap_or_default();
             let suspects = suspects.into_iter().map(|suspect| (last, suspect));
@@ -412,7 +412,7 @@ impl Watcher<'_> {
                 follows_switch(offset) || resumes && is_late && range.has_live_keys(view, checkpoint)?;
         }
         if is_harmful {
-            switch::report(&self.ctx, &topic.name);
+            self.ctx.findings.raise(&causes::LATE_REQUEST, &[("topic", &topic.name)]);
         }
         topic.with_offsets(|offsets| offsets.check_to(partition, end));
         Ok(())

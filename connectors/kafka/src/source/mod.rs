@@ -48,7 +48,7 @@ use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::id::TreeName;
 use tidewire_core::logging::redacted;
 use tidewire_core::tasks::{Tasks, Threads};
-use tidewire_source::{Source, SourceContext, SourceError, SourceReporter};
+use tidewire_source::{Source, SourceContext, SourceError, SourceFinding, SourceReporter};
 use tokio::sync::mpsc::{Receiver, channel};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -61,11 +61,12 @@ use self::own_messages::OwnMessages;
 use self::position::TopicPosition;
 use self::reader::{ChunkSender, PartitionReader};
 use self::recall::RememberedRange;
-use self::recent_keys::{OrderRisk, RecentKeys};
+use self::recent_keys::RecentKeys;
 use self::tombstones::RetentionLookup;
 use super::topic;
 use super::topic::awaited_ends::AwaitedEnds;
 use super::topic::reader::CallerHandle;
+use crate::causes;
 
 /// The number of chunks that may wait for the tree. Each has about 1 MiB, or one larger message.
 const QUEUED_CHUNKS: usize = 2;
@@ -211,34 +212,33 @@ impl Source for KafkaSource {
             .then(|| TopicPosition::after_reset(position, has_late_writes))?
     }
 
-    fn divergence(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
-        let position = TopicPosition::decode(position).ok()?;
-        let damage = position.has_lost_history.then(|| {
-            "The record from before the last reset was damaged, so the tree may have old values or deleted keys. \
-             Check the tree, and reset the source again to end this report"
-                .to_owned()
-        });
-        let causes =
-            [position.tombstones.divergence(), position.order_risk.and_then(OrderRisk::divergence), damage];
-        causes.into_iter().flatten().reduce(|first, second| format!("{first}. {second}"))
+    fn findings(&self, position: &[u8], _timeline: &[u8]) -> Vec<SourceFinding> {
+        let Ok(position) = TopicPosition::decode(position) else { return Vec::new() };
+        let (order, count) = (position.order_risk.unwrap_or_default(), position.invalid_messages);
+        let flags = [
+            (&causes::SOURCE_MOVED_KEYS, order.has_moved_keys && order.has_unchecked),
+            (&causes::SOURCE_DAMAGED_HISTORY, position.has_lost_history),
+            (&causes::SOURCE_HIDDEN_SETTINGS, position.tombstones.is_unchecked(self.config.on_missing_key)),
+            (&causes::SOURCE_UNCLEAN_ELECTIONS, self.allows_unclean_elections.load(Ordering::Relaxed)),
+        ];
+        let flagged =
+            flags.into_iter().filter(|(_, is_set)| *is_set).map(|(cause, _)| SourceFinding::new(cause, &[]));
+        let skipped =
+            (count > 0).then(|| SourceFinding::new(&causes::SOURCE_SKIPPED_MESSAGES, &[("count", &count)]));
+        position.tombstones.divergence().into_iter().chain(flagged).chain(skipped).collect()
     }
 
-    fn unavailable_check(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
-        let hidden =
-            TopicPosition::decode(position).ok()?.tombstones.unavailable_check(self.config.on_missing_key);
-        let unclean = "the topic allows unclean leader elections, and the source may not notice every message that \
-                       they replace; set unclean.leader.election.enable=false on the topic";
-        hidden.or_else(|| self.allows_unclean_elections.load(Ordering::Relaxed).then(|| unclean.to_owned()))
-    }
-
-    fn discarded_rows(&self, position: &[u8], _timeline: &[u8]) -> Option<String> {
-        let count = TopicPosition::decode(position).ok()?.invalid_messages;
-        (count > 0).then(|| {
-            format!(
-                "{count} of the topic's messages could not be stored and were skipped; the log has examples; to end \
-                 this notice, set on_invalid = \"halt\" and reload the configuration"
-            )
-        })
+    fn accept(&self, finding: &SourceFinding, position: &mut Bytes, _timeline: &mut Bytes) {
+        let Ok(mut stored) = TopicPosition::decode(&position[..]) else { return };
+        if finding.cause == &causes::SOURCE_MOVED_KEYS {
+            stored.order_risk.get_or_insert_default().has_unchecked = false;
+            self.recent_keys.lock().risk.has_unchecked = false;
+        } else if finding.cause == &causes::SOURCE_DAMAGED_HISTORY {
+            stored.has_lost_history = false;
+        } else {
+            (stored.tombstones.missing_keys, stored.tombstones.example) = (0, String::new());
+        }
+        *position = stored.to_bytes();
     }
 
     fn response_timeout(&self) -> Option<Duration> {

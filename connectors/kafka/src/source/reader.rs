@@ -489,7 +489,12 @@ mod tests {
                     reader.fill_chunk(POLL_TIME)?;
                 }
                 reader.note_remembered_range();
-                reports.push(source.divergence(&reader.batcher.position().to_bytes(), &[]).is_some());
+                reports.push(
+                    source
+                        .findings(&reader.batcher.position().to_bytes(), &[])
+                        .iter()
+                        .any(|finding| finding.cause.kind.name == "source_diverged"),
+                );
             }
             Err(SourceError::halt(format!("{reports:?}")))
         }

@@ -61,13 +61,6 @@ impl OrderRisk {
         self.forgotten_until = self.forgotten_until.max(other.forgotten_until);
         self.has_unchecked |= other.has_unchecked;
     }
-
-    pub(super) fn divergence(self) -> Option<String> {
-        let text = "Keys have moved between partitions, and one partition was further behind than the source can \
-                    remember, so old messages may have replaced newer ones. Have the producers send the moved keys \
-                    again, and reset the source";
-        (self.has_moved_keys && self.has_unchecked).then(|| text.to_owned())
-    }
 }
 
 #[derive(Debug, Default)]

@@ -12,12 +12,13 @@ use std::time::Duration;
 
 use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::tasks::Tasks;
-use tidewire_source::SourceError;
+use tidewire_source::{SourceError, SourceFinding};
 use tokio::time::Instant;
 
 use super::connection::POLL_TIME;
 use super::gaps::{CAUGHT_UP_MS, GapRule, RetentionHistory};
 use super::{OnMissingKey, RunState, probes};
+use crate::causes;
 use crate::topic::admin::{self, Retention};
 
 /// The seconds before each attempt at a run's first lookup of the topic's settings.
@@ -69,32 +70,20 @@ impl TombstoneState {
         !self.is_policy_unknown && (self.has_fallen_behind || has_evidence)
     }
 
-    /// Returns a notice while the topic hides its settings, unless the divergence already says so.
-    pub(super) fn unavailable_check(&self, policy: OnMissingKey) -> Option<String> {
+    /// Returns whether the topic hides its settings, and the divergence does not already say so.
+    pub(super) fn is_unchecked(&self, policy: OnMissingKey) -> bool {
         let is_reported = self.missing_keys > 0 && self.is_policy_unknown;
-        (self.retention.is_hidden && policy != OnMissingKey::Keep && !is_reported).then(|| {
-            "the brokers do not reveal the topic's settings, so missed tombstones can go unnoticed; grant \
-             DescribeConfigs on the topic and then pause and resume the source, or set on_missing_key = \"keep\" if \
-             the topic is not compacted"
-                .to_owned()
-        })
+        self.retention.is_hidden && policy != OnMissingKey::Keep && !is_reported
     }
 
-    pub(super) fn divergence(&self) -> Option<String> {
-        let remedy = if self.is_policy_unknown {
-            "The brokers do not say whether the topic is compacted, so these messages may just have expired. Grant \
-             DescribeConfigs on the topic and then pause and resume the source, or set on_missing_key = \"keep\""
+    pub(super) fn divergence(&self) -> Option<SourceFinding> {
+        let cause = if self.is_policy_unknown {
+            &causes::SOURCE_UNEXPLAINED_KEYS
         } else {
-            "If all keys come from this topic, set on_missing_key = \"delete\". Otherwise delete the outdated ones, \
-             and set it to \"keep\". Then reload the configuration"
+            &causes::SOURCE_MISSING_KEYS
         };
-        (self.missing_keys > 0).then(|| {
-            format!(
-                "Kafka may have removed tombstones before they were read: the topic has no message for {} of the \
-                 tree's keys, such as \"{}\". {remedy}",
-                self.missing_keys, self.example
-            )
-        })
+        (self.missing_keys > 0)
+            .then(|| SourceFinding::new(cause, &[("count", &self.missing_keys), ("example", &self.example)]))
     }
 }
 
@@ -271,17 +260,34 @@ mod tests {
     use super::*;
 
     #[test]
+    fn each_divergence_is_accepted_without_the_others() {
+        use tidewire_source::Source as _;
+
+        let source = crate::KafkaSource::new(crate::KafkaSourceConfig::new("127.0.0.1:1", "orders")).unwrap();
+        let mut position = crate::source::TopicPosition::default();
+        (position.tombstones.missing_keys, position.has_lost_history) = (2, true);
+        let order = position.order_risk.get_or_insert_default();
+        (order.has_moved_keys, order.has_unchecked) = (true, true);
+        for index in 0..3 {
+            let mut stored = position.to_bytes();
+            let mut findings = source.findings(&stored, &[]);
+            source.accept(&findings.remove(index), &mut stored, &mut bytes::Bytes::new());
+            assert_eq!(source.findings(&stored, &[]), findings);
+        }
+    }
+
+    #[test]
     fn hidden_settings_give_a_notice_until_a_lookup_succeeds() {
         use prost::Message as _;
 
-        let has_notice = |state: &TombstoneState| state.unavailable_check(OnMissingKey::Report).is_some();
+        let has_notice = |state: &TombstoneState| state.is_unchecked(OnMissingKey::Report);
         let mut state = TombstoneState::default();
         let mut watch = TombstoneWatch::new(&[0], false, &mut state);
         assert!(!has_notice(&state));
         watch.observe(None, &mut state);
         let stored = TombstoneState::decode(state.encode_to_vec().as_slice()).unwrap();
         assert!(has_notice(&stored));
-        assert_eq!(stored.unavailable_check(OnMissingKey::Keep), None);
+        assert!(!stored.is_unchecked(OnMissingKey::Keep));
         assert!(!has_notice(&TombstoneState { missing_keys: 1, is_policy_unknown: true, ..stored }));
         watch.observe(Some(Retention::Forever), &mut state);
         assert!(!has_notice(&state));

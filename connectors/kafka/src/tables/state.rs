@@ -67,8 +67,7 @@ impl KafkaRun {
                 topic.tracker.with_checked(topic.state(self.brokers_id.as_deref(), None, room), room)
             };
             let (mut line, is_shortened) = fit_state(room, encode);
-            if is_shortened && topic.tracker.risk() < Some(TopicRisk::TooManyTopics) {
-                topic.tracker.note_risk(TopicRisk::TooManyTopics);
+            if is_shortened && topic.tracker.note_risk(TopicRisk::TooManyTopics) {
                 line = encode(room);
             }
             topic.tracker.report_risk(&self.ctx);

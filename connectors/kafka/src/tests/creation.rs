@@ -125,7 +125,8 @@ fn unsafe_or_hidden_settings_give_a_sink_notices_until_they_are_corrected() {
     ] {
         broker.script.lock().topics.insert(topic.to_owned(), settings(pairs));
         crate::topic::settings::check(&broker.config(), &["orders"], Some("progress"), &findings, &caller);
-        assert_eq!(findings.notices().into_keys().collect::<String>(), expected, "{topic}: {pairs:?}");
+        let causes: String = findings.notices().into_iter().filter_map(|notice| notice.cause).collect();
+        assert_eq!(causes.trim_start_matches("kafka."), expected, "{topic}: {pairs:?}");
     }
 }
 
@@ -138,6 +139,6 @@ async fn a_source_gives_a_notice_while_its_topic_allows_unclean_elections() {
         let topic = settings(&[("unclean.leader.election.enable", value)]);
         broker.script.lock().topics.insert("orders".to_owned(), topic);
         source.check_election_setting("orders", &Tasks::new(Threads::Spawn)).await;
-        assert_eq!(source.unavailable_check(&[], &[]).is_some(), value == "true");
+        assert_eq!(source.findings(&[], &[]).len(), usize::from(value == "true"));
     }
 }

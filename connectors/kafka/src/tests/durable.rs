@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tidewire_core::id::Lsn;
 use tidewire_core::record::Mutation;
+use tidewire_core::sink::causes::LATE_WRITES;
 use tidewire_core::tree::Outlook;
 
 use super::super::run::KafkaRun;
@@ -81,7 +82,7 @@ async fn marks_are_recalled_from_a_record_and_late_writes_reach_health_only_on_r
         let mut writer = ProgressWriter::new(&config, &ctx).unwrap();
         let mut record = writer.next(&ctx, Outlook::of(ctx.log.as_ref()).await);
         assert_eq!(record.late_origin.as_deref(), Some("us-east"));
-        assert_eq!(ctx.findings.reported_late_origin().is_some(), resolved);
+        assert_eq!(ctx.findings.reports(&LATE_WRITES), resolved);
 
         ctx.findings.forget_marks();
         record.resolved = [("eu-west".to_owned(), "50".to_owned())].into();

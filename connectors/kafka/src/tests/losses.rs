@@ -12,7 +12,7 @@ use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::FeedSource;
 use tidewire_core::record::Mutation;
-use tidewire_core::sink::{Findings, Sink, SinkContext, StatefulSink};
+use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::LogView;
 use tidewire_core::units::HumanDuration;
 
@@ -20,6 +20,7 @@ use super::reader::Read;
 use super::real_brokers::{Brokers, Right};
 use super::recognising::deliver;
 use super::world::{TOPIC, World};
+use crate::causes;
 use crate::progress_topic::record::ProgressRecord;
 use crate::run::KafkaRun;
 use crate::topic::audit::TopicAudits;
@@ -507,7 +508,7 @@ async fn a_sink_says_whether_it_may_read_its_topic() {
         let mut sink = KafkaSink::new(config.clone()).unwrap();
         sink.resume(&context).await.unwrap();
         let deadline = tokio::time::Instant::now() + PATIENCE * 2;
-        while context.findings.notices().contains_key(Findings::CANNOT_READ) != is_unreadable {
+        while context.findings.reports(&causes::CANNOT_READ) != is_unreadable {
             assert!(tokio::time::Instant::now() < deadline, "expected {is_unreadable}");
             if let Ok(durable) = tokio::time::timeout(Duration::from_millis(100), sink.durable()).await {
                 durable.unwrap();
@@ -547,7 +548,7 @@ async fn needs_kafka_a_running_sink_gives_a_notice_of_unclean_elections() {
     let mut sink = KafkaSink::new(config).unwrap();
     sink.resume(&context).await.unwrap();
     let deadline = tokio::time::Instant::now() + PATIENCE;
-    while !context.findings.notices().contains_key("unclean_elections") {
+    while !context.findings.reports(&causes::UNCLEAN_ELECTIONS) {
         assert!(tokio::time::Instant::now() < deadline);
         if let Ok(durable) = tokio::time::timeout(Duration::from_millis(100), sink.durable()).await {
             durable.unwrap();

@@ -15,6 +15,7 @@ use super::super::topic::state::TopicState;
 use super::super::{KafkaConfig, KafkaDelivery, KafkaSink};
 use super::real_brokers::Brokers;
 use super::world::World;
+use crate::causes;
 use crate::run::KafkaRun;
 
 /// Writes 20 keys, and delivers them in the current run.
@@ -153,7 +154,7 @@ async fn added_partitions_are_only_a_notice_for_stream_items() {
     run.topics[0].place_keys(&run.config, &run.ctx, None, 4).await.unwrap();
     assert_eq!(run.topics[0].placement, Some(KeyPlacement { partitions: 4, moved: false }));
     assert_eq!(run.ctx.findings.gap(), None);
-    assert!(run.ctx.findings.notices().contains_key("added_partitions"));
+    assert!(run.ctx.findings.reports(&causes::ADDED_PARTITIONS));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -218,7 +219,7 @@ async fn a_sample_that_fails_is_repeated() {
     other.topics[0].place_keys(&other.config, &other.ctx, None, 8).await.unwrap();
     other.topics[0].place_keys(&other.config, &other.ctx, None, 4).await.unwrap_err();
     assert!(run.topics[0].sample.is_pending());
-    let has_notice = || run.ctx.findings.notices().contains_key("failed_sample");
+    let has_notice = || run.ctx.findings.reports(&causes::FAILED_SAMPLE);
     let noticed = async {
         while !has_notice() {
             tokio::time::sleep(Duration::from_millis(20)).await;

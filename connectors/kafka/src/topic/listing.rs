@@ -73,8 +73,7 @@ impl KafkaRun {
         });
         let is_refused = error.kind() == SinkErrorKind::Config && !error.is_destination_changed();
         if is_refused && (!was_empty || self.has_tables()) {
-            tracker.note_risk(TopicRisk::UnlistedKeys);
-            tracker.report_risk(&self.ctx);
+            tracker.raise_risk(&self.ctx, TopicRisk::UnlistedKeys);
         }
     }
 

@@ -10,10 +10,10 @@ use std::time::Duration;
 use rdkafka::message::Message as _;
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::format::TREE;
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::id::SinkInstance;
 use tidewire_core::ownership::FIRST_EPOCH;
-use tidewire_core::sink::{Findings, SinkContext};
+use tidewire_core::sink::SinkContext;
 use tidewire_core::tasks::{Tasks, Threads};
 use tokio::time::Instant;
 
@@ -21,6 +21,7 @@ use super::admin::{self, Retention};
 use super::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
 use super::sink_topic::SinkTopic;
 use super::topic_hash;
+use crate::causes::{ADDED_PARTITIONS, FAILED_SAMPLE, MOVED_KEYS};
 use crate::config::KafkaConfig;
 use crate::headers;
 use crate::partitioner::partition_of;
@@ -34,8 +35,6 @@ const SAMPLED_MESSAGES: usize = 200;
 const SAMPLED_PARTITIONS: usize = 8;
 /// The pause after a failed sample doubles up to this time.
 const LONGEST_PAUSE: Duration = Duration::from_mins(10);
-/// The kind of risk under which all sites of the sink store the report.
-const MOVED_KEYS: &str = "moved_keys";
 
 /// How the sink has assigned keys to partitions. It is part of the sink's state and of its progress records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,9 +97,9 @@ impl KafkaRun {
             }
         }
         match self.topics.iter().find(|topic| topic.has_moved_keys()) {
-            Some(topic) => moved_keys_report(&self.ctx, &topic.name())(),
+            Some(topic) => self.ctx.findings.recall(&MOVED_KEYS, &[("topic", &topic.name())]),
             // The topic is new, or its listing will show the moved keys again.
-            None if self.ctx.restart.is_from_snapshot => self.ctx.findings.end_risk(MOVED_KEYS),
+            None if self.ctx.restart.is_from_snapshot => self.ctx.findings.resolve(&MOVED_KEYS),
             // A former owner may have reported keys that this site cannot find.
             None => {}
         }
@@ -115,26 +114,26 @@ impl KafkaRun {
         let ((token, caller), mut pending) = (CallerHandle::new(), VecDeque::new());
         for topic in self.topics.iter_mut().filter(|topic| topic.sample.is_pending()) {
             let result = topic.sample.result.take().unwrap_or_default();
-            pending.push_back((topic.name(), result.clone(), moved_keys_report(&self.ctx, &topic.name())));
+            pending.push_back((topic.name(), result.clone()));
             topic.sample = PlacementSample { result: Some(result), _token: Some(token.clone()) };
         }
         if pending.is_empty() {
-            set_sample_failed(&self.ctx.findings, false);
+            self.ctx.findings.set_notice(&FAILED_SAMPLE, false, &[]);
             return;
         }
         let (config, tree, findings) =
             (self.config.clone(), self.ctx.tree.clone(), self.ctx.findings.clone());
         let work = move || {
             let mut pause = config.partition_check.get().max(PAUSE);
-            while let Some((topic, result, report)) = pending.pop_front().filter(|_| !caller.is_gone()) {
+            while let Some((topic, result)) = pending.pop_front().filter(|_| !caller.is_gone()) {
                 let found = TopicReader::sampling(&config, &topic, &caller)
                     .and_then(|reader| Ok((sample(&reader, tree.as_str())?, reader.brokers_id())))
                     .inspect_err(|error| tracing::debug!(%error, "the topic was not checked"));
                 let Ok((found, cluster)) = found else {
                     if !caller.is_gone() {
-                        set_sample_failed(&findings, true);
+                        findings.set_notice(&FAILED_SAMPLE, true, &[]);
                     }
-                    pending.push_back((topic, result, report));
+                    pending.push_back((topic, result));
                     let failed = Instant::now();
                     while failed.elapsed() < pause && !caller.is_gone() {
                         std::thread::park_timeout(PAUSE);
@@ -151,12 +150,12 @@ impl KafkaRun {
                     findings.set_note(&note, Some(&found.partitions.to_string()));
                 }
                 if moved {
-                    report();
+                    findings.recall(&MOVED_KEYS, &[("topic", &topic)]);
                 } else if found.is_some_and(|found| found.moved) {
-                    note_lost_order(&findings, &topic);
+                    findings.recall(&ADDED_PARTITIONS, &[("topic", &topic)]);
                 }
                 if pending.is_empty() {
-                    set_sample_failed(&findings, false);
+                    findings.set_notice(&FAILED_SAMPLE, false, &[]);
                 }
                 result.get_or_init(|| found.map(|found| KeyPlacement { moved, ..found }));
             }
@@ -167,7 +166,7 @@ impl KafkaRun {
             let threads = Tasks::new(Threads::Spawn);
             if let Some(Err(error)) = stop.run_until_cancelled(threads.blocking(work)).await {
                 tracing::error!(%error, "a kafka sink has stopped looking for moved keys");
-                set_sample_failed(&findings, true);
+                findings.set_notice(&FAILED_SAMPLE, true, &[]);
             }
         });
     }
@@ -243,12 +242,12 @@ impl SinkTopic {
         let moved = !ctx.changes.has_stream_items()
             && (self.has_moved_keys() || CallerHandle::run(&ctx.tasks, ask).await?);
         self.placement = Some(KeyPlacement { partitions, moved });
-        if moved {
-            moved_keys_report(ctx, &self.name())();
-        } else {
-            note_lost_order(&ctx.findings, &self.name());
-        }
-        Ok(())
+        ctx.findings.raise(if moved { &MOVED_KEYS } else { &ADDED_PARTITIONS }, &[("topic", &self.name())]);
+        // The next progress record has the new count, so a later run would not notice the change.
+        ctx.findings
+            .store_now()
+            .await
+            .map_err(|error| SinkError::new(SinkErrorKind::Transient, error.to_string()))
     }
 
     /// Whether the topic is known to keep old values in the former partitions of their keys.
@@ -267,38 +266,6 @@ fn count_note(cluster: Option<&str>, topic: &str) -> String {
 fn keeps_values(config: &KafkaConfig, topic: &str) -> bool {
     admin::is_compacted(config, topic) != Some(false)
         || admin::retention(config, topic) == Some(Retention::Forever)
-}
-
-fn set_sample_failed(findings: &Findings, has_failed: bool) {
-    let cause = "could not read the oldest messages of its topic, so it may not notice keys that added partitions have moved";
-    let advice = "check that all partitions are readable, and restart the sink if this lasts";
-    findings.set_notice("failed_sample", has_failed, cause, advice);
-}
-
-/// Gives a notice of added partitions that leave no old values behind permanently.
-fn note_lost_order(findings: &Findings, topic: &str) {
-    let cause = format!(
-        "sends keys to different partitions since some were added to topic {topic}, and cannot tell whether consumers read the \
-         messages of a key or stream out of order"
-    );
-    let advice =
-        "run `tidewire sinks accept` for this sink once all consumers have passed the earlier messages";
-    findings.keep_notice("added_partitions", &cause, advice);
-}
-
-/// Returns a function that reports moved keys to health. It can outlast the run, so it does not hold the log.
-fn moved_keys_report(ctx: &SinkContext, topic: &str) -> impl FnOnce() + Send + use<> {
-    let cause = format!(
-        "sends keys to other partitions since topic {topic} got more of them; old and deleted values stay in the \
-         former partitions, where consumers can read them last"
-    );
-    let remedy = format!(
-        "set `topic` to a new topic, run `tidewire sinks reset {} --tree {} --to beginning` and move the \
-         consumers there",
-        ctx.sink, ctx.tree
-    );
-    let findings = ctx.findings.clone();
-    move || findings.note_risk(MOVED_KEYS, || (cause, remedy))
 }
 
 /// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing

@@ -1,12 +1,15 @@
-//! [`TopicRisk`]: a loss that the sink cannot rule out. Health reports it until the sink is reset or the topic is
-//! accepted. The site stores the report only every few seconds, so the topic's state has the risk too.
+//! [`TopicRisk`]: a loss that the sink cannot rule out. The sink's findings report it. The topic's state has it too,
+//! because a successor gets that state with the progress, and the findings only a few seconds later.
 
 use serde::{Deserialize, Serialize};
-use tidewire_core::sink::SinkContext;
+use tidewire_core::health::{Cause, Facts};
+use tidewire_core::sink::causes::UNLISTED_KEYS;
+use tidewire_core::sink::{Findings, SinkContext};
 
 use super::tracker::TopicTracker;
+use crate::causes;
 
-/// The variants are in order of rising severity. A topic keeps only the most severe one.
+/// The variants are in order of rising severity. A topic's state keeps only the most severe one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TopicRisk {
@@ -20,61 +23,36 @@ pub(crate) enum TopicRisk {
     UnlistedKeys,
 }
 
-impl TopicRisk {
-    /// Returns the name under which the site stores the report.
-    fn kind(self) -> &'static str {
-        match self {
-            Self::TooManyPartitions => "too_many_partitions",
-            Self::TooManyTopics => "too_many_topics",
-            Self::UnreadMessages => "unread_messages",
-            Self::UnlistedKeys => "unlisted_keys",
-        }
-    }
-
-    /// Returns the cause and the remedy.
-    fn describe(self, ctx: &SinkContext, topic: &str) -> (String, String) {
-        let start_over = format!(
-            "grant Read on the topic and run `tidewire sinks reset {} --tree {} --to beginning`",
-            ctx.sink, ctx.tree
-        );
-        let (cause, remedy) = match self {
-            Self::TooManyPartitions => (
-                format!(
-                    "cannot store its checks for all partitions of topic {topic}, so it may not notice if the topic \
-                     loses messages around a restart"
-                ),
-                "move the sink to a topic with at most 300 partitions (otherwise this report returns)",
-            ),
-            Self::TooManyTopics => (
-                format!(
-                    "has too many topics and partitions to store all its checks, so it may not notice if topic \
-                     {topic} loses messages"
-                ),
-                "divide the tables among new sinks with key_prefixes (otherwise this report returns)",
-            ),
-            Self::UnreadMessages => (
-                format!(
-                    "is not allowed to read messages in topic {topic} that may be late requests of its former client, \
-                     so old values may have replaced newer ones"
-                ),
-                start_over.as_str(),
-            ),
-            Self::UnlistedKeys => (
-                format!(
-                    "could not read topic {topic} when it started over, so deleted keys may remain there"
-                ),
-                start_over.as_str(),
-            ),
-        };
-        (cause, remedy.to_owned())
-    }
-}
-
 impl TopicTracker {
-    /// Tells health about the topic's risk, if it has one.
+    /// Records a new occurrence of a risk, and tells health about it.
+    pub(crate) fn raise_risk(&self, ctx: &SinkContext, risk: TopicRisk) {
+        self.report_with(Findings::raise, ctx, risk);
+        self.note_risk(risk);
+    }
+
+    /// Tells health about the topic's risks, except for those that an operator has accepted.
     pub(crate) fn report_risk(&self, ctx: &SinkContext) {
-        if let Some(risk) = self.risk() {
-            ctx.findings.note_risk(risk.kind(), || risk.describe(ctx, &self.name));
+        let mut risks = self.risks.lock().clone();
+        if risks.contains(&TopicRisk::TooManyTopics) {
+            // The partitions may fit once the other topics are gone.
+            risks.remove(&TopicRisk::TooManyPartitions);
         }
+        for risk in risks {
+            self.report_with(Findings::recall, ctx, risk);
+        }
+    }
+
+    fn report_with(&self, report: fn(&Findings, &Cause, Facts<'_>), ctx: &SinkContext, risk: TopicRisk) {
+        let cause = match risk {
+            TopicRisk::TooManyPartitions => &causes::TOO_MANY_PARTITIONS,
+            TopicRisk::TooManyTopics => &causes::TOO_MANY_TOPICS,
+            TopicRisk::UnreadMessages => &causes::UNREAD_MESSAGES,
+            TopicRisk::UnlistedKeys => &UNLISTED_KEYS,
+        };
+        report(
+            &ctx.findings,
+            cause,
+            &[("topic", &self.name), ("destination", &format_args!("topic {}", self.name))],
+        );
     }
 }

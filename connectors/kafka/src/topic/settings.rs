@@ -6,6 +6,7 @@ use tidewire_core::sink::Findings;
 
 use super::admin::{self, Retention};
 use super::reader::{CallerHandle, TopicReader};
+use crate::causes;
 use crate::config::KafkaConfig;
 
 /// The pause between two checks of the settings. It is long, because the brokers log every refusal.
@@ -42,26 +43,11 @@ pub(crate) fn check(
             expiring = Some(name);
         }
     }
-    let update = |kind: &str, topic: Option<&str>, problem: &str, advice: &str| {
-        let cause = format!("uses topic {}, {problem}", topic.unwrap_or_default());
-        findings.set_notice(kind, topic.is_some(), &cause, advice);
-    };
-    update(
-        "hidden_settings",
-        hidden,
-        "whose settings it is not allowed to read, so it cannot tell deleted messages from expired ones",
-        "grant DescribeConfigs on the topic",
-    );
-    update(
-        "unclean_elections",
-        unclean,
-        "which allows unclean leader elections, and may not notice every message that they lose",
-        "set unclean.leader.election.enable=false on the topic",
-    );
-    update(
-        "expiring_position",
-        expiring,
-        "in which its position can expire while the tree is idle",
-        "set cleanup.policy=compact on the topic",
-    );
+    for (cause, topic) in [
+        (&causes::HIDDEN_SETTINGS, hidden),
+        (&causes::UNCLEAN_ELECTIONS, unclean),
+        (&causes::EXPIRING_POSITION, expiring),
+    ] {
+        findings.set_notice(cause, topic.is_some(), &[("topic", &topic.unwrap_or_default())]);
+    }
 }

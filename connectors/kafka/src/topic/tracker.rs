@@ -1,5 +1,6 @@
 //! [`TopicTracker`]: where a run's messages have arrived in one topic. The run shares it with its threads.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -21,7 +22,7 @@ pub(crate) struct TopicTracker {
     /// Set while the sink watches for late requests.
     offsets: Mutex<Option<OffsetMap>>,
     partitions: AtomicU32,
-    risk: Mutex<Option<TopicRisk>>,
+    pub(super) risks: Mutex<BTreeSet<TopicRisk>>,
 }
 
 impl TopicTracker {
@@ -38,14 +39,14 @@ impl TopicTracker {
         self.partitions.store(partitions, Ordering::Release);
     }
 
+    /// Returns the most severe risk.
     pub(crate) fn risk(&self) -> Option<TopicRisk> {
-        *self.risk.lock()
+        self.risks.lock().last().copied()
     }
 
-    /// Records a risk, unless the topic has a more severe one.
-    pub(crate) fn note_risk(&self, risk: TopicRisk) {
-        let mut known = self.risk.lock();
-        *known = Some(risk).max(*known);
+    /// Records a risk, and returns whether it is new.
+    pub(crate) fn note_risk(&self, risk: TopicRisk) -> bool {
+        self.risks.lock().insert(risk)
     }
 
     /// Begins to record the offsets of delivered messages, or stops.

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::marks::Mark;
 use super::reader::TopicReader;
+use crate::causes;
 
 /// Longer than any transaction of a sink can last.
 const PATIENCE: Duration = Duration::from_mins(20);
@@ -76,13 +77,8 @@ impl BlockedMarks {
                 let end = stable_end(topic, partition);
                 due = end.is_none().then_some(now + PATIENCE);
                 if end.is_some_and(|end| end <= offset) {
-                    let cause = format!(
-                        "has found that an open transaction hides its messages in partition {partition} of topic \
-                         {topic}, so Kafka may have lost a commit marker"
-                    );
-                    let remedy = "if `kafka-transactions.sh find-hanging` lists the transaction, abort it and reset \
-                                  the sink to the beginning";
-                    findings.note_risk("open_transaction", || (cause, remedy.to_owned()));
+                    findings
+                        .raise(&causes::OPEN_TRANSACTION, &[("partition", &partition), ("topic", &topic)]);
                 }
             }
             self.due.insert(place, due);

@@ -15,6 +15,7 @@ use super::reader::{CallerHandle, TopicReader};
 use super::tracker::TopicTracker;
 use super::unended::BlockedMarks;
 use super::{compaction, settings};
+use crate::causes;
 use crate::config::KafkaConfig;
 use crate::delivery_tracker::DeliveryTracker;
 use crate::faults;
@@ -163,12 +164,7 @@ impl TopicWatch {
                 }
             }
             if result.is_ok() && !caller.is_gone() {
-                findings.set_notice(
-                    Findings::CANNOT_READ,
-                    audits.has_forbidden_topic(),
-                    "is not allowed to read its topic, so it may not notice lost messages or old values",
-                    "grant Read on the topic",
-                );
+                findings.set_notice(&causes::CANNOT_READ, audits.has_forbidden_topic(), &[]);
                 if config.is_exactly_once() {
                     blocked.lock().check(&last_marks, Instant::now(), &findings, |topic, partition| {
                         let reader = client.of_topic(topic);

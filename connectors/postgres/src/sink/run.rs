@@ -21,6 +21,7 @@ use super::errors::Step;
 use super::progress::Progress;
 use super::startup::{encode_state, full_name};
 use super::writer::TableWriter;
+use crate::causes;
 
 /// The shortest time between two commits, so that a trickle of changes does not cost one transaction each.
 pub(super) const COMMIT_INTERVAL: Duration = Duration::from_millis(10);
@@ -158,10 +159,7 @@ impl PostgresRun {
     /// Reports that a listing of the table can miss stale rows, if a policy may hide some.
     pub(super) fn report_unlisted_rows(&self) {
         if self.writer.obstacles.may_hide_rows {
-            let cause = "has started over while row-level security may hide rows, so deleted keys may remain";
-            let remedy =
-                "give its user BYPASSRLS or a policy with USING (true) and reset it to the beginning";
-            self.ctx.findings.note_risk("hidden_rows", || (cause.to_owned(), remedy.to_owned()));
+            self.ctx.findings.raise(&causes::HIDDEN_ROWS, &[]);
         }
     }
 

@@ -14,6 +14,7 @@ use super::run::PostgresRun;
 use super::session::{ProgressRow, Session};
 use super::table::{Table, TableIdentity};
 use super::writer::TableWriter;
+use crate::causes;
 
 /// The state of the destination when a run starts.
 pub(super) struct Destination {
@@ -106,21 +107,14 @@ async fn report_partitions(
     table: &Table,
     known: &TableIdentity,
 ) -> Result<(), SinkError> {
-    let sink = format!("{} --tree {}", ctx.sink, ctx.tree);
-    let reset = format!("run `tidewire sinks reset {sink} --to beginning`");
     let is_removed = !table.has_partitions_of(known);
     if is_removed {
         // This is only a notice, because dropping old partitions is a usual way to expire rows.
-        ctx.findings.keep_notice(
-            "removed_partition",
-            "has found that a partition of its table was dropped or detached, so the table may lack rows",
-            &format!("{reset}, or keep the table as it is with `tidewire sinks accept {sink}`"),
-        );
+        ctx.findings.raise(&causes::REMOVED_PARTITION, &[]);
     }
     let is_emptied = table.has_emptied_partitions(&session.client, known).await?;
     if is_emptied {
-        let cause = "has found an empty partition of its table that may have been truncated";
-        ctx.findings.note_risk("emptied_partition", || (cause.to_owned(), reset));
+        ctx.findings.raise(&causes::EMPTIED_PARTITION, &[]);
     }
     if is_removed || is_emptied {
         // The run's first commit records the current partitions, so a later run would not notice the change.

@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 use bytes::BufMut as _;
 use tidewire_connectors_base::internal::TableState;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_source::{SourceError, SourceTable};
+use tidewire_core::health::Cause;
+use tidewire_source::{SourceError, SourceFinding, SourceTable};
 
 use super::position::fingerprint;
 use super::shapes::{MemberShape, TableShape};
 use super::tables::TableName;
 use super::wire::Cursor;
 use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
+use crate::causes;
 
 /// The findings about a table are a set of these bits.
 pub(super) const COLUMNS_CHANGED: u16 = 1;
@@ -107,6 +109,15 @@ impl Fingerprint {
     /// Missed rows count only once the table is no longer left out, because it may never have been wanted.
     pub(super) fn has_missed_rows(&self) -> bool {
         self.findings & (MISSED_ROWS | LEFT_OUT) == MISSED_ROWS
+    }
+
+    /// Returns the loss that an operator can accept. Accepting a removal forgets the table, and with it any missed rows.
+    pub(super) fn loss(&self) -> Option<&'static Cause> {
+        match (self.state(), self.has_missed_rows()) {
+            (TableState::Removed, true) => Some(&causes::REMOVED_EVENTS),
+            (TableState::Removed, false) => Some(&causes::REMOVED_TABLE),
+            (_, has_missed_rows) => has_missed_rows.then_some(&causes::MISSED_ROWS),
+        }
     }
 
     pub(super) fn state(&self) -> TableState {
@@ -299,86 +310,42 @@ impl Fingerprints {
         Ok(Self(tables))
     }
 
-    /// Names the tables with discarded transient rows, except for the outboxes, which count as a divergence.
-    pub(super) fn notice(&self, config: &PostgresSourceConfig) -> Option<String> {
-        let tables =
-            self.0.values().filter(|known| known.findings & (OUTBOX | TRANSIENT_ROWS) == TRANSIENT_ROWS);
-        let names: Vec<&TableName> = tables.map(|known| &known.name).collect();
-        (config.on_transient_row == OnTransientRow::Report && !names.is_empty()).then(|| {
-            format!(
-                "rows of {} were inserted and deleted in one transaction, so only their deletes arrived; set \
-                 on_transient_row to \"deliver\" if readers need such rows, or else to \"skip\", and reload the \
-                 configuration",
-                name_tables(&names)
-            )
-        })
-    }
-
-    /// Names the tables whose earlier migrations cannot be detected.
-    pub(super) fn unavailable_check(&self) -> Option<String> {
-        let tables = self.0.values().filter(|known| known.findings & UNKNOWN_HISTORY != 0);
-        let names: Vec<&TableName> = tables.map(|known| &known.name).collect();
-        (!names.is_empty()).then(|| {
-            format!(
-                "release 0.3 copied {} and kept no record of columns and partitions, so a migration before the \
-                 upgrade may have left rows outdated or missing; run {}",
-                name_tables(&names),
-                resync_commands(&names)
-            )
-        })
-    }
-
-    /// Describes the findings for health.
-    pub(super) fn divergence(&self, config: &PostgresSourceConfig) -> Option<String> {
-        let (mut groups, mut outboxes) = (BTreeMap::<_, (TableState, Vec<&TableName>)>::new(), Vec::new());
-        for known in self.0.values() {
-            let is_repaired =
-                known.state() == TableState::Stale && config.on_migration == OnMigration::Resync;
-            if let Some(problem) = known.problem().filter(|_| !is_repaired) {
-                groups.entry(problem).or_insert((known.state(), Vec::new())).1.push(&known.name);
+    /// Describes the findings for health. Tables with the same cause and the same problem share one.
+    pub(super) fn findings(&self, config: &PostgresSourceConfig) -> Vec<SourceFinding> {
+        let mut findings = Vec::new();
+        let mut add = |cause: &'static Cause, applies: &dyn Fn(&Fingerprint) -> bool| {
+            let mut groups = BTreeMap::<_, Vec<&TableName>>::new();
+            for known in self.0.values().filter(|known| applies(known)) {
+                let problem =
+                    known.problem().filter(|_| cause.message.contains("{problem}")).unwrap_or_default();
+                groups.entry(problem).or_default().push(&known.name);
             }
-            if known.findings & OUTBOX != 0 && config.on_transient_row == OnTransientRow::Report {
-                outboxes.push(&known.name);
+            for (problem, names) in groups.into_iter().take(NAMED_TABLES) {
+                let (tables, table) = (name_tables(&names), names[0].argument());
+                findings.push(SourceFinding::new(
+                    cause,
+                    &[("tables", &tables), ("table", &table), ("problem", &problem)],
+                ));
             }
+        };
+        if config.on_migration != OnMigration::Resync {
+            add(&causes::STALE_TABLE, &|known| known.state() == TableState::Stale);
         }
-        let mut parts = Vec::new();
-        for (problem, (state, names)) in groups.into_iter().take(NAMED_TABLES) {
-            let resync = resync_commands(&names);
-            let advice = match state {
-                TableState::LeftOut => ", or use a publication that lists only the other tables".to_owned(),
-                TableState::Removed => format!("; publish the table again, or accept that with {resync}"),
-                TableState::Current => format!("; once they fit, run {resync}"),
-                TableState::Stale | TableState::Uncopied => format!("; run {resync}"),
-            };
-            parts.push(format!("{}: {problem}{advice}", name_tables(&names)));
+        add(&causes::LEFT_OUT_TABLE, &|known| known.state() == TableState::LeftOut);
+        for cause in [&causes::REMOVED_TABLE, &causes::REMOVED_EVENTS, &causes::MISSED_ROWS] {
+            add(cause, &|known| known.loss() == Some(cause));
         }
-        let missed: Vec<&TableName> =
-            self.0.values().filter(|known| known.has_missed_rows()).map(|known| &known.name).collect();
-        if !missed.is_empty() {
-            parts.push(format!(
-                "{}: a copy has replaced unread changes, so any rows that were inserted and deleted before it were \
-                 not delivered; have the application send those events again, then end this report with {}",
-                name_tables(&missed),
-                resync_commands(&missed)
-            ));
+        add(&causes::LARGE_ROWS, &|known| {
+            known.state() == TableState::Current && known.findings & LARGE_ROWS != 0
+        });
+        add(&causes::UNKNOWN_HISTORY, &|known| known.findings & UNKNOWN_HISTORY != 0);
+        if config.on_transient_row == OnTransientRow::Report {
+            add(&causes::OUTBOX_ROWS, &|known| known.findings & OUTBOX != 0);
+            add(&causes::TRANSIENT_ROWS, &|known| {
+                known.findings & (OUTBOX | TRANSIENT_ROWS) == TRANSIENT_ROWS
+            });
         }
-        if !outboxes.is_empty() {
-            parts.push(format!(
-                "rows of {} are inserted and deleted in one transaction, so only their deletes arrive; set \
-                 on_transient_row to \"deliver\" or \"skip\", and reload the configuration",
-                name_tables(&outboxes)
-            ));
-        }
-        (!parts.is_empty()).then(|| parts.join("; "))
-    }
-}
-
-fn resync_commands(names: &[&TableName]) -> String {
-    match names {
-        [_, _, _, _, ..] => {
-            "`tidewire sources resync {source}`, or select each table with --table".to_owned()
-        }
-        few => few.iter().map(|name| name.resync_command()).collect::<Vec<_>>().join(" and "),
+        findings
     }
 }
 

@@ -3,7 +3,7 @@
 use bytes::{BufMut as _, Bytes};
 use tidewire_connectors_base::internal::{TableDescription, is_consistent};
 use tidewire_core::error::Error;
-use tidewire_source::{SourceContext, SourceError};
+use tidewire_source::{SourceContext, SourceError, SourceFinding};
 
 use super::catalog::Catalog;
 use super::descriptions::Descriptions;
@@ -17,6 +17,7 @@ use super::tables::{self, Table};
 use super::timeline::{TIMELINE_BYTES, Timeline};
 use super::wire::Cursor;
 use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
+use crate::causes;
 
 /// Precedes the fingerprints if earlier ones were lost. No table has this OID.
 const DAMAGE_MARK: [u8; 4] = [0; 4];
@@ -74,21 +75,26 @@ impl StoredTables {
     }
 
     /// Describes the loss of earlier findings for health.
-    pub(super) fn damage(&self) -> Option<String> {
-        let text = "the stored record of the tables was damaged, so earlier migrations and missed rows are no longer \
-                    reported; run `tidewire sources resync {source}`";
-        self.was_damaged.then(|| text.to_owned())
+    pub(super) fn damage(&self) -> Option<SourceFinding> {
+        self.was_damaged.then(|| SourceFinding::new(&causes::DAMAGED_RECORD, &[]))
     }
 
     /// Describes the keys of removed tables for health.
-    pub(super) fn leftover_notice(&self) -> Option<String> {
-        (!self.leftovers.is_empty()).then(|| {
-            format!(
-                "the keys under {} are no longer updated, because their table was dropped, renamed or unpublished; \
-                 delete them, or publish the table again under its old name",
-                self.leftovers.join(", ")
-            )
-        })
+    pub(super) fn leftover_notice(&self) -> Option<SourceFinding> {
+        (!self.leftovers.is_empty())
+            .then(|| SourceFinding::new(&causes::LEFTOVER_KEYS, &[("prefixes", &self.leftovers.join(", "))]))
+    }
+
+    /// Removes the evidence of one finding.
+    pub(super) fn accept(&mut self, finding: &SourceFinding) {
+        self.was_damaged &= finding.cause != &causes::DAMAGED_RECORD;
+        self.fingerprints.0.retain(|_, known| {
+            if known.loss() != Some(finding.cause) {
+                return true;
+            }
+            known.findings &= !MISSED_ROWS;
+            known.findings & CHANGES_UNREAD == 0
+        });
     }
 
     /// Requests a comparison of one table or all. Only the latter ends the report of damage.
@@ -371,6 +377,22 @@ impl Ledger {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn accepting_a_loss_leaves_the_other_tables_reported() {
+        let (config, mut stored) =
+            (PostgresSourceConfig::new("postgres://db/shop", "p", "s"), StoredTables::default());
+        for (oid, findings) in [(7, CHANGES_UNREAD), (8, MISSED_ROWS), (9, MISSED_ROWS | LEFT_OUT)] {
+            stored.fingerprints.0.entry(oid).or_default().findings = findings;
+        }
+        for cause in [&causes::REMOVED_TABLE, &causes::MISSED_ROWS] {
+            let (accepted, others): (Vec<_>, Vec<_>) =
+                stored.fingerprints.findings(&config).into_iter().partition(|finding| finding.cause == cause);
+            stored.accept(&accepted[0]);
+            assert_eq!(stored.fingerprints.findings(&config), others);
+        }
+        assert_eq!(stored.fingerprints.0[&9].findings, MISSED_ROWS | LEFT_OUT);
+    }
 
     #[test]
     fn damaged_tables_are_reported_until_all_are_resynced() {

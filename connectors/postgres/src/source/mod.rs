@@ -36,7 +36,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::error::Error;
-use tidewire_source::{Source, SourceContext, SourceError, SourceReporter, SourceTable};
+use tidewire_source::{Source, SourceContext, SourceError, SourceFinding, SourceReporter, SourceTable};
 
 use self::catalog::Catalog;
 pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig};
@@ -101,20 +101,16 @@ impl Source for PostgresSource {
         Position::decode(position).ok().map(|position| position.lsn.to_string())
     }
 
-    fn discarded_rows(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
-        StoredTables::decode(timeline).ok()?.fingerprints.notice(&self.config)
+    fn findings(&self, _position: &[u8], timeline: &[u8]) -> Vec<SourceFinding> {
+        let stored = StoredTables::decode(timeline).unwrap_or_default();
+        let of_tables = stored.fingerprints.findings(&self.config);
+        stored.damage().into_iter().chain(of_tables).chain(stored.leftover_notice()).collect()
     }
 
-    fn divergence(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
-        let stored = StoredTables::decode(timeline).ok()?;
-        let causes = [stored.damage(), stored.fingerprints.divergence(&self.config)];
-        causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
-    }
-
-    fn unavailable_check(&self, _position: &[u8], timeline: &[u8]) -> Option<String> {
-        let stored = StoredTables::decode(timeline).ok()?;
-        let causes = [stored.fingerprints.unavailable_check(), stored.leftover_notice()];
-        causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+    fn accept(&self, finding: &SourceFinding, _position: &mut Bytes, timeline: &mut Bytes) {
+        let Ok(mut stored) = StoredTables::decode(timeline) else { return };
+        stored.accept(finding);
+        *timeline = stored.encode();
     }
 
     fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {

@@ -96,13 +96,18 @@ impl TableName {
             .any(|name| name == text)
     }
 
-    /// Returns the command that compares the table, quoted for a shell. The runtime fills in the source.
-    pub(super) fn resync_command(&self) -> String {
-        let name = self.short();
+    /// Returns the name as the value of `--table`, quoted for a shell.
+    pub(super) fn argument(&self) -> String {
+        // A leading hyphen would start another option.
+        let name =
+            Some(self.short()).filter(|name| !name.starts_with('-')).unwrap_or_else(|| self.to_string());
         let is_plain = name.chars().all(|character| character.is_alphanumeric() || "_.".contains(character));
-        let argument =
-            if is_plain { format!(" {name}") } else { format!("='{}'", name.replace('\'', r"'\''")) };
-        format!("`tidewire sources resync {{source}} --table{argument}`")
+        if is_plain { name } else { format!("'{}'", name.replace('\'', r"'\''")) }
+    }
+
+    /// Returns the command that compares the table. The runtime fills in the source.
+    pub(super) fn resync_command(&self) -> String {
+        format!("`tidewire sources resync {{source}} --table {}`", self.argument())
     }
 }
 

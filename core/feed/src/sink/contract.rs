@@ -100,7 +100,8 @@ impl SinkContext {
         tasks: Tasks,
         random: Random,
     ) -> Self {
-        let identity = log.identity();
+        let (identity, sink): (_, String) = (log.identity(), sink.into());
+        let findings = Findings::new(&identity.tree, &sink, None);
         Self {
             seed: changes.seeded(),
             log,
@@ -111,7 +112,7 @@ impl SinkContext {
             state: None,
             cluster: identity.cluster,
             tree: identity.tree,
-            sink: sink.into(),
+            sink,
             instance: SinkInstance::ZERO,
             epoch: Epoch::ZERO,
             is_new: false,
@@ -120,7 +121,7 @@ impl SinkContext {
             dead_letters: None,
             tenure: None,
             delay: DelayCause::default(),
-            findings: Findings::default(),
+            findings,
             publication: Publication::default(),
             restart: SinkRestart::default(),
             inherited_state: None,

@@ -7,27 +7,28 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::causes::{DAMAGED_FINDINGS, LATE_WRITE_REPORTED_FOR, LATE_WRITES, MISSED_DELETES, SHARED_ROW};
 use super::closed_times::{ClosedTimes, join_numbers, split_numbers};
 use super::contract::Sink;
 use super::notes::{Shared, SinkNotes};
 use super::pump::PumpLog;
-use super::risk::{NOTICE, SinkRisks};
+use super::risk::{SinkRisks, kind_of, name_of, problem_of, text_of};
 use crate::causal::VersionVector;
+use crate::clock::WallClock;
 use crate::contract::stream_keys::is_stream_key;
-use crate::contract::{ChangeView, ResolvedMark};
+use crate::contract::{ChangeView, ELEMENT_SEPARATOR, ResolvedMark};
 use crate::error::Error;
 use crate::feed::{Batch, StateRow};
+use crate::health::{Cause, Facts, HealthProblem, ProblemSubject};
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SinkInstance, SinkName, TreeName, Version};
 use crate::meta::{MetaChange, MetaStore, keys};
 
-/// How long a late write is reported. Nothing in the site needs a repair, so the report ends by itself.
-const LATE_WRITE_REPORTED_FOR: Duration = Duration::from_hours(1);
+/// How much of a shared key is shown.
+const SHOWN_KEY_BYTES: usize = 200;
 /// The note of a sink whose marks nobody has asked for.
 const UNREQUESTED_MARKS: &str = "unrequested_marks";
 
@@ -96,8 +97,11 @@ fn is_intact(stored: &[u8]) -> bool {
         && line(4).is_none_or(SinkNotes::is_intact)
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Found {
+    /// The tree and the name of the sink.
+    subject: ProblemSubject,
+    wall: Option<Arc<dyn WallClock>>,
     /// The instance of the sink that `promise` belongs to.
     instance: SinkInstance,
     promise: Option<Promise>,
@@ -110,15 +114,34 @@ struct Found {
     storing: Arc<tokio::sync::Mutex<()>>,
     /// The origin of the last late write, and when it was delivered.
     late: Option<(String, Instant)>,
+    /// Changes with each late write.
+    late_revision: u64,
     separates_elements: bool,
-    /// The cause and the advice of each notice that is not stored.
-    notices: BTreeMap<String, (String, String)>,
-    shared_key: Option<Bytes>,
+    /// The notices that are not stored, by the names of their causes.
+    notices: BTreeMap<&'static str, HealthProblem>,
     risks: SinkRisks,
     notes: SinkNotes,
-    /// How many changes of the notes are stored.
+    /// How many changes of the notes and new risks are stored.
     stored_changes: u64,
     shared: Shared,
+}
+
+impl Found {
+    fn now_ms(&self) -> u64 {
+        self.wall.as_ref().map_or(0, |wall| wall.now_millis())
+    }
+
+    fn late_problem(&self) -> Option<HealthProblem> {
+        let (origin, at) = self.late.as_ref()?;
+        (at.elapsed() < LATE_WRITE_REPORTED_FOR && self.notes.get(UNREQUESTED_MARKS).is_none())
+            .then(|| LATE_WRITES.finding(self.subject.clone(), self.late_revision, &[("origin", origin)]))
+    }
+}
+
+impl std::fmt::Debug for Found {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Found").field("subject", &self.subject).finish_non_exhaustive()
+    }
 }
 
 /// The findings of one sink, across its runs. Clones share them.
@@ -126,8 +149,10 @@ struct Found {
 pub struct Findings(Arc<Mutex<Found>>);
 
 impl Findings {
-    /// The kind of notice for a sink that may not read its destination.
-    pub const CANNOT_READ: &str = "cannot_read";
+    pub(super) fn new(tree: &TreeName, sink: &str, wall: Option<Arc<dyn WallClock>>) -> Self {
+        let subject = ProblemSubject::of_tree(tree).sink(sink);
+        Self(Arc::new(Mutex::new(Found { subject, wall, ..Found::default() })))
+    }
 
     /// Continues with the value of [`stored_promise_key`]. Only the first call has an effect.
     pub fn load(&self, stored: &[u8]) {
@@ -141,14 +166,15 @@ impl Findings {
             (found.instance, found.promise) = (instance, Some(promise));
         }
         found.closed = lines.next().and_then(ClosedTimes::decode).unwrap_or_default();
-        found.late =
-            lines.next().filter(|line| !line.is_empty()).map(|origin| (origin.to_owned(), Instant::now()));
+        let late = lines.next().unwrap_or_default();
+        let (origin, revision) = late.split_once('\t').unwrap_or((late, ""));
+        found.late = (!origin.is_empty()).then(|| (origin.to_owned(), Instant::now()));
+        found.late_revision = revision.parse().unwrap_or(0);
         found.risks.merge(lines.next().unwrap_or_default());
         found.notes.adopt(lines.next().unwrap_or_default());
         if !is_intact(stored) {
-            let cause = "has a damaged record of its checks, so earlier losses may no longer be reported";
-            let remedy = "reset the sink to the beginning";
-            found.risks.note("damaged_findings", || (cause.to_owned(), remedy.to_owned()));
+            let (now_ms, text) = (found.now_ms(), text_of(&DAMAGED_FINDINGS, &found.subject, &[]));
+            found.risks.raise(name_of(&DAMAGED_FINDINGS), now_ms, text);
         }
         found.stored_changes = found.notes.changes;
         found.stored = Some(text);
@@ -172,6 +198,7 @@ impl Findings {
         let (closed, late) = (self.closed_times(), self.late_origin());
         let found = self.0.lock();
         let promise = found.promise.as_ref().map(|promise| promise.encode(found.instance));
+        let late = late.map(|origin| format!("{origin}\t{}", found.late_revision));
         let notes = Some(found.notes.encode(found.notes.handover()));
         let lines = [promise, closed, late, found.risks.encode(), notes].map(Option::unwrap_or_default);
         let text = lines.join("\n").trim_end().to_owned();
@@ -183,14 +210,29 @@ impl Findings {
     /// # Errors
     /// Fails if the metadata store does. The next call tries again.
     pub async fn store(&self, meta: &dyn MetaStore, key: String) -> Result<(), Error> {
+        self.store_with(meta, key, Vec::new()).await
+    }
+
+    /// Like [`store`](Self::store), in one transaction with `writes`.
+    ///
+    /// # Errors
+    /// Fails if the metadata store does.
+    pub async fn store_with(
+        &self,
+        meta: &dyn MetaStore,
+        key: String,
+        mut writes: Vec<MetaChange>,
+    ) -> Result<(), Error> {
         let storing = self.0.lock().storing.clone();
         let _one = storing.lock().await;
         let changes = self.0.lock().notes.changes;
-        if let Some(text) = self.unstored() {
-            meta.commit(vec![MetaChange::put(key, text.clone())]).await?;
-            self.0.lock().stored = Some(text);
+        let text = self.unstored();
+        writes.extend(text.clone().map(|text| MetaChange::put(key, text)));
+        if !writes.is_empty() {
+            meta.commit(writes).await?;
         }
-        self.0.lock().stored_changes = changes;
+        let mut found = self.0.lock();
+        (found.stored, found.stored_changes) = (text.or_else(|| found.stored.take()), changes);
         Ok(())
     }
 
@@ -220,7 +262,7 @@ impl Findings {
         self.store(meta.as_ref(), key).await
     }
 
-    /// Like [`store`](Self::store), but only if the notes have changed.
+    /// Like [`store`](Self::store), but only if the notes have changed or there is a new risk.
     pub(super) async fn store_notes(&self, meta: &dyn MetaStore, key: String) -> Result<(), Error> {
         let is_stored = {
             let found = self.0.lock();
@@ -304,38 +346,24 @@ impl Findings {
         self.set_note(UNREQUESTED_MARKS, (!is_requested).then_some("yes"));
     }
 
-    /// Returns the [`late_origin`](Self::late_origin) if health has to report it.
-    pub fn reported_late_origin(&self) -> Option<String> {
-        self.late_origin().filter(|_| self.note(UNREQUESTED_MARKS).is_none())
-    }
-
     /// Says whether the sink delivers the key and the element of a change in separate fields.
     pub fn set_separates_elements(&self, separates: bool) {
         self.0.lock().separates_elements = separates;
     }
 
-    /// Begins or ends the notice of a condition that the sink checks again after a restart. The cause continues a
-    /// sentence whose subject is the sink.
-    pub fn set_notice(&self, kind: &str, applies: bool, cause: &str, advice: &str) {
-        let mut found = self.0.lock();
+    /// Begins or ends the notice of a condition that the sink checks again after a restart.
+    pub fn set_notice(&self, cause: &Cause, applies: bool, facts: Facts<'_>) {
+        let found = &mut *self.0.lock();
         if applies {
-            found.notices.insert(kind.to_owned(), (cause.to_owned(), advice.to_owned()));
+            found.notices.insert(name_of(cause), cause.problem(found.subject.clone(), facts));
         } else {
-            found.notices.remove(kind);
+            found.notices.remove(name_of(cause));
         }
     }
 
-    /// Begins the notice of a past event. It is stored, shared and ended like a [risk](Self::note_risk).
-    pub fn keep_notice(&self, kind: &str, cause: &str, advice: &str) {
-        self.note_risk(&format!("{NOTICE}{kind}"), || (cause.to_owned(), advice.to_owned()));
-    }
-
-    /// Returns the cause and the advice of each notice, by its kind.
-    pub fn notices(&self) -> BTreeMap<String, (String, String)> {
-        let found = self.0.lock();
-        let mut notices = found.notices.clone();
-        notices.extend(found.risks.notices());
-        notices
+    /// Returns the notices that end with their conditions.
+    pub fn standing_notices(&self) -> Vec<HealthProblem> {
+        self.0.lock().notices.values().cloned().collect()
     }
 
     /// Returns the origin of the last late write, if that was recent.
@@ -344,36 +372,88 @@ impl Findings {
         late.filter(|(_, at)| at.elapsed() < LATE_WRITE_REPORTED_FOR).map(|(origin, _)| origin)
     }
 
-    /// Returns the first shared key that the sink has delivered.
-    pub fn shared_key(&self) -> Option<Bytes> {
-        self.0.lock().shared_key.clone()
+    /// Returns a problem for each risk and for a recent late write. `catalogue` has the causes of all types of sink.
+    pub fn problems(&self, catalogue: &[&Cause]) -> Vec<HealthProblem> {
+        let found = &mut *self.0.lock();
+        let risks = found.risks.0.list();
+        risks
+            .iter()
+            .map(|risk| problem_of(risk, &found.subject, catalogue))
+            .chain(found.late_problem())
+            .collect()
     }
 
-    /// Returns the causes and the remedies of all risks. `sinks accept` ends them together, so none may hide another.
-    pub fn gap(&self) -> Option<(String, String)> {
-        let found = self.0.lock();
-        let (causes, mut remedies): (Vec<String>, Vec<String>) = found.risks.reports().cloned().unzip();
-        remedies.dedup();
-        (!causes.is_empty()).then(|| (causes.join("; it also "), remedies.join(", and ")))
+    /// Ends the one of the [`problems`](Self::problems) that has this ID. Returns whether there is one.
+    pub fn accept(&self, id: &str, catalogue: &[&Cause]) -> bool {
+        let found = &mut *self.0.lock();
+        if found.late_problem().is_some_and(|late| late.id == id) {
+            found.late = None;
+            return true;
+        }
+        let risks = found.risks.0.list();
+        let seen = risks.iter().find(|risk| problem_of(risk, &found.subject, catalogue).id == id);
+        seen.inspect(|seen| found.risks.accept(seen)).is_some()
     }
 
-    /// Reports a risk, unless there is one of this kind already. It is stored, and lasts until `sinks accept` or
-    /// `sinks reset`.
+    /// Reports a new occurrence of a risk. It is stored before any position that the sink returns later, and lasts until
+    /// it is accepted or the sink is reset.
     ///
-    /// `describe` returns the cause, which continues a sentence whose subject is the sink, and the remedy.
+    /// The message of the cause must start with `sink {sink} ({tree})`, and its remedy must have no other placeholders.
+    pub fn raise(&self, cause: &Cause, facts: Facts<'_>) {
+        self.raise_for(cause, "", facts);
+    }
+
+    /// Like [`raise`](Self::raise), with a separate report for each `part`, which must have no tabs or line breaks.
+    pub fn raise_for(&self, cause: &Cause, part: &str, facts: Facts<'_>) {
+        let found = &mut *self.0.lock();
+        let (now_ms, text) = (found.now_ms(), text_of(cause, &found.subject, facts));
+        found.notes.changes += u64::from(found.risks.raise(&kind_of(cause, part), now_ms, text));
+    }
+
+    /// Like [`raise`](Self::raise), for evidence that may be known already, such as a flag in the sink's state. It does not
+    /// reopen a report that an operator has accepted.
+    pub fn recall(&self, cause: &Cause, facts: Facts<'_>) {
+        self.recall_for(cause, "", facts);
+    }
+
+    pub(super) fn recall_for(&self, cause: &Cause, part: &str, facts: Facts<'_>) {
+        let subject = self.0.lock().subject.clone();
+        self.note_risk(&kind_of(cause, part), || text_of(cause, &subject, facts));
+    }
+
+    /// Raises a risk, or only recalls it if its evidence is at the same `position` as the last time.
+    pub fn raise_at(&self, cause: &Cause, position: u64) {
+        let position = Some(position.to_string());
+        if self.note(cause.id) == position {
+            self.recall(cause, &[]);
+        } else {
+            self.raise(cause, &[]);
+            self.set_note(cause.id, position.as_deref());
+        }
+    }
+
+    /// Like [`recall`](Self::recall), for a risk without a declared cause.
+    ///
+    /// `describe` returns the message, which continues a sentence whose subject is the sink, and the remedy.
     /// They must not contain tabs or line breaks.
     pub fn note_risk(&self, kind: &str, describe: impl FnOnce() -> (String, String)) {
-        self.0.lock().risks.note(kind, describe);
+        let found = &mut *self.0.lock();
+        found.notes.changes += u64::from(found.risks.recall(kind, describe));
+    }
+
+    /// Withdraws the report of a risk, if there is one with this cause.
+    pub fn resolve(&self, cause: &Cause) {
+        self.end_risk(&kind_of(cause, ""));
     }
 
     /// Withdraws the report of a risk, if there is one of this kind.
     pub fn end_risk(&self, kind: &str) {
-        self.0.lock().risks.end(kind);
+        self.0.lock().risks.resolve(|known| known == kind);
     }
 
     /// Returns the risks, including those that have ended, as one line for the sink's other sites.
     pub fn risk_line(&self) -> Option<String> {
-        self.0.lock().risks.encode()
+        self.0.lock().risks.share()
     }
 
     /// Adopts the newer records in the [`risk_line`](Self::risk_line) of another site.
@@ -382,10 +462,11 @@ impl Findings {
     }
 
     /// Forgets the late writes, shared keys and risks that were found so far, and the state of a former owner.
+    /// Missed deletes stay, because starting over does not repair them.
     pub fn dismiss(&self) {
         let mut found = self.0.lock();
-        (found.late, found.shared_key) = (None, None);
-        found.risks.dismiss();
+        found.late = None;
+        found.risks.resolve(|kind| kind != name_of(&MISSED_DELETES));
         found.notes.set_handover("");
     }
 
@@ -402,11 +483,13 @@ impl Findings {
             // A snapshot has one row for each joined key, whatever the format is.
             let can_share =
                 (!found.separates_elements || !batch.rows().is_empty()) && !view.has_stream_items();
-            (found.promise.clone(), found.closed.clone(), can_share && found.shared_key.is_none())
+            (found.promise.clone(), found.closed.clone(), can_share)
         };
         if seeks_shared_key && let Some(key) = log.shared_keys(batch).into_iter().find(|key| sink.wants(key))
         {
-            self.0.lock().shared_key = Some(key);
+            // The rest names an element, which the sink may have to mask.
+            let start = key.split_inclusive(|byte| *byte == ELEMENT_SEPARATOR).next().unwrap_or_default();
+            self.raise(&SHARED_ROW, &[("start", &start[..start.len().min(SHOWN_KEY_BYTES)].escape_ascii())]);
         }
         if promise.is_none() && closed.until == Hlc::ZERO {
             return Ok(());
@@ -479,6 +562,7 @@ impl Findings {
         let mut found = self.0.lock();
         found.closed.note_delivered(version);
         found.late = Some((origin, Instant::now()));
+        found.late_revision = found.late_revision.saturating_add(1).max(found.now_ms());
     }
 }
 

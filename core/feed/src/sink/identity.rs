@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::causes::RESTORED;
 use super::contract::{Sink, SinkContext, SinkRestart};
 use super::fault::RunFault;
 use super::findings::stored_promise_key;
@@ -155,13 +156,7 @@ impl PumpWorker {
         }
         let is_reset_or_accepted = self.known.resnapshot || self.known.unseen;
         if answered.is_none() && !stores_position && !is_reset_or_accepted {
-            let cause = "was restored from a backup, and cannot tell whether its destination has writes that the tree lost";
-            let sink = format!("{} --tree {}", identity.name, self.pump.log.identity().tree);
-            let advice = format!(
-                "run `tidewire sinks reset {sink} --to beginning`, and clear the destination first if it cannot list \
-                 its keys; or keep it as it is with `tidewire sinks accept {sink}` (`Cluster::reset_sink`, `accept_sink`)"
-            );
-            identity.board.findings.keep_notice("restored", cause, &advice);
+            identity.board.findings.raise(&RESTORED, &[]);
             identity.board.findings.store_now().await.map_err(FeedError::Failed)?;
         }
         // Clear the marker before writing, because later positions past that end are legitimate.

@@ -7,6 +7,8 @@
 //! run `exactly_once`.
 
 mod backlog;
+#[doc(hidden)]
+pub mod causes;
 mod closed_times;
 mod contract;
 mod dead_letter;

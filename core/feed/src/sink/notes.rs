@@ -17,7 +17,7 @@ pub(super) struct SinkNotes {
     values: BTreeMap<String, String>,
     /// The state that another owner has reported, in the form of its report, or an empty text.
     handover: String,
-    /// Counts the changes in this process.
+    /// Counts the changes in this process that the next checkpoint must store. New risks are among them.
     pub(super) changes: u64,
 }
 

@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 
+use super::causes::UNLISTED_KEYS;
 use super::contract::Sink;
 use super::fault::RunFault;
 use super::pump::worker::PumpWorker;
@@ -77,10 +78,7 @@ impl PumpWorker {
         if let Some(identity) = &self.identity
             && self.item_check().is_none()
         {
-            let cause =
-                "could not list its destination when it started over, so deleted keys may remain there";
-            let remedy = "remove the keys that the tree lacks from the destination before you accept it";
-            identity.board.findings.note_risk("unlisted_keys", || (cause.to_owned(), remedy.to_owned()));
+            identity.board.findings.raise(&UNLISTED_KEYS, &[("destination", &"its destination")]);
         }
     }
 

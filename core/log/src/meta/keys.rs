@@ -175,6 +175,7 @@ key_families! {
     /// Why its [destination may differ](../connect/sink-owners.md#when-the-destination-may-differ). Each line has the
     /// series of the sink's progress in hex, and `unreported SITE MILLISECONDS`, `overlap SITE`, `dropped`, `restored` or
     /// `items`. The last two have the series `ffffffffffffffff` until the owner has reported one.
+    /// A tab and the milliseconds of the last occurrence may follow.
     SINK_DOUBTS = "owner/{tree}/{sink}/doubts", Sink, AfterLog, Report;
     /// The sink's [marks, risks and notes](#marks-risks-and-notes).
     SINK_MARKS = "sink-gaps/{tree}/{sink}/marks", Sink, AfterLog, Report;
@@ -183,8 +184,10 @@ key_families! {
     /// TOML: the key `prefixes` for which the destination is complete. Absent if it has all keys.
     SINK_PREFIXES = "sink-gaps/{tree}/{sink}/prefixes", Sink, AfterLog, Reset;
     /// Empty. Present if the destination may have missed deletes.
+    /// Only older releases write it. It becomes the risk `missed_deletes`.
     SINK_MISSED_DELETES = "sink-gaps/{tree}/{sink}/deletes", Sink, AfterLog, Opaque;
     /// The start of a key whose row in the destination is shared by two values, as escaped ASCII.
+    /// Only older releases write it. It becomes the risk `shared_row`.
     SINK_SHARED_ROW = "sink-gaps/{tree}/{sink}/shared", Sink, AfterLog, Opaque;
     /// The position after the last restored record, as a decimal number. Present from a restore of the tree until the sink
     /// next runs.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::health::Ending;
 use tidewire_core::record::Mutation;
 use tidewire_core::tree::SourceKeys;
 use tokio::sync::oneshot;
@@ -26,6 +27,8 @@ pub(super) enum Command {
     Resume,
     Reset,
     Resync(Option<String>),
+    /// Has the ID of a problem.
+    Accept(String),
     TakeOver,
     Remove,
     Stop,
@@ -41,18 +44,22 @@ pub(super) fn no_owner() -> Error {
 }
 
 impl SourceShared {
-    /// Returns the timeline that a resync stores, or the reason why this site refuses the command.
-    pub(super) fn plan_resync(&self, ownership: &Ownership, table: Option<&str>) -> Result<Bytes, Error> {
+    /// Returns the timeline, or the reason why this site must not change it.
+    fn own_timeline(&self, ownership: &Ownership, verb: &str) -> Result<Bytes, Error> {
         let refusal = match ownership.owner().filter(|owner| owner.site != ownership.here) {
-            Some(owner) => Some(format!("{} owns the source; resync it there", owner.site)),
+            Some(owner) => Some(format!("{} owns the source; {verb} it there", owner.site)),
             None if !ownership.is_active() => Some("it has not started on this site yet".to_owned()),
             None => self.late_writes(ownership),
         };
         if let Some(refusal) = refusal {
             return Err(Error::new(ErrorKind::Conflict, refusal));
         }
-        let timeline = self.host.timeline(&self.name, &ownership.here).unwrap_or_default();
-        self.source.timeline_for_resync(&timeline, table)
+        Ok(self.host.timeline(&self.name, &ownership.here).unwrap_or_default())
+    }
+
+    /// Returns the timeline that a resync stores, or the reason why this site refuses the command.
+    pub(super) fn plan_resync(&self, ownership: &Ownership, table: Option<&str>) -> Result<Bytes, Error> {
+        self.source.timeline_for_resync(&self.own_timeline(ownership, "resync")?, table)
     }
 }
 
@@ -67,6 +74,7 @@ impl Supervisor {
             Command::Resume => self.resume(),
             Command::Reset => self.reset().await,
             Command::Resync(table) => self.resync(table.as_deref()).await,
+            Command::Accept(id) => self.accept(id).await,
             Command::TakeOver => self.take_over().await,
             Command::Remove => self.remove().await,
             Command::Stop => Ok(()),
@@ -144,6 +152,21 @@ impl Supervisor {
         host.replace_record(name, own, own, write.into_iter().collect()).await?;
         self.start_again();
         Ok(())
+    }
+
+    async fn accept(&mut self, id: &str) -> Result<(), Error> {
+        let ownership = self.informed_ownership().await?;
+        let (SourceShared { host, name, source, .. }, own) = (&*self.shared, ownership.own_record());
+        let mut timeline = self.shared.own_timeline(&ownership, "accept")?;
+        let changed = || Error::new(ErrorKind::NotFound, "the problem has changed or ended");
+        let mut record = own.cloned().unwrap_or_default();
+        let position = record.position.as_mut().ok_or_else(changed)?;
+        let mut findings = source.findings(position, &timeline).into_iter();
+        let seen = findings
+            .find(|found| found.cause.ends == Ending::OnAccept && found.problem(&self.shared).id == id);
+        source.accept(&seen.ok_or_else(changed)?, position, &mut timeline);
+        let write = host.change_timeline(name, Some(timeline).filter(|timeline| !timeline.is_empty()));
+        host.replace_record(name, own, Some(&record), write.into_iter().collect()).await
     }
 
     async fn take_over(&mut self) -> Result<(), Error> {

@@ -112,6 +112,18 @@ impl SourceHandle {
         self.send(Command::Resync(table.map(str::to_owned))).await
     }
 
+    /// Ends the finding with this ID on all sites, and returns whether there is one. The source reconnects.
+    ///
+    /// # Errors
+    /// Returns `Conflict` on a standby. Also fails if the tree takes no writes.
+    #[doc(hidden)]
+    pub async fn accept(&self, id: &str) -> Result<bool, Error> {
+        match self.send(Command::Accept(id.to_owned())).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+            result => result.map(|()| true),
+        }
+    }
+
     /// Stores a claim that makes this site the owner. The source then completes the takeover by itself. On the owner
     /// this changes nothing.
     ///

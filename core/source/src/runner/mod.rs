@@ -41,7 +41,7 @@ impl SourceShared {
     }
 
     /// Completes the commands in a message of the source, which does not know its own name.
-    fn complete_advice(&self, message: &str) -> String {
+    pub(crate) fn complete_advice(&self, message: &str) -> String {
         message.replace("{source}", &format!("{} --tree {}", self.name, self.host.tree().identity().tree))
     }
 

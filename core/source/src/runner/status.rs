@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use tidewire_core::health::{HealthProblem, ProblemKind, problem_kinds};
 use tidewire_core::id::ClusterId;
 use tokio::time::Instant;
 
@@ -77,12 +78,9 @@ pub struct SourceReport {
     pub problem: Option<String>,
     /// Set if the source has found that the tree differs from the other system. It keeps running.
     pub divergence: Option<String>,
-    /// A notice about rows that were discarded as configured.
+    /// The divergences and the notices.
     #[doc(hidden)]
-    pub discarded_rows: Option<String>,
-    /// A notice that a check for lost changes cannot run.
-    #[doc(hidden)]
-    pub unavailable_check: Option<String>,
+    pub findings: Vec<HealthProblem>,
     /// The tables, if the source reads a database.
     #[doc(hidden)]
     pub tables: Vec<SourceTable>,
@@ -240,6 +238,16 @@ impl StatusBoard {
     }
 }
 
+impl SourceReport {
+    /// Joins the findings of one kind, without the name of the source that each starts with.
+    #[doc(hidden)]
+    pub fn text_of(&self, kind: ProblemKind) -> Option<String> {
+        let texts = self.findings.iter().filter(|problem| problem.is(kind)).map(ToString::to_string);
+        let texts = texts.map(|text| text.split_once("): ").map_or(&*text, |(_, rest)| rest).to_owned());
+        texts.reduce(|first, second| format!("{first}; {second}"))
+    }
+}
+
 impl SourceShared {
     pub(super) fn report(&self) -> SourceReport {
         let (ownership, min_replicas) = (self.ownership().ok(), self.min_replicas());
@@ -248,13 +256,9 @@ impl SourceShared {
         if let Some((site, current)) = ownership.current() {
             let timeline = self.host.timeline(&self.name, site).unwrap_or_default();
             if let Some(position) = &current.position {
-                report.divergence =
-                    self.source.divergence(position, &timeline).map(|text| self.complete_advice(&text));
-                report.discarded_rows = self.source.discarded_rows(position, &timeline);
-                report.unavailable_check = self
-                    .source
-                    .unavailable_check(position, &timeline)
-                    .map(|text| self.complete_advice(&text));
+                let findings = self.source.findings(position, &timeline);
+                report.findings = findings.iter().map(|finding| finding.problem(self)).collect();
+                report.divergence = report.text_of(problem_kinds::SOURCE_DIVERGED);
                 let mut copying = report.tables.pop();
                 let newest = |stored: SourceTable| {
                     copying.take_if(|table| table.name == stored.name).unwrap_or(stored)

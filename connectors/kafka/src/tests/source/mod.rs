@@ -13,6 +13,7 @@ use rdkafka::mocking::MockCluster;
 use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
 use rdkafka::types::RDKafkaRespErr;
 use tidewire_connectors_base::internal::Lineage;
+use tidewire_core::health::problem_kinds::SOURCE_DISCARDED_ROWS;
 use tidewire_core::limits::{Limits, MAX_ATTACHMENTS};
 use tidewire_core::record::Mutation;
 use tidewire_core::tree::SourceKeys;
@@ -156,9 +157,10 @@ async fn a_message_that_cannot_be_stored_halts_the_source_or_is_counted() {
         wait_for(&rig, "after").await;
         rig.wait_until("the message is counted", |rig| rig.report().skipped == 1).await;
         assert_eq!(changed_keys(&rig).await, ["before", "after"]);
-        rig.wait_until("there is a notice", |rig| rig.report().discarded_rows.is_some()).await;
+        rig.wait_until("there is a notice", |rig| rig.report().text_of(SOURCE_DISCARDED_ROWS).is_some())
+            .await;
         rig.start(writer.source()).await;
-        rig.wait_until("the notice ends", |rig| rig.report().discarded_rows.is_none()).await;
+        rig.wait_until("the notice ends", |rig| rig.report().text_of(SOURCE_DISCARDED_ROWS).is_none()).await;
     }
 }
 

@@ -7,11 +7,11 @@ use tidewire_core::error::SinkError;
 use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
 
-use super::command;
 use super::planner::is_wider;
 use super::schema::{SchemaRules, name_of};
 use super::statements::Statements;
 use super::stored::is_followed;
+use crate::causes;
 use crate::definitions::definitions_sql;
 use crate::names::quote_identifier;
 use crate::sink::errors::{Step, misconfigured};
@@ -95,24 +95,20 @@ fn notice_once(
         .find(|link| link.bound.is_some() && table.ancestry.iter().all(|other| other.child != link.parent));
     let (schema, name) = root.map_or((&table.schema, &table.name), |link| (&link.parent.0, &link.parent.1));
     // Names can contain tabs and line breaks, which separate stored findings. JSON escapes them.
-    let kind = format!("generated_column:{}", to_json(&(schema, name, column)));
+    let part = to_json(&(schema, name, column));
+    let kind = format!("generated_column:{part}");
     let note = format!("noticed:{:x}", fingerprint([to_json(&(&kind, wanted, found)).as_str()]));
     let copy = ctx.findings.note(COPY_NOTE).unwrap_or_default();
     ctx.findings.share_notes();
     if ctx.findings.note(&note).as_ref() == Some(&copy) {
         return;
     }
-    let cause = format!(
-        "may have wrong values in the generated column {} of table {}, because {what} differed from the source's",
-        quote_identifier(column),
-        name_of(table)
+    let (column, table) = (quote_identifier(column), name_of(table));
+    ctx.findings.raise_for(
+        &causes::GENERATED_COLUMN,
+        &part,
+        &[("column", &column), ("table", &table), ("what", &what)],
     );
-    let advice = format!(
-        "define it as in the source and run {}, or run {} if both definitions give the same values",
-        command(ctx, "reset"),
-        command(ctx, "accept")
-    );
-    ctx.findings.keep_notice(&kind, &cause.replace(char::is_control, " "), &advice);
     ctx.findings.set_note(&note, Some(&copy));
 }
 

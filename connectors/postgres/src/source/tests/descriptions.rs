@@ -3,6 +3,7 @@
 use tidewire_connectors_base::internal::{
     ColumnDescription, TableDescription, TableState, TypeDescription, TypeKind,
 };
+use tidewire_core::health::problem_kinds::LOSS_CHECK_UNAVAILABLE;
 use tidewire_source::testing::SourceRig;
 
 use super::changes::PUBLISH_ALL;
@@ -114,12 +115,12 @@ async fn needs_stores_the_keys_of_removed_tables_give_a_notice_until_they_are_de
     let rig = database.start().await;
     database.run("DROP TABLE a, c; ALTER TABLE b RENAME TO d").await;
     rig.wait_until("the notice names the tables with keys", |rig| {
-        rig.report().unavailable_check.is_some_and(|notice| notice.contains("under a/, b/ are"))
+        rig.report().text_of(LOSS_CHECK_UNAVAILABLE).is_some_and(|notice| notice.contains("under a/, b/ are"))
     })
     .await;
     for key in ["a/1", "b/1"] {
         rig.tree().delete(key).await.unwrap();
     }
-    rig.wait_until("the notice ends", |rig| rig.report().unavailable_check.is_none()).await;
+    rig.wait_until("the notice ends", |rig| rig.report().text_of(LOSS_CHECK_UNAVAILABLE).is_none()).await;
     database.finish(rig).await;
 }

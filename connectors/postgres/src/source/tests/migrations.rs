@@ -1,5 +1,6 @@
 //! Migrations, changes of partitions and outbox tables, which the source reports.
 
+use tidewire_core::health::problem_kinds::{LOSS_CHECK_UNAVAILABLE, SOURCE_DISCARDED_ROWS};
 use tidewire_source::testing::SourceRig;
 use tidewire_source::{Source, SourceBatch, SourceContext, SourceError, SourceState};
 
@@ -167,7 +168,7 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     assert!(report.contains("on_transient_row") && !report.contains("items"), "{report}");
     // The ordinary table gets a notice, which outlasts a restart.
     rig.start(database.source()).await;
-    let notice = rig.report().discarded_rows.unwrap();
+    let notice = rig.report().text_of(SOURCE_DISCARDED_ROWS).unwrap();
     assert!(notice.contains("items") && notice.contains("on_transient_row"), "{notice}");
     assert!(!notice.contains("signals"), "{notice}");
 
@@ -178,7 +179,7 @@ async fn needs_stores_an_outbox_is_reported_until_its_rows_are_delivered() {
     database.wait_until_equal(&rig, &["items", "signals"]).await;
     let events = rig.history().await.into_iter().filter(|(key, value)| key == "outbox/2" && value.is_some());
     assert_eq!((events.count(), rig.report().divergence), (2, None));
-    assert_eq!(rig.report().discarded_rows, None);
+    assert_eq!(rig.report().text_of(SOURCE_DISCARDED_ROWS), None);
     database.finish(rig).await;
 }
 
@@ -251,7 +252,7 @@ async fn needs_stores_a_new_outbox_is_reported_but_a_new_ordinary_table_is_not()
         rig.start(database.source()).await;
         let report = wait_for_report(&rig, "events").await;
         assert!(!report.contains("plain"), "{report}");
-        assert_eq!(rig.report().discarded_rows, None);
+        assert_eq!(rig.report().text_of(SOURCE_DISCARDED_ROWS), None);
         database.finish(rig).await;
     }
 }
@@ -298,12 +299,12 @@ async fn needs_stores_a_table_copied_by_release_0_3_has_a_notice_until_a_resync(
         rig.start(database.source()).await;
         database.run(&format!("INSERT INTO fresh VALUES ({id})")).await;
         database.wait_until_equal(&rig, &["fresh", "items"]).await;
-        let notice = rig.report().unavailable_check.unwrap();
+        let notice = rig.report().text_of(LOSS_CHECK_UNAVAILABLE).unwrap();
         assert!(notice.contains("--table items") && !notice.contains("fresh"), "{notice}");
         assert_eq!(rig.report().divergence, None);
     }
     rig.handle().resync(Some("items")).await.unwrap();
-    rig.wait_until("the notice ends", |rig| rig.report().unavailable_check.is_none()).await;
+    rig.wait_until("the notice ends", |rig| rig.report().text_of(LOSS_CHECK_UNAVAILABLE).is_none()).await;
     database.finish(rig).await;
 }
 
@@ -328,7 +329,8 @@ async fn needs_stores_transient_rows_among_many_skipped_inserts_are_reported_but
     database.run("INSERT INTO items VALUES (1, 0)").await;
     rig.start(database.source()).await;
     rig.wait_until("the transaction is read", |rig| rig.tree().get("items/1").is_some()).await;
-    let (report, notice) = (rig.report().divergence.unwrap(), rig.report().discarded_rows.unwrap());
+    let (report, notice) =
+        (rig.report().divergence.unwrap(), rig.report().text_of(SOURCE_DISCARDED_ROWS).unwrap());
     let named = |text: &str| ["bulk", "rotated", "mixed", "events"].map(|table| text.contains(table));
     assert_eq!(named(&report), [false, false, false, true], "{report}");
     assert_eq!(named(&notice), [false, false, true, false], "{notice}");

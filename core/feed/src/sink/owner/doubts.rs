@@ -2,13 +2,15 @@
 //! delivered everything. Health reports them.
 //!
 //! A doubt belongs to one series of the sink's progress. `sinks reset` and `sinks accept` start a new series on the owner,
-//! which therefore ends the doubt on every site.
+//! which therefore ends the doubt on every site. Accepting a single doubt removes it from the site that has it.
 
 use super::owned_sink::OwnedSink;
 use super::ownership::SinkRole;
 use crate::error::Error;
+use crate::health::{Finding, HealthProblem, ProblemSubject};
 use crate::id::{ClusterId, SinkName, TreeName};
 use crate::meta::{MetaChange, MetaStore, keys};
+use crate::sink::causes;
 
 /// Stands for the series of an owner that this site has not heard from yet.
 const UNKNOWN_SERIES: u64 = u64::MAX;
@@ -36,35 +38,25 @@ impl Doubt {
         matches!(self, Self::ReusedOffsets | Self::DroppedItems)
     }
 
-    fn describe(&self) -> String {
-        match self {
-            Self::Unreported(former, _) => format!(
-                "the former owner {former} has not been heard from since the takeover, and min_replicas is 1, so it may have \
-                 delivered writes that no other site has"
-            ),
-            Self::Overlap(successor) => format!(
-                "this site kept delivering after {successor} had taken over, and may have overwritten newer values"
-            ),
-            Self::ReusedOffsets => {
-                "this site was restored and wrote before it had recovered, so the sink may have skipped or repeated items"
-                    .to_owned()
-            }
-            Self::DroppedItems => {
-                "dead letters with undelivered items were dropped, so the destination may or may not get those items"
-                    .to_owned()
-            }
-            Self::Unreadable => "the stored reason is unreadable".to_owned(),
-            Self::DroppedWrites => {
-                "this site has dropped writes that another site may have delivered, and cannot resend all of their keys"
-                    .to_owned()
-            }
-        }
+    fn problem(&self, sink: &OwnedSink, noted_ms: u64) -> HealthProblem {
+        let (cause, site, noted_ms) = match self {
+            Self::Unreported(former, at_ms) => (&causes::UNHEARD_OWNER, former.as_str(), *at_ms),
+            Self::Overlap(successor) => (&causes::OVERLAPPING_OWNERS, successor.as_str(), noted_ms),
+            Self::ReusedOffsets => (&causes::REUSED_OFFSETS, "", noted_ms),
+            Self::DroppedItems => (&causes::DROPPED_ITEMS, "", noted_ms),
+            Self::Unreadable => (&causes::UNREADABLE_DOUBT, "", noted_ms),
+            Self::DroppedWrites => (&causes::DROPPED_WRITES, "", noted_ms),
+        };
+        let mut finding = Finding::default();
+        (finding.subject, finding.revision, finding.since_ms) = (site.to_owned(), noted_ms, noted_ms);
+        finding.facts.insert("site".to_owned(), site.to_owned());
+        finding.problem(Some(cause), cause.kind, ProblemSubject::of_tree(&sink.tree).sink(&sink.name))
     }
 }
 
-/// The doubts of one site, each with the series that it belongs to.
+/// The doubts of one site, each with the series that it belongs to, and the time of its last occurrence or zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Doubts(Vec<(u64, Doubt)>);
+pub(super) struct Doubts(Vec<(u64, Doubt, u64)>);
 
 impl Doubts {
     /// Loads the stored doubts. A line that this version does not understand is a doubt too.
@@ -75,6 +67,7 @@ impl Doubts {
 
     fn decode(text: &str) -> Self {
         let parse = |line: &str| {
+            let (line, noted_ms) = line.split_once('\t').unwrap_or((line, "0"));
             let (series, doubt) = line.split_once(' ')?;
             let doubt = match doubt.split_once(' ') {
                 Some(("unreported", rest)) => {
@@ -87,17 +80,17 @@ impl Doubts {
                 None if doubt == "restored" => Doubt::ReusedOffsets,
                 _ => (doubt == "dropped").then_some(Doubt::DroppedWrites)?,
             };
-            Some((u64::from_str_radix(series, 16).ok()?, doubt))
+            Some((u64::from_str_radix(series, 16).ok()?, doubt, noted_ms.parse().ok()?))
         };
         let mut doubts: Vec<_> = text.lines().filter_map(parse).collect();
         if doubts.len() < text.lines().count() {
-            doubts.push((UNKNOWN_SERIES, Doubt::Unreadable));
+            doubts.push((UNKNOWN_SERIES, Doubt::Unreadable, 0));
         }
         Self(doubts)
     }
 
     fn encode(&self) -> String {
-        let line = |(series, doubt): &(u64, Doubt)| match doubt {
+        let line = |series: &u64, doubt: &Doubt| match doubt {
             Doubt::Unreported(site, at_ms) => format!("{series:x} unreported {site} {at_ms}"),
             Doubt::Overlap(site) => format!("{series:x} overlap {site}"),
             Doubt::DroppedWrites => format!("{series:x} dropped"),
@@ -105,7 +98,11 @@ impl Doubts {
             Doubt::ReusedOffsets => format!("{series:x} restored"),
             Doubt::Unreadable => format!("{series:x} unreadable"),
         };
-        self.0.iter().map(line).collect::<Vec<_>>().join("\n")
+        let dated = self.0.iter().map(|(series, doubt, noted_ms)| match noted_ms {
+            0 => line(series, doubt),
+            _ => format!("{}\t{noted_ms}", line(series, doubt)),
+        });
+        dated.collect::<Vec<_>>().join("\n")
     }
 }
 
@@ -134,11 +131,15 @@ impl OwnedSink {
         } else {
             self.series().unwrap_or_default()
         };
-        let (entry, mut doubts) = ((series, doubt), self.doubts.lock().clone());
-        if !doubts.0.contains(&entry) {
-            let (sink, tree, reason) = (&self.name, &self.tree, entry.1.describe());
+        let (now_ms, mut doubts) = (self.log.expiry_clock(), self.doubts.lock().clone());
+        if let Some((.., noted_ms)) =
+            doubts.0.iter_mut().find(|known| (known.0, &known.1) == (series, &doubt))
+        {
+            *noted_ms = now_ms.max(noted_ms.saturating_add(1));
+        } else {
+            let (sink, tree, reason) = (&self.name, &self.tree, doubt.problem(self, now_ms).cause);
             tracing::warn!(%sink, %tree, reason, "the destination may differ from the tree");
-            doubts.0.push(entry);
+            doubts.0.push((series, doubt, now_ms));
         }
         self.store_doubts(doubts).await
     }
@@ -173,7 +174,7 @@ impl OwnedSink {
         let is_owner = self.role(&self.ownership().owner) == SinkRole::Owner;
         let frontier = self.log.standing().progress.frontier;
         let reported = self.series_of_owner();
-        doubts.0.retain_mut(|(series, doubt)| match doubt {
+        doubts.0.retain_mut(|(series, doubt, _)| match doubt {
             Doubt::ReusedOffsets | Doubt::DroppedItems | Doubt::Unreadable => {
                 if *series == UNKNOWN_SERIES {
                     *series = reported.unwrap_or(UNKNOWN_SERIES);
@@ -198,13 +199,23 @@ impl OwnedSink {
     }
 
     /// Describes the doubts that apply now.
-    pub(crate) fn describe_doubts(&self) -> Vec<String> {
+    pub(crate) fn describe_doubts(&self) -> Vec<HealthProblem> {
         let is_standby = || self.role(&self.ownership().owner) == SinkRole::Standby;
-        let doubts = self.remaining_doubts().0.into_iter().map(|(_, doubt)| doubt);
+        let doubts = self.remaining_doubts().0.into_iter();
         doubts
-            .filter(|doubt| *doubt != Doubt::DroppedWrites || !is_standby())
-            .map(|doubt| doubt.describe())
+            .filter(|(_, doubt, _)| *doubt != Doubt::DroppedWrites || !is_standby())
+            .map(|(_, doubt, noted_ms)| doubt.problem(self, noted_ms))
             .collect()
+    }
+
+    /// Durably forgets the doubt whose problem has this ID. Returns whether there is one.
+    pub(crate) async fn accept_doubt(&self, id: &str) -> Result<bool, Error> {
+        let _one = self.saved.lock().await;
+        let known = self.doubts.lock().0.clone();
+        let (accepted, others): (Vec<_>, _) =
+            known.into_iter().partition(|(_, doubt, noted_ms)| doubt.problem(self, *noted_ms).id == id);
+        self.store_doubts(Doubts(others)).await?;
+        Ok(!accepted.is_empty())
     }
 }
 
@@ -217,7 +228,7 @@ mod tests {
         let text = "1f unreported a 7\n1f overlap b\n0 dropped\n1f restored\n1f items";
         let with_unknown = format!("{text}\nffffffffffffffff unreadable");
         assert_eq!(Doubts::decode(&format!("1f newer kind\n{text}")).encode(), with_unknown);
-        for intact in ["", text, "1f unreadable"] {
+        for intact in ["", text, "1f unreadable", "1f overlap b\t9"] {
             assert_eq!(Doubts::decode(intact).encode(), intact);
         }
     }

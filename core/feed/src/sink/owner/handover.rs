@@ -15,8 +15,10 @@ use crate::error::Error;
 use crate::id::{ClusterId, SinkName};
 use crate::limits::MAX_ATTACHMENT_BYTES;
 use crate::reports::{ReportBoard, attachments};
+use crate::sink::causes::{FULL_REPORT, UNSHARED_STATE};
 use crate::sink::findings::{Findings, stored_promise_key};
 use crate::sink::notes::Shared;
+use crate::sink::risk::kind_of;
 
 /// The attachment with a line for each sink that shares its state.
 const ATTACHMENT: &str = attachments::SINK_STATES.name;
@@ -55,33 +57,21 @@ impl SinkTenure {
             || shared == Shared::NotesAndState
                 && attach(&format!("\t{series:x} {TOO_LARGE}"), MAX_ATTACHMENT_BYTES);
         // The kind names this site, so that a successor does not end the report by sharing its own state.
-        let kind = format!("unshared_by_{site}");
         if is_attached {
-            findings.end_risk(&kind);
-            return;
+            findings.end_risk(&kind_of(&FULL_REPORT, site.as_str()));
+        } else {
+            findings.recall_for(&FULL_REPORT, site.as_str(), &[("site", site)]);
         }
-        findings.note_risk(&kind, || {
-            let cause = format!(
-                "has no room in the report of {site} for its record of the destination, so another owner cannot \
-                 check for lost messages"
-            );
-            (cause, "give the tree fewer sinks with an owner, and reset the sink if it was taken over".to_owned())
-        });
     }
 
     /// Returns the state of the former owner, if this site continues its progress. Tells health if it was too large.
     pub(crate) fn inherited_state(&self, findings: &Findings) -> Option<Bytes> {
         let handover = findings.with_notes(|notes| notes.handover().to_owned());
-        let OwnedSink { name, tree, .. } = self.owned();
         let state = handover.strip_prefix(&format!("{:x} ", self.owned().progress()?.series))?;
         if state != TOO_LARGE {
             return Some(state.replace('\t', "\n").into());
         }
-        findings.note_risk("unshared_state", || {
-            let cause = "cannot check that the destination still has what its former owner delivered, because that \
-                         site's record of it was too large to share";
-            (cause.to_owned(), format!("run `tidewire sinks reset {name} --tree {tree} --to beginning`"))
-        });
+        findings.raise_at(&UNSHARED_STATE, self.ownership().owner.epoch);
         None
     }
 }

@@ -8,6 +8,7 @@ use super::status::{SinkState, SinkStatus};
 use crate::cursors::StoredSink;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
+use crate::health::HealthProblem;
 use crate::id::{ClusterId, Lsn};
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::findings::Findings;
@@ -144,8 +145,18 @@ impl SinkHandle {
 
     /// Returns the reasons why the destination may differ from the tree after a change of the owner.
     #[doc(hidden)]
-    pub fn doubts(&self) -> Vec<String> {
+    pub fn doubts(&self) -> Vec<HealthProblem> {
         self.board.sharing.owned.as_ref().map(|owned| owned.describe_doubts()).unwrap_or_default()
+    }
+
+    /// Durably ends the one of the [`doubts`](Self::doubts) that has this ID. Returns whether there is one.
+    ///
+    /// # Errors
+    /// Fails if the metadata store does.
+    #[doc(hidden)]
+    pub async fn accept_doubt(&self, id: &str) -> Result<bool, Error> {
+        let Some(owned) = &self.board.sharing.owned else { return Ok(false) };
+        owned.accept_doubt(id).await
     }
 
     /// Returns the owner, and why this standby has not taken over although that owner has been silent for

@@ -114,7 +114,7 @@ impl RunnerState {
             sharing,
             asked: Asked::default(),
             delay: DelayCause::default(),
-            findings: Findings::default(),
+            findings: Findings::new(&runner.tree, runner.name.as_str(), Some(runner.wall.clone())),
             publication: Publication::default(),
             left_out: Mutex::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),

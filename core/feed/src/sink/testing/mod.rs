@@ -3,6 +3,7 @@
 pub(super) mod conformance;
 pub(super) mod exactly_once;
 pub(super) mod faulty_sink;
+mod findings;
 pub(super) mod mem_feed;
 pub(super) mod mem_sink;
 pub(super) mod mem_transactions;

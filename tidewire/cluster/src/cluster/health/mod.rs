@@ -196,7 +196,6 @@ impl Cluster {
             problems.extend(self.dead_letter_problems(sinks));
             problems.extend(self.0.sinks.troubles());
             problems.extend(sources.iter().filter_map(source_problem));
-            problems.extend(sources.iter().filter_map(paused_divergence));
             problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
             problems.extend(self.repairs().comparison_problems());
@@ -332,18 +331,11 @@ fn source_problem(source: &SourceStatus) -> Option<HealthProblem> {
     let (SourceStatus { name, tree, state, .. }, reason) = (source, source.problem.as_ref()?);
     let cause = match state.as_str() {
         "halted" => &causes::delivery::SOURCE_HALTED,
-        _ if source.problem == source.divergence => &causes::delivery::SOURCE_DIVERGED,
+        // Each divergence is a problem of its own.
+        _ if source.problem == source.divergence => return None,
         _ => &causes::delivery::SOURCE_STALLED,
     };
     Some(cause.problem(ProblemSubject::of_tree(tree).source(name), &[("reason", &reason)]))
-}
-
-/// A pause takes the place of the source's problem, but must not hide that its tree has diverged.
-fn paused_divergence(source: &SourceStatus) -> Option<HealthProblem> {
-    if source.state != "paused" || source.problem == source.divergence {
-        return None;
-    }
-    source_problem(&SourceStatus { problem: source.divergence.clone(), ..source.clone() })
 }
 
 /// Returns timestamps as text, by the names of their origins.

@@ -182,7 +182,7 @@ impl Cluster {
                 let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
                 let place = (tree.identity().tree.clone(), name.clone());
                 let begins = async {
-                    cluster.note_missed_deletes(&place).await;
+                    cluster.note_missed_deletes(&place).await?;
                     // `unseen` wakes a dormant sink. The sink for a whole database, which is never dormant, would take
                     // it for `sinks accept` and deliver new columns of masked tables.
                     let unseen = cluster.0.sinks.runs_while_idle.lock().get(&place) == Some(&false);
@@ -195,7 +195,7 @@ impl Cluster {
                     let from = from.map(|cursor| (cursor, tree.seeded()));
                     cursors.begin_anew(&consumer_of(&name), from, sink, None).await?;
                     cluster.0.sinks.update_findings(&place, Findings::forget_marks).await?;
-                    cluster.0.sinks.dismiss_findings(&place).await?;
+                    cluster.0.sinks.update_findings(&place, Findings::dismiss).await?;
                     cluster.0.sinks.settle_prefixes(&place).await
                 };
                 cluster.0.sinks.while_paused(&tree.identity().tree, &name, begins).await

@@ -1,29 +1,85 @@
-//! Stores the [`Findings`] of sinks, and exchanges their marks and risks with the other sites.
+//! Lists, accepts and stores the [`Findings`] of sinks, and exchanges their marks and risks with the other sites.
 
 use tidewire_core::error::Error;
+use tidewire_core::id::SinkName;
+use tidewire_core::sink::causes::LATE_WRITES;
 use tidewire_core::sink::{Findings, stored_promise_key};
 use tidewire_core::tree::Tree;
 
 use super::marks::exchange_marks;
 use super::risks::{attach_risks, exchange_risks};
 use super::{SinkKey, Sinks};
+use crate::cluster::findings::{Accepting, FindingSource, tree_of};
+use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
+use crate::status::{HealthProblem, causes};
+
+/// The possible losses of all sinks. Only the site that delivers a sink reports them, except for doubts and late writes.
+pub(in crate::cluster) struct SinkFindings;
+
+impl FindingSource for SinkFindings {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        let (sinks, catalogue) = (&cluster.0.sinks, causes::all().collect::<Vec<_>>());
+        let (running, mut problems) = (sinks.running.lock().clone(), Vec::new());
+        for (place, handle) in &running {
+            let found = sinks.prefix_problem(place).into_iter().chain(handle.findings().problems(&catalogue));
+            problems.extend(
+                found.filter(|problem| problem.has_cause(&LATE_WRITES) || handle.check_owner().is_ok()),
+            );
+            problems.extend(handle.doubts());
+        }
+        problems
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move {
+            let (sinks, HealthProblem { id, subject, .. }) = (&cluster.0.sinks, problem);
+            let (Some(tree), Some(name)) = (tree_of(cluster, problem), subject.sink.as_deref()) else {
+                return Ok(false);
+            };
+            let place = (tree.identity().tree.clone(), SinkName::new(name)?);
+            if sinks.prefix_problem(&place).is_some_and(|current| current.id == *id) {
+                return sinks.settle_prefixes(&place).await.map(|()| true);
+            }
+            if sinks.handle(&place.0, &place.1)?.accept_doubt(id).await? {
+                return Ok(true);
+            }
+            let (catalogue, mut is_accepted) = (causes::all().collect::<Vec<_>>(), false);
+            sinks.update_findings(&place, |findings| is_accepted = findings.accept(id, &catalogue)).await?;
+            sinks.share_findings(&tree, &cluster.0.links).await;
+            Ok(is_accepted)
+        })
+    }
+}
 
 impl Sinks {
+    /// Returns the notices that end with their conditions, for the sinks that this site delivers.
+    pub(super) fn standing_notices(&self) -> Vec<HealthProblem> {
+        let running = self.running.lock().clone();
+        let delivering = running.values().filter(|handle| handle.check_owner().is_ok());
+        delivering.flat_map(|handle| handle.findings().standing_notices()).collect()
+    }
+
+    /// Returns the findings of a sink, unless it was removed.
+    pub(super) async fn load_findings(&self, (tree, name): &SinkKey) -> Result<Option<Findings>, Error> {
+        let Ok(handle) = self.handle(tree, name) else { return Ok(None) };
+        let findings = handle.findings().clone();
+        if !findings.is_loaded() {
+            findings.load(&self.meta.get(&stored_promise_key(tree, name)).await?.unwrap_or_default());
+        }
+        Ok(Some(findings))
+    }
+
     /// Applies `change` to the findings of a sink, and stores them if they have changed.
     pub(super) async fn update_findings(
         &self,
-        (tree, name): &SinkKey,
+        place: &SinkKey,
         change: impl FnOnce(&Findings),
     ) -> Result<(), Error> {
         let _one = self.gaps.storing_findings.lock().await;
-        let Ok(handle) = self.handle(tree, name) else { return Ok(()) };
-        let (findings, key) = (handle.findings(), stored_promise_key(tree, name));
-        if !findings.is_loaded() {
-            findings.load(&self.meta.get(&key).await?.unwrap_or_default());
-        }
-        change(findings);
-        findings.store(self.meta.as_ref(), key).await
+        let Some(findings) = self.load_findings(place).await? else { return Ok(()) };
+        change(&findings);
+        findings.store(self.meta.as_ref(), stored_promise_key(&place.0, &place.1)).await
     }
 
     /// Stores the findings of a tree's sinks, and exchanges them with the other sites. The next call repeats what has

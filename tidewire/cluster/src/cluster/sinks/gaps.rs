@@ -2,11 +2,9 @@
 //!
 //! Two things are never delivered from the log. One is the existing keys under a prefix that was added to `key_prefixes`.
 //! The other is the deletes that a sink missed when it fell off the log, if the tree has forgotten them and the
-//! destination cannot list its keys. A sink can also report a gap that it has found itself.
-//!
-//! The keys that share a row and the late writes that a sink has delivered are reported here too.
+//! destination cannot list its keys. The former follows from the stored prefixes, and the latter goes to the sink's findings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,15 +13,16 @@ use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::{Lsn, SinkInstance, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::sink::{Findings, Sink};
+use tidewire_core::sink::{Findings, Sink, causes, stored_promise_key};
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::{ELEMENT_SEPARATOR, Start, Tree};
+use tidewire_core::tree::{Start, Tree};
 
 use super::marks::ReportPace;
 use super::selection::{Selection, patterns_in};
 use super::{SinkKey, Sinks};
+use crate::cluster::findings::revision_of;
 use crate::cluster::handle::Cluster;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::{HealthProblem, ProblemSubject};
 
 /// How often the positions of sinks are compared with the start of their logs.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
@@ -35,12 +34,12 @@ fn prefixes_key((tree, sink): &SinkKey) -> String {
     keys::SINK_PREFIXES.of_pair(tree, sink)
 }
 
-/// Returns the metadata key that marks a destination that may have missed deletes.
+/// Returns the metadata key with which older releases marked a destination that may have missed deletes.
 fn deletes_key((tree, sink): &SinkKey) -> String {
     keys::SINK_MISSED_DELETES.of_pair(tree, sink)
 }
 
-/// Returns the metadata key that has the start of a key whose row is shared by two values.
+/// Returns the metadata key in which older releases stored the start of a key whose row is shared by two values.
 fn shared_row_key((tree, sink): &SinkKey) -> String {
     keys::SINK_SHARED_ROW.of_pair(tree, sink)
 }
@@ -72,13 +71,8 @@ pub(super) struct SinkGaps {
 struct Gaps {
     /// The current prefixes of each sink that lacks keys.
     lacking_keys: SmallMap<SinkKey, Vec<String>>,
-    lacking_deletes: BTreeSet<SinkKey>,
-    /// The entries of `lacking_deletes` that are not stored yet.
-    unstored_deletes: BTreeSet<SinkKey>,
     /// The sinks whose search for gaps has failed and must be repeated.
     unchecked: SmallMap<SinkKey, Selection>,
-    /// The start of a key whose row is shared by two values, as printable text.
-    shared_rows: SmallMap<SinkKey, String>,
     /// Whether each sink is append-only, which means that it cannot list the keys of its destination.
     append_only: SmallMap<SinkKey, bool>,
     /// The position of each append-only sink at the previous check.
@@ -98,10 +92,7 @@ impl SinkGaps {
         let mut gaps = self.known.lock();
         gaps.lacking_keys.remove(place);
         gaps.unchecked.remove(place);
-        gaps.unstored_deletes.remove(place);
-        gaps.lacking_deletes.remove(place);
         gaps.positions.remove(place);
-        gaps.shared_rows.remove(place);
         gaps.append_only.remove(place);
     }
 }
@@ -112,13 +103,7 @@ impl Sinks {
         let (prefixes, start) = (selection.prefixes.clone(), selection.start);
         self.gaps.known.lock().unchecked.remove(place);
         let search = async {
-            if self.meta.get(&deletes_key(place)).await?.is_some() {
-                self.gaps.known.lock().lacking_deletes.insert(place.clone());
-            }
-            if let Some(stored) = self.meta.get(&shared_row_key(place)).await? {
-                let text = String::from_utf8_lossy(&stored).into_owned();
-                self.gaps.known.lock().shared_rows.insert(place.clone(), text);
-            }
+            self.migrate_gaps(place).await?;
             let stored = self.meta.get(&prefixes_key(place)).await?;
             let complete = stored.as_deref().and_then(stored_prefixes).unwrap_or_default();
             // The owner of a sink answers for its destination, and `start = "now"` asks for no existing keys.
@@ -149,142 +134,43 @@ impl Sinks {
         Ok(())
     }
 
-    /// Stores that a sink has delivered a shared key. After a failure, the next call tries again.
-    async fn note_shared_row(&self, place: &SinkKey) {
-        let key = self.handle(&place.0, &place.1).ok().and_then(|handle| handle.findings().shared_key());
-        let Some(key) = key.filter(|_| !self.gaps.known.lock().shared_rows.contains_key(place)) else {
-            return;
-        };
-        // The rest names an element, which the sink may have to mask.
-        let start = key.split_inclusive(|byte| *byte == ELEMENT_SEPARATOR).next().unwrap_or_default();
-        let text = start.escape_ascii().to_string();
-        if self.meta.commit(vec![MetaChange::put(shared_row_key(place), text.clone())]).await.is_ok() {
-            self.gaps.known.lock().shared_rows.insert(place.clone(), text);
-        }
-    }
-
-    /// Ends the reports of a sink's late writes, shared keys and risks.
-    pub(super) async fn dismiss_findings(&self, place: &SinkKey) -> Result<(), Error> {
-        self.update_findings(place, Findings::dismiss).await?;
-        if self.gaps.known.lock().shared_rows.contains_key(place) {
-            self.meta.commit(vec![MetaChange::delete(shared_row_key(place))]).await?;
-            self.gaps.known.lock().shared_rows.remove(place);
-        }
-        Ok(())
-    }
-
-    /// Returns a health problem for each sink that has delivered a shared key, or lately a late write.
-    pub(super) fn finding_problems(&self) -> Vec<HealthProblem> {
-        let (running, mut problems) = (self.running.lock().clone(), Vec::new());
-        for (place, handle) in &running {
-            let (tree, name) = place;
-            let subject = || ProblemSubject::of_tree(tree).sink(name);
-            let accept = || format!("`tidewire sinks accept {name} --tree {tree}`");
-            if let Some(origin) = handle.findings().reported_late_origin() {
-                let description = format!(
-                    "sink {name} ({tree}) has delivered a write of {origin} that is older than one of its \
-                     resolved marks"
-                );
-                let advice = format!(
-                    "recompute the time windows that the destination has closed; this ends after an hour, or with {}",
-                    accept()
-                );
-                problems.push(
-                    HealthProblem::new(problem_kinds::SINK_LATE_WRITES, subject(), description)
-                        .with_advice(advice),
-                );
-            }
-            let shared = self.gaps.known.lock().shared_rows.get(place).cloned();
-            if let Some(start) = shared.filter(|_| handle.check_owner().is_ok()) {
-                let description = format!(
-                    "sink {name} ({tree}) has delivered a key that starts with \"{start}\" and shares its row with an \
-                     element of a collection"
-                );
-                let advice = format!(
-                    "move one of the two values to another key, correct the row with `tidewire sinks resend`, \
-                     and run {}",
-                    accept()
-                );
-                problems.push(
-                    HealthProblem::new(problem_kinds::SINK_INCOMPLETE, subject(), description)
-                        .with_advice(advice),
-                );
+    /// Loads the findings of a sink, and moves what older releases stored separately into them, in one transaction.
+    async fn migrate_gaps(&self, place: &SinkKey) -> Result<(), Error> {
+        let _one = self.gaps.storing_findings.lock().await;
+        let Some(findings) = self.load_findings(place).await? else { return Ok(()) };
+        let mut deletes = Vec::new();
+        for (key, cause) in
+            [(deletes_key(place), &causes::MISSED_DELETES), (shared_row_key(place), &causes::SHARED_ROW)]
+        {
+            if let Some(stored) = self.meta.get(&key).await? {
+                findings.recall(cause, &[("start", &String::from_utf8_lossy(&stored))]);
+                deletes.push(MetaChange::delete(key));
             }
         }
-        problems
+        if deletes.is_empty() {
+            return Ok(());
+        }
+        findings.store_with(self.meta.as_ref(), stored_promise_key(&place.0, &place.1), deletes).await
     }
 
     /// Notes that the operator takes the destination as it is.
     pub(super) async fn accept_gaps(&self, place: &SinkKey) -> Result<(), Error> {
         self.settle_prefixes(place).await?;
-        self.dismiss_findings(place).await?;
-        self.gaps.known.lock().unstored_deletes.remove(place);
-        if self.gaps.known.lock().lacking_deletes.contains(place) {
-            self.meta.commit(vec![MetaChange::delete(deletes_key(place))]).await?;
-        }
-        let mut gaps = self.gaps.known.lock();
-        gaps.lacking_deletes.remove(place);
-        gaps.positions.remove(place);
+        let end_all = |findings: &Findings| {
+            findings.dismiss();
+            findings.resolve(&causes::MISSED_DELETES);
+        };
+        self.update_findings(place, end_all).await?;
+        self.gaps.known.lock().positions.remove(place);
         Ok(())
     }
 
-    /// Returns a health problem for each gap of a sink that this site delivers.
-    pub(super) fn gap_problems(&self) -> Vec<HealthProblem> {
-        let (keys, deletes) = {
-            let gaps = self.gaps.known.lock();
-            (gaps.lacking_keys.clone(), gaps.lacking_deletes.clone())
-        };
-        let describe = |(tree, name): &SinkKey, cause: &str, remedy: &str| {
-            self.handle(tree, name).ok()?.check_owner().ok()?;
-            let (subject, description) =
-                (ProblemSubject::of_tree(tree).sink(name), format!("sink {name} ({tree}) {cause}"));
-            let advice = format!("{remedy} `tidewire sinks accept {name} --tree {tree}`");
-            Some(HealthProblem::new(problem_kinds::SINK_INCOMPLETE, subject, description).with_advice(advice))
-        };
-        let of_keys = keys.iter().filter_map(|(place @ (tree, name), prefixes)| {
-            if !patterns_in(prefixes).is_empty() {
-                let cause = "has not delivered the earlier items of the streams that were added to it";
-                return describe(place, cause, "deliver those streams with a sink of their own, or leave the items out with");
-            }
-            let remedy = format!(
-                "deliver them with `tidewire sinks reset {name} --tree {tree} --to beginning`, or leave them out with"
-            );
-            describe(place, "has not delivered the existing keys that its key_prefixes used to exclude", &remedy)
-        });
-        let of_deletes = deletes.iter().filter_map(|place| {
-            let cause = "fell off the log and may have missed deletes that the tree has forgotten";
-            describe(
-                place,
-                cause,
-                "once it has started over, remove the keys that the tree lacks from its destination, and run",
-            )
-        });
-        let places: Vec<SinkKey> = self.running.lock().keys().cloned().collect();
-        let reported = places.iter().filter_map(|place| {
-            let (cause, remedy) = self.handle(&place.0, &place.1).ok()?.findings().gap()?;
-            describe(place, &cause, &format!("{remedy}, or keep the destination as it is with"))
-        });
-        let notices = places.iter().flat_map(|place| self.notices_of(place));
-        of_keys.chain(of_deletes).chain(reported).chain(notices).collect()
-    }
-
-    /// Returns the notices of a sink, if this site delivers it.
-    fn notices_of(&self, (tree, name): &SinkKey) -> Vec<HealthProblem> {
-        let handle = self.handle(tree, name).ok().filter(|handle| handle.check_owner().is_ok());
-        let mut problems = Vec::new();
-        for (kind, (cause, advice)) in handle.map(|handle| handle.findings().notices()).unwrap_or_default() {
-            let kind = if kind == Findings::CANNOT_READ {
-                problem_kinds::SINK_CANNOT_READ
-            } else {
-                problem_kinds::LOSS_CHECK_UNAVAILABLE
-            };
-            let subject = ProblemSubject::of_tree(tree).sink(name);
-            problems.push(
-                HealthProblem::new(kind, subject, format!("sink {name} ({tree}) {cause}"))
-                    .with_advice(advice),
-            );
-        }
-        problems
+    /// Describes the existing keys or items that a sink has not delivered, if there are any.
+    pub(super) fn prefix_problem(&self, place: &SinkKey) -> Option<HealthProblem> {
+        let prefixes = self.gaps.known.lock().lacking_keys.get(place).cloned()?;
+        let cause =
+            if patterns_in(&prefixes).is_empty() { &causes::ADDED_PREFIXES } else { &causes::ADDED_STREAMS };
+        Some(cause.finding(ProblemSubject::of_tree(&place.0).sink(&place.1), revision_of(&prefixes), &[]))
     }
 }
 
@@ -302,8 +188,8 @@ impl Cluster {
                     {
                         cluster.0.sinks.find_gaps(&tree, &place, selection).await;
                     }
-                    cluster.note_missed_deletes(&place).await;
-                    cluster.0.sinks.note_shared_row(&place).await;
+                    // Sharing the findings stores them again, and reports a failure.
+                    let _stored = cluster.note_missed_deletes(&place).await;
                 }
                 for tree in cluster.trees() {
                     cluster.0.sinks.share_findings(&tree, &cluster.0.links).await;
@@ -313,23 +199,19 @@ impl Cluster {
     }
 
     /// Marks a sink that may have missed deletes. Call it before the sink's position is discarded.
-    pub(super) async fn note_missed_deletes(&self, place: &SinkKey) {
+    pub(super) async fn note_missed_deletes(&self, place: &SinkKey) -> Result<(), Error> {
         let sinks = &self.0.sinks;
         let delivers_keys = sinks
             .handle(&place.0, &place.1)
             .is_ok_and(|handle| handle.stream_items().is_none() && handle.check_owner().is_ok());
         let is_append_only = sinks.gaps.known.lock().append_only.get(place) == Some(&true);
         let position = (delivers_keys && is_append_only).then(|| self.oldest_position(place)).flatten();
-        let is_new = position.is_some_and(|position| self.has_lost_deletes(&place.0, position))
-            && sinks.gaps.known.lock().lacking_deletes.insert(place.clone());
-        let is_unstored = sinks.gaps.known.lock().unstored_deletes.remove(place);
-        if is_new || is_unstored {
-            let stored = sinks.meta.commit(vec![MetaChange::put(deletes_key(place), "")]).await;
-            if let Err(error) = stored {
-                tracing::warn!(tree = %place.0, sink = %place.1, %error, "cannot store that a sink has missed deletes");
-                sinks.gaps.known.lock().unstored_deletes.insert(place.clone());
-            }
-        }
+        let Some(position) = position.filter(|position| self.has_lost_deletes(&place.0, *position)) else {
+            return Ok(());
+        };
+        sinks
+            .update_findings(place, |findings| findings.raise_at(&causes::MISSED_DELETES, position.get()))
+            .await
     }
 
     /// Returns the stored position of a sink. If it has started over since the previous call, returns the one before.

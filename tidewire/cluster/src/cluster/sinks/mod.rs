@@ -3,7 +3,7 @@
 mod api;
 #[cfg(feature = "server")]
 mod dead_letters;
-mod findings;
+pub(super) mod findings;
 mod gaps;
 mod marks;
 mod registry;
@@ -27,6 +27,7 @@ use tidewire_core::limits::{Limits, MemoryBound};
 use tidewire_core::meta::{KeyFamily, MetaChange, MetaStore, keys};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
+use tidewire_core::sink::causes::STATELESS;
 use tidewire_core::sink::{
     DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
     SinkSettings, SinkSharing, SinkState, failover_refusal,
@@ -247,13 +248,7 @@ impl Sinks {
         // The only built-in sink without a state is the one for tests. A `Destination` has no way to provide one.
         let is_stateless = sink.stateful().is_none() && !matches!(sink.kind(), "memory" | "destination");
         let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
-        let cause = "cannot detect an emptied or replaced destination";
-        handle.findings().set_notice(
-            "stateless",
-            is_stateless,
-            cause,
-            "implement `StatefulSink` in the plugin",
-        );
+        handle.findings().set_notice(&STATELESS, is_stateless, &[]);
         self.unstarted.lock().remove(&place);
         self.running.lock().insert(place, handle);
     }
@@ -453,8 +448,7 @@ impl Sinks {
             let subject = ProblemSubject::of_tree(tree).sink(name);
             troubles.push(causes::UNSTARTED.problem(subject, &[("reason", reason)]));
         }
-        troubles.extend(self.gap_problems());
-        troubles.extend(self.finding_problems());
+        troubles.extend(self.standing_notices());
         troubles.extend(self.unsaved_risk_problems());
         troubles
     }

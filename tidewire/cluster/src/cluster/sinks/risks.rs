@@ -8,7 +8,7 @@ use tidewire_core::sink::{Findings, OwnerStatus};
 use tidewire_core::tree::Tree;
 
 use super::Sinks;
-use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::status::{HealthProblem, ProblemSubject, causes};
 
 /// The attachment with a line for each sink that has had a risk. Standbys send it too, because one may be a former owner.
 const ATTACHMENT: &str = attachments::RISKS.name;
@@ -43,11 +43,9 @@ impl Sinks {
             let risks = handle.findings().risk_line().map(|_| "possible losses");
             if let Some(what) = risks.or_else(|| handle.findings().closed_times().map(|_| "resolved marks")) {
                 let subject = ProblemSubject::of_tree(tree).sink(name);
-                let description = format!("sink {name} ({tree}) has a record of {what} that {failure}");
-                let advice =
-                    "the site retries automatically; until then, a restart or a takeover can lose the record";
                 problems.push(
-                    HealthProblem::new(problem_kinds::SINK_FAILING, subject, description).with_advice(advice),
+                    causes::delivery::UNSAVED_RECORD
+                        .problem(subject, &[("what", &what), ("failure", failure)]),
                 );
             }
         }

@@ -12,9 +12,7 @@ use tokio::time::Instant;
 use crate::cluster::handle::Cluster;
 use crate::record_text::records;
 use crate::status::causes::delivery as causes;
-use crate::status::{
-    Facts, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus, problem_kinds,
-};
+use crate::status::{Facts, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus};
 
 /// How long a sink waits for other sites before its status says so. A standby hears from the owner every few seconds.
 const SHOWN_AFTER: Duration = Duration::from_secs(5);
@@ -133,7 +131,6 @@ impl Cluster {
             };
             problems.extend(lack.or_else(waiting));
             problems.extend(blocked_failover(&tree_name, &name, &handle));
-            problems.extend(doubtful_destination(&tree_name, &name, &handle.doubts()));
         }
         *self.0.sinks.unreachable.lock() = unreachable;
         problems
@@ -156,20 +153,6 @@ fn blocked_failover(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -> Op
     let (owner, reason) = handle.failover_obstacle()?;
     let subject = ProblemSubject::of_tree(tree).sink(name).peer(&owner);
     Some(causes::FAILOVER_BLOCKED.problem(subject, &[("reason", &reason)]))
-}
-
-/// Describes the problem if there are reasons why the destination may differ from the tree.
-fn doubtful_destination(tree: &TreeName, name: &SinkName, reasons: &[String]) -> Option<HealthProblem> {
-    (!reasons.is_empty()).then(|| {
-        let description = format!("sink {name} ({tree}): the destination may differ from the tree: {}", reasons.join("; "));
-        let advice = format!(
-            "on the sink's owner, run `tidewire sinks reset {name} --to beginning --tree {tree}`, and clear the destination \
-             first if it cannot list its keys, as a file or a webhook cannot; or keep it as it is with `tidewire sinks \
-             accept {name} --tree {tree}`"
-        );
-        let subject = ProblemSubject::of_tree(tree).sink(name);
-        HealthProblem::new(problem_kinds::SINK_MAY_DIFFER, subject, description).with_advice(advice)
-    })
 }
 
 /// Describes the problem if fewer than `min_replicas` sites remain.

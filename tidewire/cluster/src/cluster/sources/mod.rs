@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::health::Ending;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::keys;
@@ -20,7 +21,9 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tidewire_source::{SourceHandle, SourceHost, SourceState, SourceTable};
 
-use crate::status::{HealthProblem, ProblemSubject, SourceStatus, SourceTableStatus, problem_kinds};
+use crate::cluster::findings::{Accepting, FindingSource};
+use crate::cluster::handle::Cluster;
+use crate::status::{HealthProblem, SourceStatus, SourceTableStatus, causes};
 
 /// How long a stopping site waits for the writes that its sources have in flight.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
@@ -35,6 +38,20 @@ pub(super) struct Sources {
     running: Mutex<SmallMap<SourceKey, SourceHandle>>,
     /// Held while a source is added, stopped, paused or resumed, so that its stored state matches the running one.
     changing: tokio::sync::Mutex<()>,
+}
+
+/// The possible losses of all sources.
+pub(super) struct SourceFindings;
+
+impl FindingSource for SourceFindings {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        cluster.0.sources.findings(Ending::OnAccept)
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        let key = problem.subject.tree.clone().zip(problem.subject.source.clone()).unwrap_or_default();
+        Box::pin(async move { cluster.0.sources.handle(&key)?.accept(&problem.id).await })
+    }
 }
 
 impl Sources {
@@ -55,22 +72,21 @@ impl Sources {
         running.keys().filter(|(of, _)| of == tree.as_str()).map(|(_, name)| name.clone()).collect()
     }
 
-    /// Returns a notice for each source that has discarded rows, or cannot check for lost changes.
+    /// Returns the divergences and the notices that end with their conditions.
     pub(super) fn notices(&self) -> Vec<HealthProblem> {
+        self.findings(Ending::WithCondition)
+    }
+
+    fn findings(&self, ends: Ending) -> Vec<HealthProblem> {
         let running = self.running.lock().clone();
-        let mut notices = Vec::new();
-        for ((tree, name), handle) in &running {
-            let report = handle.report();
-            for (kind, cause) in [
-                (problem_kinds::SOURCE_DISCARDED_ROWS, report.discarded_rows),
-                (problem_kinds::LOSS_CHECK_UNAVAILABLE, report.unavailable_check),
-            ] {
-                let Some(cause) = cause else { continue };
-                let subject = ProblemSubject::of_tree(tree).source(name);
-                notices.push(HealthProblem::new(kind, subject, format!("source {name} ({tree}): {cause}")));
-            }
-        }
-        notices
+        let ending_of = |problem: &HealthProblem| {
+            problem.cause.as_deref().and_then(causes::find).map_or(Ending::WithCondition, |cause| cause.ends)
+        };
+        running
+            .values()
+            .flat_map(|handle| handle.report().findings)
+            .filter(|problem| ending_of(problem) == ends)
+            .collect()
     }
 
     /// Stops all sources at a shutdown, before the trees stop taking writes.

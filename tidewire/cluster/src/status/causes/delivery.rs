@@ -14,6 +14,11 @@ causes! {
         message: FAILING.message,
         remedy: "if this lasts, fix the cause and run `tidewire sinks restart {sink} --tree {tree}`",
     }
+    /// The metadata cannot be written, or the site's report to its peers is full.
+    UNSAVED_RECORD = "sink.unsaved_record", SINK_FAILING {
+        message: "sink {sink} ({tree}) has a record of {what} that {failure}",
+        remedy: "fix that, and avoid a restart or a takeover, which can lose the record; the site retries automatically",
+    }
     /// The sink has met an error that a retry cannot fix. It keeps its position. See `docs/connect/sinks.md`.
     HALTED = "sink.halted", SINK_HALTED {
         message: FAILING.message,
@@ -99,11 +104,6 @@ causes! {
     SOURCE_STALLED = "source.stalled", SOURCE_STALLED {
         message: "source {source} ({tree}): {reason}",
         remedy: "`tidewire sources list` shows how far it is behind",
-    }
-    /// The source has found that its tree differs from the system that it reads. See `docs/connect/sources.md`.
-    SOURCE_DIVERGED = "source.diverged", SOURCE_DIVERGED {
-        message: SOURCE_STALLED.message,
-        remedy: "do not rely on the tree until you have repaired it",
     }
     /// The source has met an error that a retry cannot fix. It keeps its position. See `docs/connect/sources.md`.
     SOURCE_HALTED = "source.halted", SOURCE_HALTED {

@@ -23,6 +23,14 @@ static MODULES: &[&[&Cause]] = &[
     links::ALL,
     retirements::ALL,
     delivery::ALL,
+    tidewire_core::sink::causes::ALL,
+    tidewire_source::causes::ALL,
+    #[cfg(feature = "jsonl")]
+    tidewire_connectors::jsonl::causes::ALL,
+    #[cfg(feature = "kafka")]
+    tidewire_connectors::kafka::causes::ALL,
+    #[cfg(feature = "postgres")]
+    tidewire_connectors::postgres::causes::ALL,
     streams::ALL,
     nodes::ALL,
     ports::ALL,
