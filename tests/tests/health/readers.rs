@@ -6,10 +6,9 @@ use tidewire_cluster::status::{ProblemKind, ProblemSubject, problem_kinds};
 use tidewire_cluster::{Claimed, ConsumerOptions, Outcome, Source};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, KeyRange};
+use tidewire_core::health::Cause;
 use tidewire_core::id::SinkInstance;
-use tidewire_core::sink::{
-    Findings, MemDestination, MemSink, Sink, SinkCall, SinkContext, SinkFault, SinkFaults,
-};
+use tidewire_core::sink::{MemDestination, MemSink, Sink, SinkCall, SinkContext, SinkFault, SinkFaults};
 use tidewire_core::tree::PutOptions;
 use tidewire_tests::{ProblemFilter, ProblemQueries, WorkKind, World, virtual_time};
 use tokio::time::sleep;
@@ -150,12 +149,14 @@ struct Flawed(MemSink, Option<SinkInstance>);
 #[async_trait::async_trait]
 impl Sink for Flawed {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        ctx.findings.set_notice(Findings::CANNOT_READ, true, "may not read", "grant Read");
+        let mut cannot_read = Cause::new("flawed.cannot_read", problem_kinds::SINK_CANNOT_READ, "");
+        (cannot_read.message, cannot_read.remedy) = ("sink {sink} may not read", "grant Read");
+        ctx.findings.set_notice(&cannot_read, true, &[]);
         if *self.1.get_or_insert(ctx.instance) == ctx.instance {
             ctx.findings
-                .note_risk("moved_keys", || ("has left old values".to_owned(), "use a new topic".to_owned()));
+                .note_risk("old_values", || ("has left old values".to_owned(), "use a new topic".to_owned()));
         } else {
-            ctx.findings.end_risk("moved_keys");
+            ctx.findings.end_risk("old_values");
         }
         self.0.resume(ctx).await
     }

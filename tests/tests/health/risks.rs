@@ -9,6 +9,7 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::Version;
 use tidewire_core::limits::MAX_ATTACHMENTS;
+use tidewire_core::meta::{MetaChange, MetaStore as _};
 use tidewire_core::sink::{Findings, MemDestination, MemSink, Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::ChangeView as _;
 use tidewire_tests::{ProblemQueries, World, virtual_time};
@@ -216,5 +217,72 @@ fn the_risk_of_a_refused_listing_survives_an_immediate_crash() {
         world.cluster(0).demand_problem(SINK_INCOMPLETE, &["could not list", "sinks accept out"]);
         world.cluster(0).accept_sink("t", "out").await.expect("accepted");
         assert!(!is_reported(&world, 0).await);
+    });
+}
+
+fn reported_causes(world: &World, at: usize) -> Vec<String> {
+    world.cluster(at).problems_like(SINK_INCOMPLETE).into_iter().filter_map(|problem| problem.cause).collect()
+}
+
+async fn accept_last(world: &World, at: usize) {
+    let last = world.cluster(at).problems_like(SINK_INCOMPLETE).pop().expect("a report");
+    world.cluster(at).accept_problem(&last.id).await.expect("accepted");
+    world.cluster(at).accept_problem(&last.id).await.expect_err("it has ended");
+}
+
+/// Starts two sites. The first has these entries for the sink, in the form of an older release.
+async fn upgraded_world(entries: &[(&str, &'static str)]) -> World {
+    let mut world = World::new(1, 2);
+    world.sites[0].allow_meta_faults();
+    world.start_all().await;
+    let puts = entries.iter().map(|(key, value)| MetaChange::put(format!("sink-gaps/t/out/{key}"), *value));
+    world.sites[0].meta_faults().expect("allowed").commit(puts.collect()).await.expect("stored");
+    world.tree(0).put("k", "1").await.expect("written");
+    world
+}
+
+#[test]
+fn one_accepted_risk_stays_ended_after_a_restart_and_a_takeover_while_another_remains() {
+    virtual_time(async {
+        let mut world = upgraded_world(&[("marks", "\n\n\nold\thas lost rows\treset\t1")]).await;
+        // Every run on either site finds the evidence of the accepted risk again.
+        add_sink(&world, 0, true).await;
+        add_sink(&world, 1, true).await;
+        assert!(is_reported(&world, 0).await);
+        assert_eq!(reported_causes(&world, 0), ["sink.other_loss", "sink.unlisted_keys"]);
+        let other = world.cluster(0).problems_like(SINK_INCOMPLETE).remove(0);
+        accept_last(&world, 0).await;
+
+        world.kill_and_start(0).await;
+        add_sink(&world, 0, true).await;
+        for at in [0, 1] {
+            world.cluster(at).take_over_sink("t", "out").await.expect("the owner");
+            world.tree(at).put("k", "2").await.expect("written");
+            assert!(is_reported(&world, at).await);
+            assert_eq!(reported_causes(&world, at), ["sink.other_loss"]);
+        }
+        world.cluster(1).accept_problem(&other.id).await.expect("the ID is the same on the successor");
+        assert!(!is_reported(&world, 1).await);
+    });
+}
+
+#[test]
+fn each_loss_that_an_older_release_has_stored_is_accepted_singly() {
+    virtual_time(async {
+        let risk = "\n\n\nunshared_state\tcannot check\treset\t1";
+        let prefixes = "prefixes = [\"other/\"]";
+        let mut world =
+            upgraded_world(&[("prefixes", prefixes), ("deletes", ""), ("shared", "cart"), ("marks", risk)])
+                .await;
+        let causes = ["sink.added_prefixes", "sink.missed_deletes", "sink.shared_row", "sink.unshared_state"];
+        for remaining in (0..=causes.len()).rev() {
+            world.kill_and_start(0).await;
+            add_sink(&world, 0, false).await;
+            let has_any = is_reported(&world, 0).await;
+            assert_eq!(reported_causes(&world, 0), causes[..remaining]);
+            if has_any {
+                accept_last(&world, 0).await;
+            }
+        }
     });
 }

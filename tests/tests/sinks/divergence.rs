@@ -141,7 +141,7 @@ fn a_lost_owner_without_fencing_or_replicas_is_reported_until_the_sink_is_reset(
 
 #[test]
 fn a_former_owner_that_kept_delivering_says_so_until_the_destination_is_accepted() {
-    for restarts in [false, true] {
+    for (restarts, accepts_singly) in [(false, false), (true, false), (false, true)] {
         unfenced_scenario(async |world, destination| {
             cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
             put(world, 0, "k", "2").await;
@@ -161,7 +161,15 @@ fn a_former_owner_that_kept_delivering_says_so_until_the_destination_is_accepted
             seconds(60).await;
             assert_eq!(doubting_sites(world), [0]);
             demand_sink_problem(world, 0, SINK_MAY_DIFFER, &["kept delivering after b"]);
-            cluster(world, 1).accept_sink(TREE, SINK).await.expect("the owner");
+            if accepts_singly {
+                let doubt =
+                    cluster(world, 0).problems().into_iter().find(|problem| problem.is(SINK_MAY_DIFFER));
+                cluster(world, 0).accept_problem(&doubt.expect("reported").id).await.expect("accepted");
+                world.kill_and_start(0).await;
+                add_unfenced(world, 0, destination).await;
+            } else {
+                cluster(world, 1).accept_sink(TREE, SINK).await.expect("the owner");
+            }
             seconds(20).await;
             assert_eq!(doubting_sites(world), [0; 0]);
         });

@@ -54,3 +54,22 @@ fn a_delete_of_such_a_key_is_reported_unless_the_format_keeps_elements_apart() {
         assert_eq!(world.cluster(0).problems_like(SINK_INCOMPLETE).len(), 1);
     });
 }
+
+#[test]
+fn a_shared_row_that_is_delivered_after_the_operator_has_looked_needs_another_acceptance() {
+    virtual_time(async {
+        let mut world = World::new(1, 1);
+        world.start_all().await;
+        let (cluster, mut ids) = (world.cluster(0), Vec::new());
+        cluster.add_sink("t", "out", MemDestination::new().sink()).await.expect("added");
+        for key in ["tags", "colors"] {
+            world.tree(0).add(key, ["red"]).await.expect("written");
+            world.tree(0).put(format!("{key}\x1fred"), "plain").await.expect("written");
+            seconds(10).await;
+            ids.push(cluster.problems_like(SINK_INCOMPLETE).remove(0).id);
+        }
+        cluster.accept_problem(&ids[0]).await.expect_err("it has occurred again");
+        cluster.accept_problem(&ids[1]).await.expect("accepted");
+        assert!(!cluster.has_problem(SINK_INCOMPLETE));
+    });
+}

@@ -14,7 +14,9 @@ use tidewire_cluster::plugin::{
 use tidewire_cluster::status::SourceStatus;
 use tidewire_cluster::{Bytes, Cluster, ClusterId, Limits, Tree};
 use tidewire_core::feed::FeedSource;
+use tidewire_core::sink::causes::OTHER_LOSS;
 use tidewire_core::testing::eventually;
+use tidewire_source::{SourceFinding, causes};
 use tidewire_tests::World;
 use tokio::time::{Instant, sleep};
 
@@ -30,6 +32,8 @@ struct Slot {
     end: u64,
     confirmed: u64,
     has_discarded_rows: bool,
+    /// Whether each resync counts as a loss.
+    reports_resyncs: bool,
 }
 
 /// A system like a replication slot that all sites can reach. Transaction N sets the keys `GENERATION/N` and `last`.
@@ -44,8 +48,19 @@ fn parse_position(position: &[u8]) -> (u64, u64) {
 
 #[async_trait]
 impl Source for Upstream {
-    fn discarded_rows(&self, _position: &[u8], _timeline: &[u8]) -> Option<String> {
-        self.slot().has_discarded_rows.then(|| "rows of table items".to_owned())
+    fn findings(&self, _position: &[u8], timeline: &[u8]) -> Vec<SourceFinding> {
+        let notice = self
+            .slot()
+            .has_discarded_rows
+            .then(|| SourceFinding::new(&causes::DISCARDED_ROWS, &[("message", &"rows of table items")]));
+        // Any cause that can be accepted will do, and those of sources need their connectors.
+        let loss = (self.slot().reports_resyncs && !timeline.is_empty())
+            .then(|| SourceFinding::new(&OTHER_LOSS, &[("message", &timeline.len())]));
+        notice.into_iter().chain(loss).collect()
+    }
+
+    fn accept(&self, _finding: &SourceFinding, _position: &mut Bytes, timeline: &mut Bytes) {
+        timeline.clear();
     }
 
     fn timeline_for_resync(

@@ -231,3 +231,31 @@ fn discarded_rows_are_only_a_notice() {
         assert_eq!(status(world, 0).problem, None);
     });
 }
+
+#[test]
+fn a_loss_that_the_owner_has_accepted_ends_on_all_sites_and_stays_ended() {
+    scenario(async |world, upstream| {
+        let losses = |world: &World, at| cluster(world, at).problems_like(OTHER_LOSS.kind);
+        upstream.0.lock().reports_resyncs = true;
+        upstream.produce(1);
+        sleep(10 * SECOND).await;
+        let mut ids = Vec::new();
+        for _ in 0..2 {
+            cluster(world, 0).resync_source(TREE, SOURCE, None).await.expect("the owner");
+            sleep(10 * SECOND).await;
+            ids.push(losses(world, 1).remove(0).id);
+        }
+        let outdated = cluster(world, 0).accept_problem(&ids[0]).await.expect_err("it has occurred again");
+        let on_standby = cluster(world, 1).accept_problem(&ids[1]).await.expect_err("a standby");
+        assert_eq!([outdated.kind(), on_standby.kind()], [ErrorKind::NotFound, ErrorKind::Conflict]);
+
+        cluster(world, 0).accept_problem(&ids[1]).await.expect("accepted");
+        world.kill_and_start(0).await;
+        upstream.add_to_all(world).await;
+        sleep(30 * SECOND).await;
+        cluster(world, 1).take_over_source(TREE, SOURCE).await.expect("a standby");
+        upstream.produce(1);
+        sleep(30 * SECOND).await;
+        assert!((0..3).all(|at| losses(world, at).is_empty()));
+    });
+}
