@@ -8,15 +8,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_cluster::plugin::{
-    ChangeView, LogView, Source, SourceBatch, SourceContext, SourceError, SourcePhase, SourceSettings,
-    async_trait,
+    ChangeView, LogView, Source, SourceBatch, SourceContext, SourceError, SourceFinding, SourcePhase,
+    SourceSettings, async_trait,
 };
-use tidewire_cluster::status::SourceStatus;
+use tidewire_cluster::status::{SourceStatus, causes};
 use tidewire_cluster::{Bytes, Cluster, ClusterId, Limits, Tree};
 use tidewire_core::feed::FeedSource;
 use tidewire_core::sink::causes::OTHER_LOSS;
 use tidewire_core::testing::eventually;
-use tidewire_source::{SourceFinding, causes};
 use tidewire_tests::World;
 use tokio::time::{Instant, sleep};
 
@@ -49,10 +48,12 @@ fn parse_position(position: &[u8]) -> (u64, u64) {
 #[async_trait]
 impl Source for Upstream {
     fn findings(&self, _position: &[u8], timeline: &[u8]) -> Vec<SourceFinding> {
-        let notice = self
-            .slot()
-            .has_discarded_rows
-            .then(|| SourceFinding::new(&causes::DISCARDED_ROWS, &[("message", &"rows of table items")]));
+        let notice = self.slot().has_discarded_rows.then(|| {
+            SourceFinding::new(
+                causes::find("source.discarded_rows").expect("a cause"),
+                &[("message", &"rows of table items")],
+            )
+        });
         // Any cause that can be accepted will do, and those of sources need their connectors.
         let loss = (self.slot().reports_resyncs && !timeline.is_empty())
             .then(|| SourceFinding::new(&OTHER_LOSS, &[("message", &timeline.len())]));

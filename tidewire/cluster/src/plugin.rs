@@ -39,6 +39,8 @@ pub use tidewire_core::wal::{
 };
 pub use tidewire_mailbox::{Channel, Mailbox, MessageId};
 pub use tidewire_site::store::{Latency, Store, StoreError, StoreErrorKind, Swapped, Tag};
+#[doc(hidden)]
+pub use tidewire_source::SourceFinding;
 pub use tidewire_source::{
     BatchLimits, Confirmed, Source, SourceBatch, SourceContext, SourceError, SourceErrorKind, SourceLag,
     SourcePhase, SourceReporter, SourceSettings, StoredValue,

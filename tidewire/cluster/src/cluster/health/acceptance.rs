@@ -8,6 +8,8 @@ use crate::cluster::cross_tree::SplitBatches;
 use crate::cluster::findings::FindingSource;
 use crate::cluster::handle::Cluster;
 use crate::cluster::log_ends::ShortenedLogs;
+use crate::cluster::sinks::findings::SinkFindings;
+use crate::cluster::sources::SourceFindings;
 use crate::cluster::trees::rolled_back::RolledBackItems;
 use crate::status::{HealthProblem, ProblemSeverity, problem_kinds};
 
@@ -20,6 +22,8 @@ const SOURCES: &[&dyn FindingSource] = &[
     &crate::cluster::backup::FailingBackups,
     &SealNotices,
     &RolledBackItems,
+    &SinkFindings,
+    &SourceFindings,
 ];
 
 /// Returns the open findings of a site.
