@@ -28,6 +28,8 @@ const ROOMS: &[&[&str]] = &[
         "heap",
         "small_map",
         "health",
+        // The macro of `health`, which is exported from the root of its crate.
+        "causes",
     ],
     // A block carries a version vector, so the vectors stand above it.
     &["causal"],

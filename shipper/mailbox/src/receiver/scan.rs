@@ -208,7 +208,7 @@ impl ReceiverTask {
     pub(super) fn refused(&self, id: MessageId, refusal: &wire::Refusal) -> Problem {
         let (number, peer, wire::Refusal { kind, detail, .. }) = (id.number, &self.parts.peer.peer, refusal);
         Problem::new(
-            if SeedLack::is_cause_of(refusal) { ProblemKind::Interest } else { ProblemKind::Refused },
+            if SeedLack::is_cause_of(detail) { ProblemKind::Interest } else { ProblemKind::Refused },
             number,
             format!("bundle {number} from {peer} is refused ({kind}): {detail}"),
         )

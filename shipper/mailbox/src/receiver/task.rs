@@ -208,7 +208,7 @@ impl ReceiverTask {
         let is_inbox = matches!(interruption, Interruption::Inbox(_));
         match interruption {
             Interruption::Ended => {}
-            Interruption::Refused(refusal) if SeedLack::is_cause_of(&refusal) => {
+            Interruption::Refused(refusal) if SeedLack::is_cause_of(&refusal.detail) => {
                 self.blame(feeding, &refusal)
             }
             Interruption::Refused(refusal) => self.blame(culprit, &refusal),

@@ -17,7 +17,6 @@ use super::book::Owed;
 use crate::causal::{OriginMarks, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Incarnation, Offset, OriginTag, PartitionId};
-use crate::transport::wire;
 use crate::tree::Tree;
 use crate::tree::snapshot::SnapshotHeader;
 
@@ -46,8 +45,8 @@ pub struct SeedLack {
 impl SeedLack {
     /// Returns whether a refusal by this process means that only a newer seed can help. The protocol has no kind for that.
     #[doc(hidden)]
-    pub fn is_cause_of(refusal: &wire::Refusal) -> bool {
-        refusal.detail.contains("has not yet received writes from")
+    pub fn is_cause_of(detail: &str) -> bool {
+        detail.contains("has not yet received writes from")
     }
 }
 
