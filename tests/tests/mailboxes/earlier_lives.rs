@@ -158,33 +158,40 @@ fn the_writes_that_a_sealed_site_still_sends_are_reported_until_it_is_resumed() 
 
 #[test]
 fn a_wiped_site_learns_from_a_receipt_that_it_must_refuse_writes() {
-    virtual_time(async {
-        let (mut world, mailboxes) = pair(true).await;
-        write(&world.tree(0), "old").await;
-        world.sites[0].stop().await;
-        let original = world.sites[0].backup();
-        world.sites[0].restore((MemDisk::new(), MemMeta::new()));
-        mailboxes[1].set_unavailable(true);
-        world.start(0).await;
-        write(&world.tree(0), "early").await;
-        mailboxes[1].set_unavailable(false);
-        sleep(30 * SECOND).await;
-        for _ in 0..2 {
-            assert!(world.tree(0).put("late", "v").await.is_err() && reports(&world, 0, LOG_RECREATED));
-            world.kill_and_start(0).await;
-        }
+    for is_accepted in [false, true] {
+        virtual_time(async {
+            let (mut world, mailboxes) = pair(true).await;
+            write(&world.tree(0), "old").await;
+            world.sites[0].stop().await;
+            let original = world.sites[0].backup();
+            world.sites[0].restore((MemDisk::new(), MemMeta::new()));
+            mailboxes[1].set_unavailable(true);
+            world.start(0).await;
+            write(&world.tree(0), "early").await;
+            mailboxes[1].set_unavailable(false);
+            sleep(30 * SECOND).await;
+            for _ in 0..2 {
+                assert!(world.tree(0).put("late", "v").await.is_err() && reports(&world, 0, LOG_RECREATED));
+                world.kill_and_start(0).await;
+            }
 
-        world.sites[0].stop().await;
-        world.sites[0].restore(original);
-        world.start(0).await;
-        write(&world.tree(0), "back").await;
-        sleep(30 * SECOND).await;
-        assert!(world.tree(1).get("back").is_some(), "{}", world.account());
-        assert!(reports(&world, 1, BUNDLES_KEPT), "the write `early` exists only in its bundle");
-        world.cluster(1).restart_peer("a").await.expect("restarted");
-        sleep(5 * SECOND).await;
-        demand_no_alarm(&world);
-    });
+            world.sites[0].stop().await;
+            world.sites[0].restore(original);
+            world.start(0).await;
+            write(&world.tree(0), "back").await;
+            sleep(30 * SECOND).await;
+            assert!(world.tree(1).get("back").is_some(), "{}", world.account());
+            assert!(reports(&world, 1, BUNDLES_KEPT), "the write `early` exists only in its bundle");
+            if is_accepted {
+                let kept = world.cluster(1).problems().into_iter().find(|problem| problem.is(BUNDLES_KEPT));
+                world.cluster(1).accept_problem(&kept.expect("reported").id).await.expect("accepted");
+            } else {
+                world.cluster(1).restart_peer("a").await.expect("restarted");
+            }
+            sleep(5 * SECOND).await;
+            demand_no_alarm(&world);
+        });
+    }
 }
 
 #[test]

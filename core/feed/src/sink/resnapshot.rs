@@ -85,7 +85,7 @@ impl PumpWorker {
     fn cannot_list(&self, reason: &str) {
         tracing::warn!(
             consumer = self.pump.name,
-            reason = redacted(&reason),
+            reason = redacted(reason),
             "cannot list the destination's keys; keys whose deletes the sink missed may remain there"
         );
     }

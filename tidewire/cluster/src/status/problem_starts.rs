@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::status::{HealthProblem, ProblemSubject};
+use crate::status::{Ending, HealthProblem, ProblemSubject, causes};
 
 /// A problem's kind and subject, and its rank among the problems that share both. The wording is no part of it, because
 /// it contains counts and durations that change while the problem lasts.
@@ -57,7 +57,11 @@ impl ProblemStarts {
         let mut ranks = BTreeMap::new();
         let date = |problem: HealthProblem| {
             let problem = problem.dated(now_ms);
-            let (kind, subject) = (problem.kind.clone(), problem.subject.clone());
+            // Findings of one kind end separately, whereas a condition may change its cause while it lasts.
+            let is_finding =
+                |id: &String| causes::find(id).is_none_or(|cause| cause.ends == Ending::OnAccept);
+            let kind = problem.cause.clone().filter(is_finding).unwrap_or_else(|| problem.kind.clone());
+            let subject = problem.subject.clone();
             let rank =
                 *ranks.entry((kind.clone(), subject.clone())).and_modify(|rank| *rank += 1).or_insert(0);
             let first = Start { since_ms: problem.since_ms, last_seen: *count };

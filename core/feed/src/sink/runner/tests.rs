@@ -320,7 +320,7 @@ async fn a_stop_is_short_though_the_destination_answers_nothing() {
     bench.put(0, 3);
     let sink = bench.spawn("out").await;
     seconds(1).await;
-    let begun = Instant::now();
+    let begun = tokio::time::Instant::now();
     assert!(!sink.drain(Duration::from_secs(5)).await);
     assert!(begun.elapsed() < Duration::from_secs(9), "{:?}", begun.elapsed());
 }

@@ -8,6 +8,7 @@ use crate::cluster::cross_tree::SplitBatches;
 use crate::cluster::findings::FindingSource;
 use crate::cluster::handle::Cluster;
 use crate::cluster::log_ends::ShortenedLogs;
+use crate::cluster::peers::mailboxes::stranded::KeptBundles;
 use crate::cluster::sinks::findings::SinkFindings;
 use crate::cluster::sources::SourceFindings;
 use crate::cluster::trees::rolled_back::RolledBackItems;
@@ -21,6 +22,7 @@ const SOURCES: &[&dyn FindingSource] = &[
     #[cfg(feature = "server")]
     &crate::cluster::backup::FailingBackups,
     &SealNotices,
+    &KeptBundles,
     &RolledBackItems,
     &SinkFindings,
     &SourceFindings,
@@ -78,7 +80,7 @@ impl Cluster {
     /// Accepts all reported losses of a tree's own data at once, and returns them. Without a tree, this covers all trees and
     /// the site's metadata. Afterwards a backup may replace an earlier one that still has the data.
     ///
-    /// The reports of sinks, sources and rolled-back items stay. [`accept_problem`](Self::accept_problem) ends any one report.
+    /// The reports of sinks, sources, mailboxes and rolled-back items stay. [`accept_problem`](Self::accept_problem) ends any one report.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such tree, `Corrupt` if it is damaged, and `Unavailable` if the decision cannot
@@ -91,9 +93,15 @@ impl Cluster {
         }
         let mut accepted = Vec::new();
         for source in OF_TREES {
-            for problem in source.list(self) {
-                let is_meant = tree.is_none() || problem.subject.tree.as_deref() == tree;
-                if is_meant && source.accept(self, &problem).await? {
+            let is_meant =
+                |problem: &HealthProblem| tree.is_none() || problem.subject.tree.as_deref() == tree;
+            for listed in source.list(self).into_iter().filter(is_meant) {
+                // It may have occurred again, under another ID, while the previous decision was being stored.
+                let is_same =
+                    |now: &HealthProblem| now.cause == listed.cause && now.subject == listed.subject;
+                if let Some(problem) = source.list(self).into_iter().find(is_same)
+                    && source.accept(self, &problem).await?
+                {
                     accepted.push(logged(problem));
                 }
             }

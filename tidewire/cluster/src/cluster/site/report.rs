@@ -119,7 +119,8 @@ impl SiteNode {
 
     /// Describes the nodes whose marks were older than the descriptor's history.
     fn skipped_checks(&self) -> Vec<HealthProblem> {
-        let describe = |name: String| causes::HISTORY_UNCHECKED.problem(of_node(&name), &[]);
+        let describe =
+            |name: String| causes::HISTORY_UNCHECKED.finding(of_node(&name), self.view().epoch, &[]);
         self.0.node.nodes_with_skipped_check().into_iter().map(describe).collect()
     }
 

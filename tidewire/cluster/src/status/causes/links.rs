@@ -115,9 +115,9 @@ causes! {
     }
     /// Late bundles have writes that their sender has lost, and that can no longer be applied. They may be the only copy.
     BUNDLES_KEPT = "mailbox.bundles_kept", BUNDLES_KEPT {
+        ends: Ending::OnAccept,
         message: "peer {peer} ({tree}): {bundles}",
-        remedy: "read their writes with `tidewire peers read-bundles FILE --secret-file SECRET`, and make those that you need \
-            again; then run `tidewire peers restart {peer}` to end this report",
+        remedy: "read their writes with `tidewire peers read-bundles FILE --secret-file SECRET`, and make those that you need again",
     }
     /// The site would not notice bundles for a tree that it does not receive.
     MAILBOX_UNSEARCHED = "mailbox.unsearched", LOSS_CHECK_UNAVAILABLE {

@@ -184,7 +184,6 @@ causes! {
         ends: Ending::After(Duration::from_hours(24)),
         message: "tree {tree}: {loser} and {winner} were each named as its home without knowing of the other, so both may have \
             accepted writes",
-        remedy: "check for jobs that ran twice and locks that were granted twice; this report ends after a day, or with \
-            `tidewire problems accept ID`",
+        remedy: "check for jobs that ran twice and locks that were granted twice; this report ends after a day, unless you accept it earlier",
     }
 }

@@ -11,7 +11,7 @@ mod links;
 mod metrics;
 mod opening;
 mod status;
-mod stranded;
+pub(in crate::cluster) mod stranded;
 
 use std::sync::Arc;
 

@@ -9,6 +9,7 @@ use tidewire_core::tree::ApplyTarget;
 use tidewire_mailbox::{TreeReading, UnreadMail};
 use tokio::time::Instant;
 
+use crate::cluster::findings::{Accepting, FindingSource, revision_of};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 use crate::config::Peer;
@@ -95,14 +96,9 @@ impl Links {
         TreeReading::NotReceived(enrolled.tree.progress().watermarks)
     }
 
-    /// Returns a health problem for each tree and peer with such writes.
+    /// Returns a health problem for each tree and peer with bundles that nothing reads.
     pub(in crate::cluster) fn stranded_mail(&self) -> Vec<HealthProblem> {
         let (mut problems, state) = (Vec::new(), self.mailboxes.state.lock());
-        for ((peer, tree), receiver) in &state.receivers {
-            let Some(kept) = receiver.status().kept else { continue };
-            let subject = ProblemSubject::of_tree(tree).peer(peer);
-            problems.push(causes::BUNDLES_KEPT.problem(subject, &[("bundles", &kept)]));
-        }
         problems.extend(state.unsearched.iter().map(|(peer, reason)| {
             causes::MAILBOX_UNSEARCHED.problem(ProblemSubject::site().peer(peer), &[("reason", &reason)])
         }));
@@ -136,5 +132,37 @@ impl Links {
                 tracing::warn!(%tree, %peer, %error, "cannot end the report of kept bundles");
             }
         }
+    }
+}
+
+/// The late bundles that receivers have kept, because they may be the only copy of their writes.
+pub(in crate::cluster) struct KeptBundles;
+
+impl FindingSource for KeptBundles {
+    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+        let state = cluster.0.links.mailboxes.state.lock();
+        let problems = state.receivers.iter().filter_map(|((peer, tree), receiver)| {
+            let (kept, subject) =
+                (receiver.status().kept?.to_string(), ProblemSubject::of_tree(tree).peer(peer));
+            Some(causes::BUNDLES_KEPT.finding(subject, revision_of(&kept), &[("bundles", &kept)]))
+        });
+        problems.collect()
+    }
+
+    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move {
+            let (links, subject) = (&cluster.0.links, &problem.subject);
+            let tree = TreeName::new(subject.tree.as_deref().unwrap_or_default())?;
+            let peer = ClusterId::new(subject.peer.as_deref().unwrap_or_default())?;
+            let changing = links.changing.lock().await;
+            if self.list(cluster).iter().all(|current| current.id != problem.id) {
+                return Ok(false);
+            }
+            // A running receiver would overwrite the stored decision.
+            links.end_shippers(&peer).await;
+            let dismissed = tidewire_mailbox::dismiss_kept_bundles(links.meta.as_ref(), &tree, &peer).await;
+            drop(changing);
+            links.connect(&cluster.0.random).await.and(dismissed).map(|()| true)
+        })
     }
 }
