@@ -121,8 +121,7 @@ impl ColumnLayout {
             }
             column.label = format!("{}:", serde_json::Value::from(column.name.as_str()));
         }
-        let has_space = |index: usize| !header.quoted[index] && header.cells[index].starts_with(b" ");
-        let is_padded = named_width > 1 && (1..named_width).all(has_space);
+        let is_padded = header.is_padded(named_width);
         let min_width = if args.allow_short_rows { 0 } else { named_width };
         Ok(Self {
             columns,

@@ -25,6 +25,7 @@ pub(super) struct HeaderCandidate {
     names: usize,
     has_key: bool,
     follows_gap: bool,
+    is_padded: bool,
     listing: String,
 }
 
@@ -92,10 +93,10 @@ pub(super) fn supply_header(sample: &[u8], args: &CsvArgs) -> Result<(CsvRow, u8
     };
     let numbered = || (1..=chosen.width).map(|number| format!("column_{number}")).collect();
     let names: Vec<String> = if args.columns.is_empty() { numbered() } else { args.columns.clone() };
-    Ok((
-        CsvRow { quoted: vec![true; names.len()], cells: names.into(), ..CsvRow::default() },
-        chosen.separator,
-    ))
+    // The header decides whether spaces around cells are data, so it gets the spacing of the first row.
+    let space = if chosen.is_padded { " " } else { "" };
+    let cells = names.iter().map(|name| format!("{space}{}", name.trim())).collect();
+    Ok((CsvRow { cells, quoted: vec![false; names.len()], ..CsvRow::default() }, chosen.separator))
 }
 
 /// Reads each of the first lines with each separator. Also reports a line that mentions the key but has broken quotes.
@@ -131,6 +132,7 @@ fn candidates(sample: &[u8], key: &str, args: &CsvArgs) -> (Vec<HeaderCandidate>
                 names: names.len(),
                 has_key: names.iter().any(|name| name == key),
                 follows_gap,
+                is_padded: rows.row.is_padded(rows.row.cells.len()),
                 listing: listing(&names),
             });
         }

@@ -35,6 +35,11 @@ impl CsvRow {
         matches!(self.cells.as_slice().trim_ascii(), b"" | b"\x1a")
     }
 
+    /// Returns whether every separator between the first `width` cells has a space after it.
+    pub(super) fn is_padded(&self, width: usize) -> bool {
+        width > 1 && (1..width).all(|index| !self.quoted[index] && self.cells[index].starts_with(b" "))
+    }
+
     /// Walks through the `text` of the row, and checks that every quoted cell ends with its closing quote.
     fn check_quotes(&mut self, mut text: &[u8]) -> Result<(), String> {
         self.quoted.clear();

@@ -203,6 +203,7 @@ fn a_file_without_a_header_keeps_its_first_row() {
         ),
         ("1,\n2,Bo\n", "id --columns id,name", r#"1 {"id":"1","name":""}"#),
         ("1,a\n2,b\n", "2 --key-column id --columns id,name", r#"a/1 {"id":"1","name":"a"}"#),
+        ("1, a\n2, b\n", "2 --no-header", r#"a {"column_1":"1","column_2":"a"}"#),
         ("a\nb\n", "1 --no-header", r#"a {"column_1":"a"}"#),
     ] {
         let found = read(file.as_bytes(), &keyed_by(more)).expect(file);
