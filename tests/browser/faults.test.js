@@ -99,10 +99,10 @@ test('a record that is refused is named by its origin, and can be given up', asy
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
   await card.getByRole('heading', { name: 'Dead letters: orders' }).waitFor();
-  await card.getByText('us-east').first().waitFor();
   await page.getByRole('link', { name: 'Replication and delivery' }).click();
   const row = page.getByRole('row', { name: /large/ });
   await row.getByText('max_record_bytes').waitFor();
+  await row.getByText(/^us-east\//).waitFor();
   await picture(page, 'letters');
   await row.getByRole('button', { name: 'Replay' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Replay' }).click();
