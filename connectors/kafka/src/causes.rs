@@ -100,8 +100,9 @@ causes! {
         ends: Ending::OnAccept,
         message: "source {source} ({tree}): Kafka may have removed tombstones before they were read: the topic has no message \
                   for {count} of the tree's keys, such as \"{example}\"",
-        remedy: "if all keys come from this topic, set on_missing_key = \"delete\"; otherwise delete the outdated ones, and \
-                 set it to \"keep\"; then reload the configuration",
+        remedy: "if all keys come from this topic, set on_missing_key = \"delete\"; otherwise find them all by comparing \
+                 the output of `tidewire scan {tree}` with the topic's keys, delete the outdated ones, and set it to \
+                 \"keep\"; then reload the configuration",
     }
     /// The brokers do not say whether the topic is compacted, so the messages of these keys may just have expired.
     SOURCE_UNEXPLAINED_KEYS = "kafka_source.unexplained_keys", SOURCE_DIVERGED {

@@ -12,6 +12,7 @@ pub struct SourceFinding {
     /// Its message starts with `source {source} ({tree}):`.
     pub cause: &'static Cause,
     facts: BTreeMap<String, String>,
+    occurrence: u64,
 }
 
 impl SourceFinding {
@@ -19,12 +20,20 @@ impl SourceFinding {
     pub fn new(cause: &'static Cause, facts: Facts<'_>) -> Self {
         Self {
             cause,
+            occurrence: 0,
             facts: facts.iter().map(|(name, value)| ((*name).to_owned(), value.to_string())).collect(),
         }
     }
 
+    /// Sets a number that differs each time the loss occurs, so that an earlier ID does not accept a later loss.
+    #[must_use]
+    pub fn with_occurrence(self, occurrence: u64) -> Self {
+        Self { occurrence, ..self }
+    }
+
     pub(crate) fn problem(&self, source: &SourceShared) -> HealthProblem {
         let mut finding = Finding::default();
+        finding.revision = self.occurrence;
         for (name, value) in &self.facts {
             finding.subject.extend([value.as_str(), "\n"]);
             finding.facts.insert(name.clone(), source.complete_advice(value));

@@ -44,8 +44,9 @@ impl AbandonedClients {
         ctx.findings.set_note(SENDING, Some(if is_sending { "yes" } else { "no" }));
     }
 
-    pub(super) fn exist(&self) -> bool {
-        self.last_ms.is_some_and(is_recent)
+    /// Returns when the last client was abandoned, if its requests can still arrive.
+    pub(super) fn recent_ms(&self) -> Option<u64> {
+        self.last_ms.filter(|time| is_recent(*time))
     }
 
     /// Whether an unreadable message may be a late request with unknown keys. After a crash, the messages that precede

@@ -33,7 +33,7 @@ use crate::headers;
 use crate::partitioner::partition_of;
 use crate::run::KafkaRun;
 use crate::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
-use crate::topic::risks::TopicRisk;
+use crate::topic::risks::{TopicRisk, report_evidence};
 use crate::topic::tracker::TopicTracker;
 
 /// The time between two looks at the topic, unless `partition_check` is shorter.
@@ -144,9 +144,10 @@ impl Watcher<'_> {
                 }
                 if self.switched_ms.is_some() {
                     // Without reading, a late request looks like the marker of a transaction.
-                    if self.late.memory.lock().abandoned.exist() {
+                    let abandoned_ms = self.late.memory.lock().abandoned.recent_ms();
+                    if let Some(at_ms) = abandoned_ms {
+                        report_evidence(&self.ctx.findings, &causes::UNREAD_MESSAGES, &topic.name, at_ms);
                         topic.note_risk(TopicRisk::UnreadMessages);
-                        topic.report_risk(&self.ctx);
                     }
                 } else if let Some(sent) =
                     guessed.get_or_init(|| self.late.memory.lock().guess(self.interval))

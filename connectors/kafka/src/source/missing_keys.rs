@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use foldhash::HashSet;
 use rdkafka::message::Message as _;
+use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{Tree, ValueType};
 use tidewire_source::{SourceBatch, SourceContext, SourceError, SourcePhase};
@@ -94,6 +95,7 @@ pub(super) async fn compare(
         }
     }
     *run.next_comparison.lock() = Some(Instant::now() + began.elapsed() * PAUSE_FACTOR);
+    state.found_ms = if state.missing_keys > 0 { SystemClock.now_millis() } else { 0 };
     position.tombstones = state;
     batch.set_position(position.to_bytes());
     ctx.write(batch).await

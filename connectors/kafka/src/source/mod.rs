@@ -216,13 +216,19 @@ impl Source for KafkaSource {
         let Ok(position) = TopicPosition::decode(position) else { return Vec::new() };
         let (order, count) = (position.order_risk.unwrap_or_default(), position.invalid_messages);
         let flags = [
-            (&causes::SOURCE_MOVED_KEYS, order.has_moved_keys && order.has_unchecked),
-            (&causes::SOURCE_DAMAGED_HISTORY, position.has_lost_history),
-            (&causes::SOURCE_HIDDEN_SETTINGS, position.tombstones.is_unchecked(self.config.on_missing_key)),
-            (&causes::SOURCE_UNCLEAN_ELECTIONS, self.allows_unclean_elections.load(Ordering::Relaxed)),
+            (&causes::SOURCE_MOVED_KEYS, order.has_moved_keys && order.has_unchecked, order.unchecked_ms),
+            (&causes::SOURCE_DAMAGED_HISTORY, position.has_lost_history, position.lost_history_ms),
+            (
+                &causes::SOURCE_HIDDEN_SETTINGS,
+                position.tombstones.is_unchecked(self.config.on_missing_key),
+                0,
+            ),
+            (&causes::SOURCE_UNCLEAN_ELECTIONS, self.allows_unclean_elections.load(Ordering::Relaxed), 0),
         ];
-        let flagged =
-            flags.into_iter().filter(|(_, is_set)| *is_set).map(|(cause, _)| SourceFinding::new(cause, &[]));
+        let flagged = flags
+            .into_iter()
+            .filter(|(_, is_set, _)| *is_set)
+            .map(|(cause, _, at_ms)| SourceFinding::new(cause, &[]).with_occurrence(at_ms));
         let skipped =
             (count > 0).then(|| SourceFinding::new(&causes::SOURCE_SKIPPED_MESSAGES, &[("count", &count)]));
         position.tombstones.divergence().into_iter().chain(flagged).chain(skipped).collect()

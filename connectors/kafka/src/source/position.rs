@@ -88,6 +88,9 @@ pub(super) struct TopicPosition {
     /// Whether the position before the last reset was damaged.
     #[prost(bool, tag = "14")]
     pub(super) has_lost_history: bool,
+    /// When that was noticed, or 0.
+    #[prost(uint64, tag = "15")]
+    pub(super) lost_history_ms: u64,
 }
 
 impl TopicPosition {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use prost::Message as _;
 use rdkafka::message::{BorrowedMessage, Message as _};
+use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_source::{BatchLimits, SourceError, SourcePhase};
 use tokio::sync::mpsc::Sender;
 use tokio::time::Instant;
@@ -360,6 +361,7 @@ impl PartitionReader {
 fn start_over(run: &RunState, former: Option<TopicPosition>, offsets: &[Range<i64>]) -> TopicPosition {
     let mut position = TopicPosition::first(&run.topic, run.config.start, offsets);
     position.has_lost_history = run.is_timeline_damaged;
+    position.lost_history_ms = if run.is_timeline_damaged { SystemClock.now_millis() } else { 0 };
     if let Some(former) = former {
         position.inherit_tombstones(former, offsets);
         // This also repairs what was missed under another setting or an earlier release.

@@ -57,7 +57,7 @@ pub(super) fn recall(
         })?;
     }
     // This pass has applied nothing.
-    keys.risk.has_unchecked = false;
+    (keys.risk.has_unchecked, keys.risk.unchecked_ms) = (false, 0);
     keys.passed = next.to_vec();
     *run.recent_keys.lock() = keys;
     Ok(has_messages)

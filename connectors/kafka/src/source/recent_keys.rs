@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use foldhash::HashMap;
 use foldhash::quality::RandomState;
+use tidewire_core::clock::{SystemClock, WallClock as _};
 use tokio::time::Instant;
 
 use super::position::MessagePlace;
@@ -53,6 +54,9 @@ pub(super) struct OrderRisk {
     /// Whether an older message than that was applied, with a key that was not remembered.
     #[prost(bool, tag = "3")]
     pub(super) has_unchecked: bool,
+    /// When that last happened, or 0.
+    #[prost(uint64, tag = "4")]
+    pub(super) unchecked_ms: u64,
 }
 
 impl OrderRisk {
@@ -60,6 +64,7 @@ impl OrderRisk {
         self.has_moved_keys |= other.has_moved_keys;
         self.forgotten_until = self.forgotten_until.max(other.forgotten_until);
         self.has_unchecked |= other.has_unchecked;
+        self.unchecked_ms = self.unchecked_ms.max(other.unchecked_ms);
     }
 }
 
@@ -102,7 +107,12 @@ impl RecentKeys {
         let partition = u32::try_from(place.partition).unwrap_or(u32::MAX);
         match last {
             Some(last) => self.risk.has_moved_keys |= last.partition != partition,
-            None => self.risk.has_unchecked |= (0..self.risk.forgotten_until).contains(&timestamp),
+            None if (0..self.risk.forgotten_until).contains(&timestamp) => {
+                self.risk.has_unchecked = true;
+                self.risk.unchecked_ms =
+                    SystemClock.now_millis().max(self.risk.unchecked_ms.saturating_add(1));
+            }
+            None => {}
         }
         if let Some(last) = last.filter(|last| last.partition != partition && last.timestamp > timestamp) {
             let later = self.lookups.iter().find(|(number, _)| *number >= last.later_lookup);

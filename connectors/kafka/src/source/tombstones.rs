@@ -57,6 +57,9 @@ pub(super) struct TombstoneState {
     pub(super) is_policy_unknown: bool,
     #[prost(message, required, tag = "8")]
     pub(super) retention: RetentionHistory,
+    /// When the missing keys were found, or 0.
+    #[prost(uint64, tag = "9")]
+    pub(super) found_ms: u64,
 }
 
 impl TombstoneState {
@@ -82,8 +85,10 @@ impl TombstoneState {
         } else {
             &causes::SOURCE_MISSING_KEYS
         };
-        (self.missing_keys > 0)
-            .then(|| SourceFinding::new(cause, &[("count", &self.missing_keys), ("example", &self.example)]))
+        (self.missing_keys > 0).then(|| {
+            SourceFinding::new(cause, &[("count", &self.missing_keys), ("example", &self.example)])
+                .with_occurrence(self.found_ms)
+        })
     }
 }
 
@@ -260,7 +265,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_divergence_is_accepted_without_the_others() {
+    fn each_divergence_is_accepted_without_the_others_and_differs_when_it_recurs() {
         use tidewire_source::Source as _;
 
         let source = crate::KafkaSource::new(crate::KafkaSourceConfig::new("127.0.0.1:1", "orders")).unwrap();
@@ -274,6 +279,10 @@ mod tests {
             source.accept(&findings.remove(index), &mut stored, &mut bytes::Bytes::new());
             assert_eq!(source.findings(&stored, &[]), findings);
         }
+        let earlier = source.findings(&position.to_bytes(), &[]);
+        (position.tombstones.found_ms, position.lost_history_ms) = (1, 1);
+        position.order_risk.get_or_insert_default().unchecked_ms = 1;
+        assert!(source.findings(&position.to_bytes(), &[]).iter().all(|later| !earlier.contains(later)));
     }
 
     #[test]

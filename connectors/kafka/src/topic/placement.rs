@@ -19,6 +19,7 @@ use tokio::time::Instant;
 
 use super::admin::{self, Retention};
 use super::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
+use super::risks::report_evidence;
 use super::sink_topic::SinkTopic;
 use super::topic_hash;
 use crate::causes::{ADDED_PARTITIONS, FAILED_SAMPLE, MOVED_KEYS};
@@ -96,12 +97,15 @@ impl KafkaRun {
                 _ => {}
             }
         }
-        match self.topics.iter().find(|topic| topic.has_moved_keys()) {
-            Some(topic) => self.ctx.findings.recall(&MOVED_KEYS, &[("topic", &topic.name())]),
-            // The topic is new, or its listing will show the moved keys again.
-            None if self.ctx.restart.is_from_snapshot => self.ctx.findings.resolve(&MOVED_KEYS),
-            // A former owner may have reported keys that this site cannot find.
-            None => {}
+        for topic in &self.topics {
+            if let Some(moved) = topic.moved_placement() {
+                report_evidence(&self.ctx.findings, &MOVED_KEYS, &topic.name(), moved.partitions.into());
+            }
+        }
+        // With a snapshot, the topic is new, or its listing will show the moved keys again. Without one, a former owner
+        // may have reported keys that this site cannot find.
+        if self.ctx.restart.is_from_snapshot && self.topics.iter().all(|topic| !topic.has_moved_keys()) {
+            self.ctx.findings.resolve(&MOVED_KEYS);
         }
         self.begin_samples();
         let topics =
@@ -149,10 +153,9 @@ impl KafkaRun {
                 if let Some(found) = found.filter(|_| findings.note(&note).is_none()) {
                     findings.set_note(&note, Some(&found.partitions.to_string()));
                 }
-                if moved {
-                    findings.recall(&MOVED_KEYS, &[("topic", &topic)]);
-                } else if found.is_some_and(|found| found.moved) {
-                    findings.recall(&ADDED_PARTITIONS, &[("topic", &topic)]);
+                if let Some(found) = found.filter(|found| found.moved) {
+                    let cause = if moved { &MOVED_KEYS } else { &ADDED_PARTITIONS };
+                    report_evidence(&findings, cause, &topic, found.partitions.into());
                 }
                 if pending.is_empty() {
                     findings.set_notice(&FAILED_SAMPLE, false, &[]);
@@ -242,7 +245,10 @@ impl SinkTopic {
         let moved = !ctx.changes.has_stream_items()
             && (self.has_moved_keys() || CallerHandle::run(&ctx.tasks, ask).await?);
         self.placement = Some(KeyPlacement { partitions, moved });
-        ctx.findings.raise(if moved { &MOVED_KEYS } else { &ADDED_PARTITIONS }, &[("topic", &self.name())]);
+        let cause = if moved { &MOVED_KEYS } else { &ADDED_PARTITIONS };
+        report_evidence(&ctx.findings, cause, &self.name(), partitions.into());
+        // A topic that was created again can grow to a count that is known already.
+        ctx.findings.raise(cause, &[("topic", &self.name())]);
         // The next progress record has the new count, so a later run would not notice the change.
         ctx.findings
             .store_now()
@@ -252,7 +258,11 @@ impl SinkTopic {
 
     /// Whether the topic is known to keep old values in the former partitions of their keys.
     pub(crate) fn has_moved_keys(&self) -> bool {
-        self.placement.into_iter().chain(self.sample.found()).any(|placement| placement.moved)
+        self.moved_placement().is_some()
+    }
+
+    fn moved_placement(&self) -> Option<KeyPlacement> {
+        self.placement.into_iter().chain(self.sample.found()).find(|placement| placement.moved)
     }
 }
 

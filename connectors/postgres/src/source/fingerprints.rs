@@ -60,6 +60,8 @@ struct Member {
 pub(super) struct Fingerprint {
     pub(super) name: TableName,
     pub(super) findings: u16,
+    /// Tells the table's [loss](Self::loss) from earlier ones. A new loss has 0 until it is stored.
+    pub(super) occurrence: u32,
     /// Why the table is left out, or the first row that was too large.
     pub(super) detail: String,
     /// The rows that the last copy has read, and the number that it expected.
@@ -85,7 +87,7 @@ impl Fingerprint {
     pub(super) fn renewed(&self, shape: &TableShape) -> Self {
         let findings = self.findings & (OUTBOX | TRANSIENT_ROWS | UNDELIVERED);
         let (name, estimated_rows) = (self.name.clone(), self.estimated_rows);
-        let mut new = Self { name, findings, estimated_rows, ..Self::default() };
+        let mut new = Self { name, findings, estimated_rows, occurrence: self.occurrence, ..Self::default() };
         new.update(shape);
         new
     }
@@ -248,6 +250,7 @@ impl Fingerprint {
             name: TableName { schema: cursor.string()?.to_owned(), table: cursor.string()?.to_owned() },
             detail: cursor.string()?.to_owned(),
             findings: cursor.u16()?,
+            occurrence: 0,
             rows: cursor.u64()?,
             estimated_rows: cursor.u64()?,
             columns: cursor.u32()?,
@@ -271,6 +274,17 @@ impl Fingerprint {
 pub(super) struct Fingerprints(pub(super) BTreeMap<u32, Fingerprint>);
 
 impl Fingerprints {
+    /// Gives each new loss a number, which is taken from the time.
+    pub(super) fn number_losses(&mut self, now_ms: u64) {
+        for known in self.0.values_mut() {
+            if known.loss().is_none() {
+                known.occurrence = 0;
+            } else if known.occurrence == 0 {
+                known.occurrence = u32::try_from(now_ms % u64::from(u32::MAX)).unwrap_or(0) + 1;
+            }
+        }
+    }
+
     /// Requests a comparison of one table or all. It also ends the reports of missed rows and of removed tables.
     pub(super) fn request_resync(&mut self, table: Option<&str>) -> Result<(), Error> {
         let is_chosen = |known: &Fingerprint| table.is_none_or(|table| known.name.matches(table));
@@ -320,12 +334,17 @@ impl Fingerprints {
                     known.problem().filter(|_| cause.message.contains("{problem}")).unwrap_or_default();
                 groups.entry(problem).or_default().push(&known.name);
             }
+            let lost = self.0.values().filter(|known| known.loss() == Some(cause));
+            let occurrence: u64 = lost.map(|known| u64::from(known.occurrence)).sum();
             for (problem, names) in groups.into_iter().take(NAMED_TABLES) {
                 let (tables, table) = (name_tables(&names), names[0].argument());
-                findings.push(SourceFinding::new(
-                    cause,
-                    &[("tables", &tables), ("table", &table), ("problem", &problem)],
-                ));
+                findings.push(
+                    SourceFinding::new(
+                        cause,
+                        &[("tables", &tables), ("table", &table), ("problem", &problem)],
+                    )
+                    .with_occurrence(occurrence),
+                );
             }
         };
         if config.on_migration != OnMigration::Resync {

@@ -2,6 +2,7 @@
 
 use bytes::{BufMut as _, Bytes};
 use tidewire_connectors_base::internal::{TableDescription, is_consistent};
+use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::error::Error;
 use tidewire_source::{SourceContext, SourceError, SourceFinding};
 
@@ -11,7 +12,7 @@ use super::fingerprints::{
     CHANGES_UNREAD, Fingerprint, Fingerprints, LEFT_OUT, MISSED_ROWS, REQUESTED, RESYNC, SKIPPED_INSERT,
     STALE, UNCOPIED, UNDELIVERED, UNKNOWN_HISTORY,
 };
-use super::position::{CopiedTable, Lsn, Position};
+use super::position::{CopiedTable, Lsn, Position, fingerprint};
 use super::revisions::Revisions;
 use super::tables::{self, Table};
 use super::timeline::{TIMELINE_BYTES, Timeline};
@@ -23,6 +24,8 @@ use crate::causes;
 const DAMAGE_MARK: [u8; 4] = [0; 4];
 /// Precedes each leftover prefix. No table has this OID either.
 const LEFTOVER_MARK: [u8; 4] = [0, 0, 0, 1];
+/// Takes the place of a table where the hash of damaged contents is stored.
+const DAMAGE_OID: u32 = 1;
 
 /// The contents of the timeline's key. They change rarely, and always in one write with the position.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,6 +39,8 @@ pub(super) struct StoredTables {
     pub(super) fingerprints: Fingerprints,
     /// Whether these contents could not be decoded at some time since the last resync of all tables.
     was_damaged: bool,
+    /// A hash of the damaged contents, which tells this damage from an earlier one.
+    damage_hash: u32,
     /// The first few prefixes of removed tables under which the tree still has keys.
     pub(super) leftovers: Vec<String>,
 }
@@ -44,7 +49,12 @@ impl StoredTables {
     pub(super) fn encode(&self) -> Bytes {
         let mut bytes = Vec::from(self.timeline.encode());
         bytes.put_u32(self.publication);
-        self.revisions.encode(&mut bytes);
+        let mut revisions = self.revisions.clone();
+        revisions.put_occurrence(DAMAGE_OID, self.damage_hash);
+        for (oid, known) in &self.fingerprints.0 {
+            revisions.put_occurrence(*oid, known.occurrence);
+        }
+        revisions.encode(&mut bytes);
         for table in &self.copied {
             [table.oid, table.origin, table.key].into_iter().for_each(|number| bytes.put_u32(number));
             bytes.put_u64(table.copied_at.0);
@@ -69,14 +79,23 @@ impl StoredTables {
         }
         let timeline = Timeline::decode(bytes)?;
         let rest = &bytes[TIMELINE_BYTES..];
-        let tables = Self::read_tables(&mut Cursor(rest))
-            .unwrap_or_else(|_| Self { was_damaged: !rest.is_empty(), ..Self::default() });
+        let tables = Self::read_tables(&mut Cursor(rest)).unwrap_or_else(|_| Self {
+            was_damaged: !rest.is_empty(),
+            damage_hash: if rest.is_empty() {
+                0
+            } else {
+                fingerprint([rest.escape_ascii().to_string().as_str()])
+            },
+            ..Self::default()
+        });
         Ok(Self { timeline, ..tables })
     }
 
     /// Describes the loss of earlier findings for health.
     pub(super) fn damage(&self) -> Option<SourceFinding> {
-        self.was_damaged.then(|| SourceFinding::new(&causes::DAMAGED_RECORD, &[]))
+        self.was_damaged.then(|| {
+            SourceFinding::new(&causes::DAMAGED_RECORD, &[]).with_occurrence(self.damage_hash.into())
+        })
     }
 
     /// Describes the keys of removed tables for health.
@@ -105,7 +124,8 @@ impl StoredTables {
     }
 
     fn read_tables(cursor: &mut Cursor<'_>) -> Result<Self, SourceError> {
-        let (publication, revisions, mut copied) = (cursor.u32()?, Revisions::decode(cursor)?, Vec::new());
+        let (publication, mut revisions, mut copied) =
+            (cursor.u32()?, Revisions::decode(cursor)?, Vec::new());
         while let oid @ 1.. = cursor.u32()? {
             copied.push(CopiedTable {
                 oid,
@@ -123,13 +143,19 @@ impl StoredTables {
             cursor.u32()?;
             leftovers.push(cursor.string()?.to_owned());
         }
+        let (damage_hash, mut fingerprints) =
+            (revisions.take_occurrence(DAMAGE_OID), Fingerprints::decode(cursor)?);
+        for (oid, known) in &mut fingerprints.0 {
+            known.occurrence = revisions.take_occurrence(*oid);
+        }
         Ok(Self {
             was_damaged,
+            damage_hash,
             leftovers,
             publication,
             revisions,
             copied,
-            fingerprints: Fingerprints::decode(cursor)?,
+            fingerprints,
             ..Self::default()
         })
     }
@@ -230,6 +256,7 @@ impl Ledger {
                     return;
                 }
                 self.entry(table).findings |= MISSED_ROWS;
+                self.entry(table).occurrence = 0;
             }
         }
         self.stored.publication = publication;
@@ -349,6 +376,7 @@ impl Ledger {
         self.is_format_2 = ctx.are_successors_upgraded().unwrap_or(self.is_format_2);
         self.settle_skipped_inserts();
         self.stored.copied.clone_from(&self.position.tables);
+        self.stored.fingerprints.number_losses(SystemClock.now_millis());
         let fingerprints = &self.stored.fingerprints;
         let is_settled =
             fingerprints.0.values().all(|known| known.findings & (STALE | RESYNC | UNCOPIED) == 0);
@@ -408,5 +436,25 @@ mod tests {
         assert_eq!(StoredTables::decode(&damaged.encode()).unwrap(), damaged);
         damaged.request_resync(None).unwrap();
         assert_eq!(StoredTables::decode(&damaged.encode()).unwrap().damage(), None);
+    }
+
+    #[test]
+    fn a_loss_keeps_its_identity_until_it_occurs_again() {
+        let (config, mut stored) =
+            (PostgresSourceConfig::new("postgres://db/shop", "p", "s"), StoredTables::default());
+        let mut store = |findings, now_ms| {
+            stored.fingerprints.0.entry(7).or_default().findings = findings;
+            stored.fingerprints.number_losses(now_ms);
+            stored = StoredTables::decode(&stored.encode()).unwrap();
+            stored.fingerprints.findings(&config)
+        };
+        let first = store(MISSED_ROWS, 1);
+        assert_eq!(store(MISSED_ROWS, 2), first);
+        store(0, 3);
+        assert_ne!(store(MISSED_ROWS, 4), first);
+
+        let bytes = stored.encode();
+        let damage = |cut: usize| StoredTables::decode(&bytes[..bytes.len() - cut]).unwrap().damage();
+        assert_ne!(damage(1), damage(2));
     }
 }

@@ -56,6 +56,19 @@ impl Revisions {
         changed.map(|((table, _), _)| *table).collect()
     }
 
+    /// Stores the number of a loss as the revision of partition 0, which does not exist. Release 0.4 ignores that entry,
+    /// but would take a new field for damage.
+    pub(super) fn put_occurrence(&mut self, table: u32, occurrence: u32) {
+        if occurrence != 0 {
+            self.0.insert((table, 0), occurrence);
+        }
+    }
+
+    /// Removes and returns that number, or 0 if there is none.
+    pub(super) fn take_occurrence(&mut self, table: u32) -> u32 {
+        self.0.remove(&(table, 0)).unwrap_or(0)
+    }
+
     pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
         for ((table, member), revision) in &self.0 {
             bytes.put_u32(*table);

@@ -359,6 +359,10 @@ impl<'a> TransactionWriter<'a> {
         } else if is_delete && before & SKIPPED_INSERT != 0 {
             known.findings |= MISSED_ROWS;
         }
+        if known.findings != before {
+            // All rows that one copy misses are one occurrence, so that the tables are not stored again for each row.
+            known.occurrence = 0;
+        }
         known.findings != before
     }
 

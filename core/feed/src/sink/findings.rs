@@ -17,6 +17,7 @@ use super::contract::Sink;
 use super::notes::{Shared, SinkNotes};
 use super::pump::PumpLog;
 use super::risk::{SinkRisks, kind_of, name_of, problem_of, text_of};
+use super::shared_rows::SharedRows;
 use crate::causal::VersionVector;
 use crate::clock::WallClock;
 use crate::contract::stream_keys::is_stream_key;
@@ -117,6 +118,7 @@ struct Found {
     /// Changes with each late write.
     late_revision: u64,
     separates_elements: bool,
+    shared_rows: SharedRows,
     /// The notices that are not stored, by the names of their causes.
     notices: BTreeMap<&'static str, HealthProblem>,
     risks: SinkRisks,
@@ -172,6 +174,7 @@ impl Findings {
         found.late_revision = revision.parse().unwrap_or(0);
         found.risks.merge(lines.next().unwrap_or_default());
         found.notes.adopt(lines.next().unwrap_or_default());
+        found.shared_rows = lines.next().and_then(SharedRows::decode).unwrap_or_default();
         if !is_intact(stored) {
             let (now_ms, text) = (found.now_ms(), text_of(&DAMAGED_FINDINGS, &found.subject, &[]));
             found.risks.raise(name_of(&DAMAGED_FINDINGS), now_ms, text);
@@ -191,6 +194,9 @@ impl Findings {
         if found.instance != instance || is_restored {
             (found.instance, found.promise) = (instance, None);
         }
+        if is_restored {
+            found.shared_rows = SharedRows::default();
+        }
     }
 
     /// Returns the value to store under [`stored_promise_key`], if it has changed.
@@ -200,7 +206,8 @@ impl Findings {
         let promise = found.promise.as_ref().map(|promise| promise.encode(found.instance));
         let late = late.map(|origin| format!("{origin}\t{}", found.late_revision));
         let notes = Some(found.notes.encode(found.notes.handover()));
-        let lines = [promise, closed, late, found.risks.encode(), notes].map(Option::unwrap_or_default);
+        let lines = [promise, closed, late, found.risks.encode(), notes, found.shared_rows.encode()]
+            .map(Option::unwrap_or_default);
         let text = lines.join("\n").trim_end().to_owned();
         (*found.stored.as_ref()? != text).then_some(text)
     }
@@ -467,6 +474,7 @@ impl Findings {
         let mut found = self.0.lock();
         found.late = None;
         found.risks.resolve(|kind| kind != name_of(&MISSED_DELETES));
+        found.shared_rows = SharedRows::default();
         found.notes.set_handover("");
     }
 
@@ -485,11 +493,8 @@ impl Findings {
                 (!found.separates_elements || !batch.rows().is_empty()) && !view.has_stream_items();
             (found.promise.clone(), found.closed.clone(), can_share)
         };
-        if seeks_shared_key && let Some(key) = log.shared_keys(batch).into_iter().find(|key| sink.wants(key))
-        {
-            // The rest names an element, which the sink may have to mask.
-            let start = key.split_inclusive(|byte| *byte == ELEMENT_SEPARATOR).next().unwrap_or_default();
-            self.raise(&SHARED_ROW, &[("start", &start[..start.len().min(SHOWN_KEY_BYTES)].escape_ascii())]);
+        if seeks_shared_key {
+            self.examine_shared_rows(batch, log, sink);
         }
         if promise.is_none() && closed.until == Hlc::ZERO {
             return Ok(());
@@ -518,6 +523,26 @@ impl Findings {
             }
         }
         Ok(())
+    }
+
+    /// Reports a shared row, unless the batch only repeats what was reported before.
+    fn examine_shared_rows(&self, batch: &Batch, log: &dyn PumpLog, sink: &dyn Sink) {
+        let shared_keys = |batch: &Batch| log.shared_keys(batch).into_iter().filter(|key| sink.wants(key));
+        let keys: Vec<_> = shared_keys(batch).collect();
+        let Some(last) = keys.last() else { return };
+        let row = batch.rows().iter().find(|row| row.key == *last);
+        let has_new_row = row.is_some_and(|row| self.0.lock().shared_rows.note_row(last, row.version.hlc));
+        let first_new = self.0.lock().shared_rows.note_records(batch.start().lsn, batch.end());
+        let key = if has_new_row || row.is_none() && first_new == Some(batch.start().lsn) {
+            keys.into_iter().next()
+        } else {
+            first_new.and_then(|first| shared_keys(&batch.slice(first, batch.end().lsn)).next())
+        };
+        if let Some(key) = key {
+            // The rest names an element, which the sink may have to mask.
+            let start = key.split_inclusive(|byte| *byte == ELEMENT_SEPARATOR).next().unwrap_or_default();
+            self.raise(&SHARED_ROW, &[("start", &start[..start.len().min(SHOWN_KEY_BYTES)].escape_ascii())]);
+        }
     }
 
     /// Examines the rows of repaired or replayed keys. Other rows mostly repeat what the destination has.

@@ -28,6 +28,7 @@ mod resnapshot;
 mod retry_signal;
 mod risk;
 mod runner;
+mod shared_rows;
 mod stateful;
 #[cfg(any(test, feature = "test-util"))]
 mod testing;
