@@ -10,10 +10,10 @@ use super::causes::UNLISTED_KEYS;
 use super::contract::Sink;
 use super::fault::RunFault;
 use super::pump::worker::PumpWorker;
-use crate::logging::{redacted};
 use crate::error::SinkErrorKind;
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::Version;
+use crate::logging::redacted;
 
 /// The policy for a sink whose position is lost, because the destination changed or the log does not contain the
 /// position.

@@ -193,6 +193,16 @@ impl TreeConfig {
     }
 }
 
+impl TreeGauges {
+    /// Counts what the replay has left out, and creates the series of each kind of reaped entry.
+    fn start_from(&self, state: &crate::tree::store::State) {
+        let unheld = state.unheld();
+        self.passed_over.inc_by(unheld.records);
+        self.dropped.inc_by(unheld.keys);
+        self.reaped(Graves::default());
+    }
+}
+
 impl Tree {
     /// Opens a tree and replays its log, or creates the tree if it does not exist.
     ///
@@ -254,7 +264,7 @@ impl Tree {
         let (storage, snapshots, mirror) = (recovered.storage, recovered.snapshots, recovered.mirror);
         let (incarnation, own) = (recovered.identity.incarnation, config.cluster.tag());
         let known = Arc::new(KnownOrigins::new(recovered.identity));
-        let unheld = recovered.state.unheld();
+        gauges.start_from(&recovered.state);
         let log = Log::new(storage.clone(), config.limits.recent_bytes());
         let applied = Arc::new(AppliedState::new(recovered.state, recovered.start.lsn, log));
         let consumers = Arc::new(Consumers::new(ConsumerGauges::new(metrics, labels)));
@@ -278,10 +288,6 @@ impl Tree {
             forgotten: AtomicU64::new(0),
         });
         let writer = Writer::new(config.writer(applier.clone()), recovered.start);
-        // This creates the series of each kind.
-        gauges.reaped(Graves::default());
-        applier.passed_over.inc_by(unheld.records);
-        gauges.dropped.inc_by(unheld.keys);
         Self(opaque::share(TreeInner {
             values: ValueUpkeep::new(recovered.values, (&applied, &snapshots), &config.clock, mirror.clone()),
             identity: config.identity(incarnation),

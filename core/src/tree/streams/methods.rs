@@ -71,7 +71,7 @@ impl Tree {
 
 impl StreamAdmin<'_> {
     /// Returns the path of the stream that a client means by `written`.
-    pub fn stream_path<'p>(self, written: &'p str) -> &'p str {
+    pub fn stream_path(self, written: &str) -> &str {
         StreamCatalog::of(self.tree).stored_path(written)
     }
 

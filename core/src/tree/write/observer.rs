@@ -142,7 +142,7 @@ impl Observers {
             if let Err(panic) = shown {
                 let said = message(panic.as_ref());
                 tracing::error!(
-                    %tree, observer = number, panic = redacted(&said),
+                    %tree, observer = number, panic = redacted(said),
                     "an observer panicked and was removed"
                 );
                 self.remove(number, true);

@@ -29,9 +29,7 @@ use super::backup::rejoin::Rejoin;
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
-use super::health::notices::AcknowledgedNotices;
-use super::health::stall_timers::StallTimers;
-use super::health::stalls::Delivery;
+use super::health::HealthMemory;
 use super::homes::TreeHomes;
 use super::log_ends::LogEnds;
 use super::meta_store::Meta;
@@ -51,19 +49,12 @@ use super::trees::registry::TreeRegistry;
 use super::trees::verification::ScheduledComparisons;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
-use crate::status::HealthProblem;
-use crate::status::problem_starts::ProblemStarts;
 
 pub(super) struct Inner {
     pub(super) config: Mutex<Arc<ClusterConfig>>,
     /// One change of the settings at a time: see [`Inner::lock_settings`].
     pub(super) reloading: tokio::sync::Mutex<()>,
-    /// What the last SIGHUP could not apply, as health problems.
-    pub(super) reload_problems: Mutex<Vec<HealthProblem>>,
-    pub(super) problem_starts: ProblemStarts,
-    pub(super) notices: AcknowledgedNotices,
-    /// The reports of streams with rolled-back items.
-    pub(super) rolled_back: Mutex<Vec<HealthProblem>>,
+    pub(super) health: HealthMemory,
     pub(super) redis: Mutex<Option<super::redis_port::RedisPort>>,
     pub(super) id: ClusterId,
     pub(super) boot: BootId,
@@ -73,9 +64,6 @@ pub(super) struct Inner {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) directory: DataDirectory,
     pub(super) site_files: Arc<SiteFiles>,
-    pub(super) stall_timers: Mutex<StallTimers<Delivery>>,
-    /// The progress of the work that notices describe, by their kind and subject.
-    pub(super) notice_timers: Mutex<StallTimers<(String, crate::status::ProblemSubject)>>,
     pub(super) meta: Meta,
     pub(super) clock: Arc<HybridClock>,
     pub(super) runner: CommitRunner,
@@ -205,7 +193,7 @@ impl Cluster {
         Box::pin(async move {
             self.recall_shutdowns().await?;
             self.catalog().recall_trees().await?;
-            self.0.notices.load(self.0.meta.store().as_ref()).await?;
+            self.0.health.notices.load(self.0.meta.store().as_ref()).await?;
             let config = self.0.config();
             self.restoration().look_if_restored().await?;
             self.retirement().recall_retirements().await?;

@@ -138,7 +138,7 @@ impl WebhookWorker {
             task.storage_retries.succeeded();
         }
         log_at!(
-            task.storage_retries.failed(), consumer = %self.consumer.name, error = redacted(&error),
+            task.storage_retries.failed(), consumer = %self.consumer.name, error = redacted(error),
             "could not update a webhook consumer; will retry"
         );
         task.storage_errors = (task.storage_errors.0.saturating_add(1), error.to_string());

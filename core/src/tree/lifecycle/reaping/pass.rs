@@ -487,7 +487,7 @@ impl Tree {
 
     fn log_failed_cleanup(&self, error: &Error) {
         let tree = &self.0.identity.tree;
-        tracing::warn!(%tree, error = redacted(&error), "cannot clean up merged values; the next collection tries again");
+        tracing::warn!(%tree, error = redacted(error), "cannot clean up merged values; the next collection tries again");
     }
 }
 

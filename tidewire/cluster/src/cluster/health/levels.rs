@@ -14,7 +14,7 @@ pub(super) fn degrade_stuck_work(cluster: &Cluster, links: &[PeerStatus], proble
         work.extend(progress(cluster, links, problem).map(|position| (problem, position)));
     }
     let positions = work.iter().map(|(problem, at)| ((problem.kind.clone(), problem.subject.clone()), *at));
-    let waited = cluster.0.notice_timers.lock().observe_highest(positions, Instant::now());
+    let waited = cluster.0.health.notice_timers.lock().observe_highest(positions, Instant::now());
     for ((problem, _), waited) in work.into_iter().zip(waited) {
         let silence = problem.subject.peer.as_ref().and_then(|peer| cluster.0.links.expect_every(peer));
         if waited >= STALLED_AFTER.max(silence.unwrap_or_default()) {

@@ -15,10 +15,12 @@ mod value_files;
 
 use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
 use tidewire_core::causal::VersionVector;
 use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
+use self::stall_timers::StallTimers;
 use super::consumers::paused_consumers;
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
@@ -27,11 +29,26 @@ use super::peers::site_links::{LinksByTree, links_by_tree};
 use super::site::{Tenure, panicked_tasks};
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
+use crate::status::problem_starts::ProblemStarts;
 use crate::status::{
     Cause, DeadStatus, DetailedStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
     ProblemSeverity, ProblemSubject, Readiness, SagaStatus, SharedSettings, SinkStatus, SnapshotStatus,
     SourceStatus, Status, TreeStatus, UnattendedConsumerStatus, causes, problem_kinds,
 };
+
+/// What health keeps from one call to the next.
+#[derive(Default)]
+pub(super) struct HealthMemory {
+    /// What the last SIGHUP could not apply.
+    reload_problems: Mutex<Vec<HealthProblem>>,
+    problem_starts: ProblemStarts,
+    pub(super) notices: notices::AcknowledgedNotices,
+    /// The reports of streams with rolled-back items.
+    pub(super) rolled_back: Mutex<Vec<HealthProblem>>,
+    stall_timers: Mutex<StallTimers<stalls::Delivery>>,
+    /// The progress of the work that notices describe, by their kind and subject.
+    notice_timers: Mutex<StallTimers<(String, ProblemSubject)>>,
+}
 
 impl Cluster {
     /// Returns the current status of the site, with its trees, peers, sinks, sources and health.
@@ -149,7 +166,7 @@ impl Cluster {
             // Load balancers use this form, and clients need the site in order to free its memory.
             problems.retain(|problem| !problem.is(problem_kinds::MEMORY_FULL));
         }
-        Readiness::of(self.0.problem_starts.date_some(|| self.0.clock.wall_millis(), problems))
+        Readiness::of(self.0.health.problem_starts.date_some(|| self.0.clock.wall_millis(), problems))
     }
 
     /// Shows the problems of a reload in health, in place of those of the previous reload.
@@ -158,7 +175,7 @@ impl Cluster {
     pub fn report_reload(&self, problems: &[String]) {
         let describe =
             |error| causes::site::RELOAD_FAILED.problem(ProblemSubject::site(), &[("error", &error)]);
-        *self.0.reload_problems.lock() = problems.iter().map(describe).collect();
+        *self.0.health.reload_problems.lock() = problems.iter().map(describe).collect();
     }
 
     /// Asks every component for its problems, in the order in which health lists them.
@@ -180,7 +197,7 @@ impl Cluster {
             problems.extend(acceptance::findings(self));
             problems.extend(unchecked_sites::unchecked_sites(&self.trees()));
             problems.extend(self.interests().unapplied_interests());
-            problems.extend(self.0.reload_problems.lock().clone());
+            problems.extend(self.0.health.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
             problems.extend(self.0.homes.problems(self));
             problems.extend(self.0.links.transports.damage_problems());
@@ -203,10 +220,12 @@ impl Cluster {
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));
             // These come from the background loops of the site and of all its trees.
             problems.extend(self.0.tasks.problems());
-            self.0.notices.apply(&mut problems);
+            self.0.health.notices.apply(&mut problems);
             problems
         };
-        levels::without_consequences(self.0.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all))
+        levels::without_consequences(
+            self.0.health.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all),
+        )
     }
 
     /// Asks the components that can keep the site from being ready, apart from the sinks. Probes are frequent, so they

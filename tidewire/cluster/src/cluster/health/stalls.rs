@@ -75,7 +75,7 @@ impl Cluster {
             loop {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = site.upgrade().map(Cluster) else { return };
-                cluster.0.notices.forget_ended(cluster.0.meta.store().as_ref()).await;
+                cluster.0.health.notices.forget_ended(cluster.0.meta.store().as_ref()).await;
                 let held = cluster.held_writes();
                 // The next round tries again. Until then, a restart only delays a warning.
                 let _best_effort = cluster.0.links.note_held_logs(&held).await;
@@ -156,7 +156,7 @@ impl Cluster {
         positions.extend(
             gaps.iter().map(|gap| (Delivery::SealedOrigin(gap.tree.to_string(), gap.origin.to_string()), 0)),
         );
-        let waited = self.0.stall_timers.lock().observe(positions, Instant::now());
+        let waited = self.0.health.stall_timers.lock().observe(positions, Instant::now());
         let (of_links, of_others) = waited.split_at(links.len());
         let (of_sinks, of_others) = of_others.split_at(sinks.len());
         let (of_held, of_others) = of_others.split_at(held.len());

@@ -154,7 +154,7 @@ impl Retirements {
         problems.retain(|(site, tree), _| site != lost || failures.iter().any(|(failed, _)| failed == tree));
         for (tree, error) in failures {
             if problems.insert((lost.clone(), tree.clone()), error.to_string()).is_none() {
-                tracing::warn!(%tree, %lost, error = redacted(&error), "cannot take over from a retired site; retrying");
+                tracing::warn!(%tree, %lost, error = redacted(error), "cannot take over from a retired site; retrying");
             }
         }
     }

@@ -92,7 +92,8 @@ impl<'a> Repairs<'a> {
             let shortage =
                 tree.seeds().seed_memory_shortage().map_or_else(String::new, |text| format!("; {text}"));
             let Some((peer, bytes)) = self.links.seed_of(name) else {
-                return Some(self.waits_for_seed(&tree, &tree.seed_wish()?, shortage));
+                let wish = tree.seed_wish()?;
+                return Some(self.waits_for_seed(&tree, &wish, shortage));
             };
             let facts: Facts<'_> = &[("peer", &peer), ("bytes", &bytes), ("details", &shortage)];
             Some(causes::SEED_ARRIVING.problem(ProblemSubject::of_tree(name), facts))

@@ -65,7 +65,7 @@ impl RolledBack {
     async fn dismiss(self, cluster: &Cluster, tree: &Tree, path: &str) -> Result<(), Error> {
         let (subject, key) = (self.problem(tree, path).subject, dismissed_key(&tree.identity().tree, path));
         cluster.0.meta.store().commit(vec![MetaChange::put(key, self.fingerprint)]).await?;
-        cluster.0.rolled_back.lock().retain(|problem| problem.subject != subject);
+        cluster.0.health.rolled_back.lock().retain(|problem| problem.subject != subject);
         Ok(())
     }
 }
@@ -75,7 +75,7 @@ pub(in crate::cluster) struct RolledBackItems;
 
 impl FindingSource for RolledBackItems {
     fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        cluster.0.rolled_back.lock().clone()
+        cluster.0.health.rolled_back.lock().clone()
     }
 
     fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
@@ -145,7 +145,7 @@ impl Cluster {
                     search.step(&tree);
                     problems.extend(search.problems(&cluster, &tree).await);
                 }
-                *cluster.0.rolled_back.lock() = problems;
+                *cluster.0.health.rolled_back.lock() = problems;
             }
         });
     }
