@@ -15,7 +15,10 @@ use super::client::Connection;
 use super::table::seconds_for_people;
 
 #[derive(Debug, Args)]
-#[command(args_conflicts_with_subcommands = true)]
+#[command(
+    args_conflicts_with_subcommands = true,
+    after_help = "Options follow the subcommand, if there is one."
+)]
 pub struct ProblemsArgs {
     #[command(subcommand)]
     command: Option<ProblemsCommand>,
@@ -32,7 +35,7 @@ enum ProblemsCommand {
     },
     /// End the report of one possible loss, or acknowledge a notice; changes no data
     ///
-    /// A loss that occurs again gets a new ID, so this covers only what you have seen. Other problems end when you fix them.
+    /// A loss that occurs again gets a new ID, so this never covers a later one. Other problems end when you fix them.
     Accept {
         /// The ID that `tidewire problems` shows for this site
         id: String,
@@ -111,7 +114,7 @@ pub fn effects(cause: &Cause) -> String {
     effects.extend(cause.kind.blocks_readiness.then(|| "not ready".to_owned()));
     effects.extend(cause.protects_backup.then(|| "protects the backup".to_owned()));
     match cause.ends {
-        Ending::OnAccept => effects.push("lasts until accepted".to_owned()),
+        Ending::OnAccept => effects.push("survives restarts, can be accepted".to_owned()),
         Ending::After(time) => effects.push(format!("ends after {}", HumanDuration::from(time))),
         _ => {}
     }

@@ -1,4 +1,4 @@
-//! The causes of the losses that a tree notices. Each note has one fact, `example`, which is about its first occurrence.
+//! The causes of the losses that a tree notices. The fact `example` is about the first occurrence.
 
 use crate::health::Ending::OnAccept;
 

@@ -1,5 +1,6 @@
 //! [`LossNotes`]: the losses that a tree has noticed, and that health reports until an operator accepts them.
 
+use std::cell::LazyCell;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -87,6 +88,9 @@ impl std::fmt::Debug for LossNotes {
 }
 
 impl LossNotes {
+    /// The name of the fact that has a later example, if a loss has occurred more than once.
+    pub const AGAIN: &str = "again";
+
     pub(in crate::tree) fn new(clock: Arc<HybridClock>) -> Self {
         Self { clock: Some(clock), ..Self::default() }
     }
@@ -145,8 +149,26 @@ impl LossNotes {
     fn note_at(&self, cause: &str, position: Option<Lsn>, describe: impl FnOnce() -> String) {
         let now_ms = self.clock.as_ref().map_or(0, |clock| clock.shown_millis());
         let mut current = self.current.lock();
-        let text = if current.get((cause, "")).is_none() { describe() } else { String::new() };
-        if current.raise((cause, ""), position.map(Lsn::get), now_ms, &[(EXAMPLE, &text)]) {
+        let (id, text) = ((cause, ""), LazyCell::new(describe));
+        let Some(open) = current.get(id).cloned() else {
+            if current.raise(id, position.map(Lsn::get), now_ms, &[(EXAMPLE, &*text)]) {
+                self.added.notify_one();
+            }
+            return;
+        };
+        let is_shown = || open.facts.values().any(|fact| *fact == *text);
+        // A replay of what the report already shows must not change its ID.
+        if position.is_some_and(|at| at.get() < open.next_position || is_shown()) {
+            return;
+        }
+        let is_renewed = current.raise(id, position.map(Lsn::get), now_ms, &[]);
+        // Take one further example for each revision, so that a burst of losses is stored only twice.
+        let has_example = (is_renewed || !open.facts.contains_key(Self::AGAIN)) && !is_shown();
+        if has_example {
+            current.resolve(id);
+            current.raise(id, None, open.since_ms, &[(EXAMPLE, &example(&open)), (Self::AGAIN, &*text)]);
+        }
+        if is_renewed || has_example {
             self.added.notify_one();
         }
     }
@@ -266,6 +288,19 @@ mod tests {
             accepting.await.expect("accepted");
             notes.store().await.expect("stored");
             assert_eq!(open(&meta).await.all(), SmallMap::from([(kind, "new".into())]));
+        }
+    }
+
+    #[test]
+    fn a_further_loss_is_shown_and_its_replay_changes_nothing() {
+        let (notes, cause) = (LossNotes::default(), loss_causes::OVERWRITTEN_ITEM.id);
+        notes.note(cause, || "first".into());
+        for text in ["second", "third"] {
+            notes.note(cause, || text.into());
+            let listed = notes.list();
+            assert_eq!(Vec::from_iter(listed[0].facts.values()), [text, "first"]);
+            notes.note_at(cause, Some(Lsn::new(5)), || text.into());
+            assert_eq!(notes.list(), listed);
         }
     }
 

@@ -41,6 +41,10 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
             }
         }
     }
+    let mut problems = survey.reports.iter().flat_map(|report| &report.detailed.problems);
+    if problems.any(|problem| !problem.actions.is_empty()) {
+        writeln!(out, "Add `--at SITE` to run a command on the site that advises it.")?;
+    }
     for (site, failure) in &survey.failures {
         writeln!(out, "! {}: {failure}", site.name)?;
     }

@@ -356,7 +356,7 @@ fn clock_differences(survey: &Survey) -> Vec<Finding> {
     findings
 }
 
-/// Returns the site's first expiring certificate, and its first health problem of each other kind.
+/// Returns the site's first expiring certificate, and its first health problem of each other kind and component.
 fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
     let site = &report.site;
     let problems =
@@ -376,10 +376,13 @@ fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
         )
     });
     let mut kinds = BTreeSet::new();
-    let health = others.into_iter().filter(|problem| kinds.insert(problem.kind.clone())).map(|problem| {
-        let fix = health_fix(problem, &site.name);
-        Finding::new("health", site, &format!("reports: {}", problem.description), fix)
-    });
+    let health = others
+        .into_iter()
+        .filter(|problem| kinds.insert((&problem.kind, &problem.subject.component)))
+        .map(|problem| {
+            let fix = health_fix(problem, &site.name);
+            Finding::new("health", site, &format!("reports: {}", problem.description), fix)
+        });
     expiry.into_iter().chain(health).collect()
 }
 

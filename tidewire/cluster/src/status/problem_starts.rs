@@ -56,11 +56,14 @@ impl ProblemStarts {
         *count += 1;
         let mut ranks = BTreeMap::new();
         let date = |problem: HealthProblem| {
-            let problem = problem.dated(now_ms);
             // Findings of one kind end separately, whereas a condition may change its cause while it lasts.
             let is_finding =
                 |id: &String| causes::find(id).is_none_or(|cause| cause.ends == Ending::OnAccept);
-            let kind = problem.cause.clone().filter(is_finding).unwrap_or_else(|| problem.kind.clone());
+            let finding = problem.cause.clone().filter(is_finding);
+            if finding.is_some() && problem.since_ms > 0 {
+                return problem;
+            }
+            let (kind, problem) = (finding.unwrap_or_else(|| problem.kind.clone()), problem.dated(now_ms));
             let subject = problem.subject.clone();
             let rank =
                 *ranks.entry((kind.clone(), subject.clone())).and_modify(|rank| *rank += 1).or_insert(0);

@@ -133,8 +133,8 @@ impl<'a> CsvEntries<'a> {
                     .then(|| format!("line {line} is the header, so the text above it was skipped"));
                 doubtful_header = layout.has_data_in_header().then(|| {
                     format!(
-                        "line {line} looks like data, but was taken for the header and not stored; load the file \
-                         again with --no-header, or confirm the header with --header-line {line}"
+                        "line {line} looks like data, but was taken for the header and not stored; delete the keys \
+                         of this run and load the file again with --no-header, or confirm the header with --header-line {line}"
                     )
                 });
             }

@@ -77,10 +77,12 @@ impl BackupFailures {
 
     fn problem(&self, at: usize) -> Option<HealthProblem> {
         let FailedSeries { name, count, first_ms, error, is_accepted } = &self.series[at];
-        // The last failure also stands for those just before it that had other names.
-        let count = if at + 1 == self.series.len() { self.in_a_row.max(*count) } else { *count };
+        let revision = first_ms.wrapping_add(*count);
+        // A last failure that is not reported in its own right stands for those just before it that had other names.
+        let stands_for_all = *count < REPORTED_FAILURES && at + 1 == self.series.len();
+        let count = if stands_for_all { self.in_a_row } else { *count };
         (count >= REPORTED_FAILURES && !is_accepted).then(|| {
-            let (subject, revision) = (ProblemSubject::site().component(name), first_ms.wrapping_add(count));
+            let subject = ProblemSubject::site().component(name);
             FAILING
                 .finding(subject, revision, &[("name", name), ("count", &count), ("error", error)])
                 .since(*first_ms)
@@ -104,6 +106,17 @@ mod tests {
         assert!(failures.problems().is_empty());
         failures.note_failure("daily", "the disk is full", 1);
         assert_eq!(failures.problems().len(), 1);
+    }
+
+    #[test]
+    fn the_failures_of_one_backup_do_not_change_the_report_of_another() {
+        let mut failures = BackupFailures::default();
+        for name in ["daily", "daily", "weekly-1", "weekly-2"] {
+            failures.note_failure(name, "the disk is full", 1);
+        }
+        let weekly = failures.problems().remove(1);
+        failures.note_failure("daily", "the disk is full", 2);
+        assert_eq!(failures.problems()[0], weekly);
     }
 
     #[test]

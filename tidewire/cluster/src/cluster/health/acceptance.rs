@@ -51,8 +51,8 @@ impl Cluster {
         let find = |problems: Vec<HealthProblem>| problems.into_iter().find(|problem| problem.id == id);
         let missing = || {
             let message = format!(
-                "site {} has no problem with the ID {id:?}; it has ended, has occurred again under a new ID, or \
-                 belongs to another site; run `tidewire problems` for the current list",
+                "site {} has no problem with the ID {id:?}; it is mistyped, has ended, has occurred again under a new \
+                 ID, or belongs to another site; run `tidewire problems` for the current list",
                 self.id()
             );
             Error::new(ErrorKind::NotFound, message)

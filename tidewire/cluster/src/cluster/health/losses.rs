@@ -4,7 +4,7 @@ use futures::future::try_join3;
 use tidewire_core::dead_letters::DroppedWrites;
 use tidewire_core::error::Error;
 use tidewire_core::health::Finding;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{LossNotes, Tree};
 
 use crate::cluster::findings::{Accepting, FindingSource, revision_of, tree_of};
 use crate::cluster::handle::Cluster;
@@ -17,7 +17,12 @@ fn subject(tree: &Tree) -> ProblemSubject {
 }
 
 fn describe(tree: &Tree, finding: &Finding) -> HealthProblem {
-    finding.problem(causes::find(&finding.cause), problem_kinds::METADATA_LOST, subject(tree))
+    let mut problem =
+        finding.problem(causes::find(&finding.cause), problem_kinds::METADATA_LOST, subject(tree));
+    if let Some(example) = finding.facts.get(LossNotes::AGAIN) {
+        problem.description += &format!("; this has happened again since, for example with {example}");
+    }
+    problem
 }
 
 /// The findings in the registers of the trees.
