@@ -46,7 +46,7 @@ pub use sources::{SourceStatus, SourceTableStatus, SourceTakeover};
 pub use stable::StableStatus;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcInputs, GcReport, Holder};
 pub use tidewire_core::health::{
-    Cause, Ending, Facts, HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject, problem_kinds,
+    Cause, CauseId, Ending, Facts, HealthProblem, ProblemKind, ProblemSeverity, ProblemSubject, problem_kinds,
 };
 pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};

@@ -77,7 +77,7 @@ causes! {
     OTHER_NOTICE = "sink.other_notice", LOSS_CHECK_UNAVAILABLE {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) {message}",
-        remedy: "{remedy}",
+        remedy: "{remedy}, or leave it as it is",
     }
     /// The destination stores no position, so the sink does not know what it delivered after the backup.
     RESTORED = "sink.restored", LOSS_CHECK_UNAVAILABLE {

@@ -31,7 +31,7 @@ causes! {
     /// The site would behave differently after a takeover by this standby.
     SETTINGS_DIFFER = "node.settings_differ", STANDBY_SETTINGS_DIFFER {
         message: "the settings of standby {node} differ from the owner's",
-        remedy: "compare them with `tidewire config show`, and reload or restart the node whose file is outdated",
+        remedy: "compare them with `tidewire config show FILE`, and reload or restart the node whose file is outdated",
     }
     /// The node's disk, clock or trees have a fault, so a fit node is preferred as the owner. See `docs/operate/nodes.md`.
     UNFIT = "node.unfit", NODE_UNFIT {
