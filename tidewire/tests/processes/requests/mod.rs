@@ -25,7 +25,8 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Completing its return waits 8 s for them.
 const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 19] = [
+const OUT_OF_REACH: [(&str, &str); 20] = [
+    ("acceptProblem", "no example knows the ID of a problem"),
     ("acknowledgeWake", "no webhook is allowed"),
     ("acknowledgeWakeOfDefaultTree", "no webhook is allowed"),
     ("acknowledgeChanges", "no example knows a cursor of this log"),
