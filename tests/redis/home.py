@@ -120,14 +120,16 @@ def a_broken_link_closes_connections_and_new_ones_get_loading(new_node):
     for reply in replies[1:]:
         fails(reply, "LOADING", "site a")
     closes(subscriber)
-    assert "redis_home_unavailable" in b.problems()
+    equal(b.count_problems("redis_home_unavailable"), 1)
+    # Once the home counts as unreachable, the list shows that cause in place of its consequence.
+    equal(len({"home_waiting", "redis_home_unavailable"} & set(b.problems())), 1)
     b.connect(database=1)("SET", "local", 1)
     waiting = blocked_on(b, "queue")
     a.proxy.heal()
     equal(waiting.read().plain(), [b"queue", b"job"])
     fails(client.pipeline([["INCR", "n"], ["EXEC"]])[1], "EXECABORT")
     equal(client("INCR", "n"), 1)
-    assert "redis_home_unavailable" not in b.problems()
+    equal(b.count_problems("redis_home_unavailable"), 0)
 
 
 def a_frozen_site_loses_its_blocked_pops(new_node):

@@ -5,6 +5,7 @@ import signal
 import socket
 import subprocess
 import traceback
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -92,6 +93,10 @@ class Node:
 
     def problems(self):
         return [problem["kind"] for problem in json.loads(self.admin("status", "--json"))["problems"]]
+
+    def count_problems(self, kind):
+        with urllib.request.urlopen(f"http://{HOST}:{self.http}/metrics", timeout=10) as response:
+            return int(response.read().decode().split(f'tidewire_problems{{kind="{kind}"}} ')[1].split()[0])
 
     def await_blocked(self, count):
         with self.connect() as client:

@@ -10,7 +10,8 @@ const STATES: [(HealthState, &str); 3] =
 impl Cluster {
     /// Updates the gauges that are derived from the site's problems.
     pub(in crate::cluster) fn show_health(&self) {
-        let (problems, metrics) = (self.problems(), &self.0.metrics);
+        // An alert on one kind must also fire while another problem explains it.
+        let (problems, metrics) = (self.problems_with_consequences(), &self.0.metrics);
         let series = SiteSeries::new(metrics, []);
         let current = Health::of(&problems).state;
         for (state, name) in STATES {

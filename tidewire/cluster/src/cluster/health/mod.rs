@@ -59,7 +59,7 @@ impl Cluster {
     /// Returns the [`status`](Self::status) together with the [`problems`](Self::problems) of the same moment.
     pub fn detailed_status(&self) -> DetailedStatus {
         let (peers, sinks, sources) = (self.links(), self.0.sinks.status(), self.sources());
-        let problems = self.problems_of(&peers, &sinks, &sources);
+        let problems = levels::without_consequences(self.problems_of(&peers, &sinks, &sources));
         let redis = self.0.redis.lock().clone();
         let status = Status {
             cluster: self.id().to_string(),
@@ -116,6 +116,10 @@ impl Cluster {
     /// }
     /// ```
     pub fn problems(&self) -> Vec<HealthProblem> {
+        levels::without_consequences(self.problems_with_consequences())
+    }
+
+    fn problems_with_consequences(&self) -> Vec<HealthProblem> {
         self.problems_of(&self.links(), &self.0.sinks.status(), &self.sources())
     }
 
@@ -223,9 +227,7 @@ impl Cluster {
             self.0.health.notices.apply(&mut problems);
             problems
         };
-        levels::without_consequences(
-            self.0.health.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all),
-        )
+        self.0.health.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all)
     }
 
     /// Asks the components that can keep the site from being ready, apart from the sinks. Probes are frequent, so they
