@@ -236,7 +236,7 @@ fn a_gap_that_no_peer_closes_is_reported_with_the_peer_that_could() {
         for part in [
             "tree t: a has 3 records from c that this site lacks. Waiting ",
             " s for writes from c, which is unreachable. a could forward them if you set forward = \"on_demand\"",
-            "If c is lost, run `tidewire peers retire c`.",
+            "If c is lost, run `tidewire peers retire c`; check the links",
         ] {
             assert!(reasons.contains(part), "{part:?} is not in: {reasons}");
         }
