@@ -74,6 +74,15 @@ fn every_cause_has_an_id_a_message_and_a_remedy_of_its_own() {
 }
 
 #[test]
+fn every_cause_of_lost_site_data_protects_the_backup() {
+    let kinds = "log_shortened log_recreated log_went_back metadata_lost batch_incomplete seed_lacked_keys";
+    for kind in kinds.split(' ') {
+        let found: Vec<_> = causes::all().filter(|cause| cause.kind.name == kind).collect();
+        assert!(!found.is_empty() && found.iter().all(|cause| cause.protects_backup), "{kind}");
+    }
+}
+
+#[test]
 fn every_command_in_a_remedy_parses() {
     let (mut failures, mut count) = (Vec::new(), 0);
     for cause in causes::all() {
