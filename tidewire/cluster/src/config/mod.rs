@@ -14,6 +14,7 @@ mod difference;
 #[cfg(feature = "server")]
 pub(crate) mod file;
 mod mailboxes;
+pub(crate) mod members;
 pub(crate) mod plugins;
 #[cfg(feature = "server")]
 pub(crate) mod print;
