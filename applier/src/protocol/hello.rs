@@ -176,7 +176,12 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
     }
     let Some((identity, held, incarnation)) = &known.tree else {
         let cause = RefusalCause::NoSuchTree(me.clone());
-        return refuse(RefusalKind::UnknownTree, format!("{cause} {tree}; create it there"));
+        return refuse(
+            RefusalKind::UnknownTree,
+            format!(
+                "{cause} {tree}; create it there with `tidewire doctor --fix` or `trees create --all`, or delete it on every site"
+            ),
+        );
     };
     check_tree(hello, identity)?;
     check_interest(caller, identity, held)?;

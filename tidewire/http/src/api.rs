@@ -316,7 +316,10 @@ impl Api {
                 [] => "there are no trees".to_owned(),
                 names => format!("the trees are: {}", names.join(", ")),
             };
-            self.missing_tree(name, &format!("; {said}; create it with `tidewire trees create {name}`"))
+            let advice = format!(
+                "create it with `tidewire trees create {name}`, and add `--all` if other sites have it"
+            );
+            self.missing_tree(name, &format!("; {said}; {advice}"))
         })
     }
 

@@ -54,8 +54,8 @@ key_families! {
     /// 16 random hexadecimal digits, created for the first backup. A backup with another mark is not replaced.
     BACKUP_MARK = "backup/mark", Never, AfterLog, Opaque;
     /// Present if the site was restored from a backup and has not caught up yet. A restore writes `1`, and the first start
-    /// changes that to `started`.
-    RESTORED = "restored", Never, AfterLog, Opaque;
+    /// changes that to `started`. Each tree that rejoins by itself adds a space and `TREE=INCARNATION`, in hexadecimal.
+    RESTORED = "restored", Never, Omit, Opaque;
     /// 8 bytes: the HLC at which the last restore or rejoin ended. A stream epoch that is not newer gets no more items.
     /// `restore --alone` leaves it empty for the first start to fill in.
     RESTORE_END = "restore_end", Never, AfterLog, Reset;
@@ -67,6 +67,8 @@ key_families! {
     /// TOML: the settings of a tree that was created at run time, and whether it is being deleted. A single line break
     /// marks a tree that a program has opened with the defaults, and that each start opens again.
     TREE = "tree/{tree}", Never, WithTree, Refuse;
+    /// Empty. Present from the deletion of a tree until its name is used again, so that it does not pass for a lost one.
+    DELETED = "deleted/{tree}", Never, AfterLog, Opaque;
     /// The name of the tree's [log provider](../connect/plugins.md), if its log is not stored in files. Deleting the tree
     /// removes it together with the log.
     LOG_PROVIDER = "log/{tree}", Never, Omit, Refuse;

@@ -4,13 +4,13 @@ use futures::future::BoxFuture;
 use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
-use super::AdminRequest;
 use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
 use super::peers::{CompleteReturn, ListPeers, PeerList};
 use super::problems::{AcceptProblem, AcceptedProblem};
 use super::sinks::{ListSinks, SinkList};
 use super::sources::{AffectedSource, ListSources, ResyncSource, SourceList};
-use super::trees::{AcceptLoss, AcceptedLosses, MoveTree, MovedTree};
+use super::trees::{AcceptLoss, AcceptedLosses, CreatedTree, MoveTree, MovedTree, RejoinTree};
+use super::{AdminRequest, Settings};
 use crate::collected::Collected;
 use crate::frontend::admin_command::AdminCommand;
 use crate::frontend::site::Site;
@@ -81,6 +81,13 @@ pub enum Action {
         /// The path of the stream, as a client wrote it.
         path: String,
     },
+    /// Creates a tree that this site may have had before.
+    RejoinTree {
+        /// The name of the tree.
+        tree: String,
+        /// The keys of a `[[trees]]` section.
+        settings: Settings,
+    },
 }
 
 impl From<AdminCommand> for Action {
@@ -120,6 +127,10 @@ impl Action {
                 }),
                 Self::CompleteReturn { id, mode } => {
                     CompleteReturn::respond(site.complete_return(&id, mode).await?)
+                }
+                Self::RejoinTree { tree, settings } => {
+                    let entries = site.rejoin_tree(&tree, settings).await?.size().entries;
+                    RejoinTree::respond(CreatedTree { tree, entries })
                 }
                 Self::MoveTree { tree, to } => {
                     let HomeMove { home, changed, waiting, warnings } = site.move_tree(&tree, &to).await?;

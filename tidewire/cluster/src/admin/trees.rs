@@ -25,6 +25,14 @@ commands! {
     } -> CreatedTree, "The tree was created and is open."
     => AdminCommand::CreateTree(settings);
 
+    /// Create a tree that other sites have, and recover this site's earlier writes to it
+    RejoinTree: Post "/v1/admin/trees/{tree}/rejoin", Admin {
+        tree: String = TREE.example("carts"),
+        settings: Settings = Parameter::body("The settings of the tree, as keys of a [[trees]] section.")
+            .example(r#"{"wal_retention": "7d"}"#),
+    } -> CreatedTree, "The tree is open. If this site had it before, the site refuses writes until it has caught up."
+    => Action::RejoinTree { tree, settings };
+
     /// Change settings of a tree
     SetTree: Post "/v1/admin/trees/{tree}/set", Admin {
         tree: String = CREATED_TREE,
@@ -67,6 +75,9 @@ responses! {
     pub struct TreeList {
         /// Each tree with its settings and where they come from.
         pub trees: Vec<TreeMember>,
+        /// The trees that were deleted on this site, and have not been created again.
+        #[serde(default)]
+        pub deleted: Vec<String>,
     }
 
     /// A tree that was created.

@@ -54,7 +54,10 @@ impl Cluster {
                     if append { AppendRolledBackItems::respond } else { ListRolledBackItems::respond };
                 self.left_out_items(&tree, &path, append).await.map(respond)
             }
-            AdminCommand::ListTrees => Ok(trees::ListTrees::respond(TreeList { trees: self.tree_members() })),
+            AdminCommand::ListTrees => {
+                let deleted = self.catalog().deleted_trees().await?;
+                Ok(trees::ListTrees::respond(TreeList { trees: self.tree_members(), deleted }))
+            }
             AdminCommand::CreateTree(settings) => {
                 let settings = tree_of(settings).map_err(|error| unfit("", &error))?;
                 let tree = self.create_tree(settings).await?;
@@ -161,6 +164,14 @@ impl Site for Cluster {
 
     async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
         Self::dismiss_rolled_back(self, tree, path).await
+    }
+
+    async fn rejoin_tree(&self, tree: &str, mut settings: BTreeMap<String, Value>) -> Result<Tree, Error> {
+        if settings.insert("name".to_owned(), tree.into()).is_some_and(|name| name != tree) {
+            let message = format!("the name in the body contradicts the tree {tree} in the path; omit it");
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        Self::rejoin_tree(self, tree_of(settings).map_err(|error| unfit(tree, &error))?).await
     }
 
     async fn move_tree(&self, tree: &str, to: &str) -> Result<HomeMove, Error> {

@@ -200,6 +200,7 @@ impl Cluster {
             self.0.links.recall_refused_logs().await?;
             self.check_trees_of_last_batches()?;
             self.restoration().rejoin().await?;
+            self.restoration().find_lost_trees().await?;
             self.catalog().open_trees(&config).await?;
             self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;
@@ -341,28 +342,37 @@ impl Cluster {
                 return Ok(tree);
             }
             let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
-            if let Some(settings) = configured {
-                return self.start_tree(settings).await;
-            }
+            let (cluster, settings) =
+                (self.clone(), configured.unwrap_or_else(|| config::TreeConfig::new(name)));
             // Run to completion even if the caller is gone, or the tree could stay open without being replicated.
-            let (cluster, settings) = (self.clone(), config::TreeConfig::new(name));
-            let work = async move { cluster.start_tree(settings).await };
+            let work = async move {
+                if cluster.restoration().catching_up().is_some() {
+                    cluster.restoration().prepare_opening(&settings, &cluster.peers()).await?;
+                }
+                cluster.start_tree(settings).await
+            };
             self.0.tasks.finish(format!("opening tree {name}"), work).await
         })
     }
 
     /// Opens a tree while the site runs, and starts to replicate it.
-    fn start_tree(&self, settings: config::TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
+    pub(super) fn start_tree(&self, settings: config::TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
         Box::pin(async move {
-            let tree = self.catalog().open_tree(&settings).await?;
-            self.enroll(&tree).await?;
-            self.0.homes.start(self, &tree).await;
-            self.publish_trees();
-            self.0.partners.introduce(Some(&tree.identity().tree)).await?;
-            self.0.links.connect(&self.0.random).await?;
-            self.interests().watch_pending_interest(&tree.identity().tree);
-            Ok(tree)
+            let started = self.open_and_connect(&settings).await;
+            self.restoration().note_opening(settings, started.is_err());
+            started
         })
+    }
+
+    async fn open_and_connect(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
+        let tree = self.catalog().open_tree(settings).await?;
+        self.enroll(&tree).await?;
+        self.0.homes.start(self, &tree).await;
+        self.publish_trees();
+        self.0.partners.introduce(Some(&tree.identity().tree)).await?;
+        self.0.links.connect(&self.0.random).await?;
+        self.interests().watch_pending_interest(&tree.identity().tree);
+        Ok(tree)
     }
 
     /// Returns how long a remote write waits for its dependencies, or `None` if it waits indefinitely.

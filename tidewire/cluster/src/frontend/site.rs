@@ -137,6 +137,19 @@ pub trait Site: Send + Sync + 'static {
         Err(Error::new(ErrorKind::NotFound, "this server does not report rolled-back items"))
     }
 
+    /// Creates a tree that this site may have had before.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::rejoin_tree`](crate::Cluster::rejoin_tree). The default implementation always returns `NotFound`.
+    #[doc(hidden)]
+    async fn rejoin_tree(
+        &self,
+        _tree: &str,
+        _settings: BTreeMap<String, serde_json::Value>,
+    ) -> Result<Tree, Error> {
+        Err(Error::new(ErrorKind::NotFound, "this server has no peers that could have the tree"))
+    }
+
     /// Makes another site the home of a tree.
     ///
     /// # Errors

@@ -4,7 +4,7 @@ use axum::http::Method;
 use axum::response::Response;
 use serde::Deserialize;
 use tidewire_cluster::admin::AdminRequest;
-use tidewire_cluster::admin::trees::CreateTree;
+use tidewire_cluster::admin::trees::{CreateTree, RejoinTree};
 use tidewire_cluster::config::Role;
 use tidewire_cluster::forwarding::ClusterRoute;
 use tidewire_core::error::{Error, ErrorKind};
@@ -39,8 +39,8 @@ impl NodeApi {
         let Ok(resource) = Resource::parse(request.parts.uri.path()) else { return Ok(None) };
         let lacks_tree =
             resource.tree().is_some_and(|tree| !tree.is_empty() && api.site.find_tree(tree).is_none());
-        let creates_tree =
-            matches!(&resource, Resource::Admin(route) if route.leads_to(CreateTree::ENDPOINT));
+        let creates_tree = matches!(&resource, Resource::Admin(route) if
+                route.leads_to(CreateTree::ENDPOINT) || route.leads_to(RejoinTree::ENDPOINT));
         let has_trees_in_body = request.parts.method == Method::POST
             && (creates_tree
                 || matches!(resource, Resource::CrossTreeBatch | Resource::Sagas(SagaResource::Prepare(_))));
@@ -50,7 +50,9 @@ impl NodeApi {
         // A client without rights must neither cause requests to the store nor learn where a tree is.
         let Admission::Request { tree, needs_token } = self.admit(&request.parts)? else { return Ok(None) };
         let home = match (resource, tree) {
-            _ if creates_tree => return Ok(self.check_new_tree(api, request).await.map(|()| None)?),
+            (Resource::Admin(route), _) if creates_tree => {
+                return Ok(self.check_new_tree(api, request, route.argument("tree")).await.map(|()| None)?);
+            }
             (_, Some(tree)) => self.home_of_tree(&tree).await?,
             (Resource::CrossTreeBatch, _) => self.home_of_batch(api, request).await?,
             _ => match self.home_of_batch(api, request).await? {
@@ -79,9 +81,15 @@ impl NodeApi {
     }
 
     /// Refuses to create a tree that another cluster has.
-    async fn check_new_tree(&self, api: &Api, request: &mut RoutedRequest) -> Result<(), RequestFailure> {
+    async fn check_new_tree(
+        &self,
+        api: &Api,
+        request: &mut RoutedRequest,
+        in_path: Option<&str>,
+    ) -> Result<(), RequestFailure> {
         receive(api, request, COMMAND_BYTES, "the limit for an admin command").await?;
-        let Ok(NewTree { name }) = serde_json::from_slice(request.body.bytes()) else { return Ok(()) };
+        let in_body = serde_json::from_slice(request.body.bytes()).ok().map(|NewTree { name }| name);
+        let Some(name) = in_path.map(str::to_owned).or(in_body) else { return Ok(()) };
         if api.site.find_tree(&name).is_some() {
             return Ok(());
         }

@@ -21,6 +21,7 @@ use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
 
+use super::lost_trees::LostTrees;
 use super::old_seals::{OldSeals, UncheckedSeals};
 use super::seed_retries::SeedRetries;
 use crate::cluster::handle::Cluster;
@@ -32,7 +33,7 @@ use crate::status::{HealthProblem, ProblemSubject};
 /// The trees that were seeded, with the time at which their peers were contacted again.
 type SeededTrees = SmallMap<TreeName, Option<Instant>>;
 
-/// The value of [`keys::RESTORED`] once the site has started. Every restore writes another value.
+/// The first word of [`keys::RESTORED`] once the site has started. Every restore writes another one.
 const STARTED: &str = "started";
 /// How long a reachable peer may take to respond.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -51,6 +52,8 @@ pub(in crate::cluster) struct RestoreState {
     unchecked_seals: UncheckedSeals,
     /// The value of [`keys::RESTORE_END`], or zero if the site was never restored.
     end: Mutex<Hlc>,
+    /// Never locked before `reason`.
+    pub(super) lost: Mutex<LostTrees>,
 }
 
 /// The peers that a tree waits for.
@@ -127,9 +130,12 @@ impl<'a> Restoration<'a> {
             }
         }
         let Some(mark) = meta.get(keys::RESTORED.key()).await? else { return Ok(()) };
-        if mark != STARTED {
+        let (mark, config) = (String::from_utf8_lossy(&mark), self.cluster.0.config());
+        self.state.lost.lock().recall(&mark, &config.trees);
+        if !mark.starts_with(STARTED) {
+            let started = self.state.lost.lock().mark(STARTED);
             tidewire_mailbox::begin_restore(meta.as_ref()).await?;
-            meta.commit(vec![MetaChange::put(keys::RESTORED.key(), STARTED)]).await?;
+            meta.commit(vec![MetaChange::put(keys::RESTORED.key(), started)]).await?;
         }
         *self.state.reason.lock() = Some("contacting its peers".to_owned());
         Ok(())
@@ -150,10 +156,26 @@ impl<'a> Restoration<'a> {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
         let restored = self.state.reason.lock();
         tree.stream_admin().set_restore_end(*self.state.end.lock());
-        tree.set_catching_up(restored.is_some());
+        tree.set_catching_up(restored.is_some() && self.may_lack_writes(tree));
         let retired = self.cluster.retirement().own_retirement().map(|problem| problem.to_string());
         let reason = retired.or_else(|| restored.as_deref().map(refusal));
         tree.refuse_writes(reason.or_else(|| self.cluster.refusal_of_log(tree)));
+    }
+
+    fn may_lack_writes(self, tree: &Tree) -> bool {
+        self.state.lost.lock().may_lack_writes(&tree.identity().tree)
+    }
+
+    /// Returns the open trees that have to hear from their peers.
+    fn recovering_trees(self) -> Vec<Tree> {
+        self.cluster.trees().into_iter().filter(|tree| self.may_lack_writes(tree)).collect()
+    }
+
+    /// Blocks writes to all trees, or updates the reason for that.
+    pub(super) fn block_writes(self, reason: String, dead_ends: Vec<HealthProblem>) {
+        *self.state.reason.lock() = Some(reason);
+        *self.state.dead_ends.lock() = dead_ends;
+        self.cluster.trees().iter().for_each(|tree| self.hold_writes(tree));
     }
 
     /// Returns the time at which the last restore or rejoin ended, or zero if there was none.
@@ -196,7 +218,7 @@ impl<'a> Restoration<'a> {
             return;
         }
         tracing::info!(
-            "this site was restored from a backup and accepts no writes until it has heard from its peers"
+            "this site was restored from a backup or is rejoining, and accepts no writes until it has heard from its peers"
         );
         let (inner, mut rounds) =
             (std::sync::Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(LOOK));
@@ -237,7 +259,9 @@ impl<'a> Restoration<'a> {
     ) -> Result<bool, Error> {
         // The seals are read first. A site that is resumed in between is then awaited twice, instead of not at all.
         let (mut waits, mut dead_ends) = (seals.waits(self.cluster), Vec::new());
-        for tree in self.cluster.trees() {
+        let additions = self.state.lost.lock().additions;
+        waits.extend(self.open_lost_trees().await?);
+        for tree in self.recovering_trees() {
             let name = tree.identity().tree.clone();
             let missing = self.links.missing_of(&name);
             let writes = tree.tails().covered();
@@ -286,9 +310,7 @@ impl<'a> Restoration<'a> {
             waits.push("checking whether the seals in the backup still apply".to_owned());
         }
         if !waits.is_empty() {
-            *self.state.reason.lock() = Some(waits.join("; "));
-            *self.state.dead_ends.lock() = dead_ends;
-            self.cluster.trees().iter().for_each(|tree| self.hold_writes(tree));
+            self.block_writes(waits.join("; "), dead_ends);
             if checks_seals {
                 let stop = self.cluster.stop_token();
                 tokio::select! { biased;
@@ -298,21 +320,27 @@ impl<'a> Restoration<'a> {
             }
             return Ok(false);
         }
-        self.end_catching_up(seals).await.map(|()| true)
+        self.end_catching_up(seals, additions).await
     }
 
-    async fn end_catching_up(self, seals: &OldSeals) -> Result<(), Error> {
+    /// Accepts writes again and returns `true`, unless another tree has begun to rejoin since `additions` was read.
+    async fn end_catching_up(self, seals: &OldSeals, additions: u64) -> Result<bool, Error> {
+        let _closed = self.cluster.0.opening.lock().await;
+        if self.state.lost.lock().additions != additions {
+            return Ok(false);
+        }
         seals.store_unasked(self.cluster).await?;
-        let trees = self.cluster.trees();
+        let trees = self.recovering_trees();
         for tree in &trees {
             tree.partners().settle_own_parts(&trees).await?;
         }
         self.record_restore_end().await?;
         self.clear_restore_mark().await?;
         *self.state.reason.lock() = None;
+        *self.state.lost.lock() = LostTrees::default();
         self.cluster.trees().iter().for_each(|tree| self.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
-        Ok(())
+        Ok(true)
     }
 }
 

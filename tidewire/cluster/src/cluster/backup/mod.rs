@@ -5,7 +5,8 @@
 //! `writer` creates a backup, `trees` chooses the moment at which each tree is captured, and `restore` reads a backup.
 //! They work on a directory (`directory_backup`) or on a store (`store_backup`), through the traits in `storage`.
 //! `catch_up` blocks writes on a restored site until it has recovered its later writes from its peers, and `old_seals`
-//! checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers alone.
+//! checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers alone,
+//! and `lost_trees` does that for a single tree.
 
 mod catch_up;
 #[cfg(feature = "server")]
@@ -18,6 +19,7 @@ mod history;
 mod jobs;
 #[cfg(feature = "server")]
 mod list;
+mod lost_trees;
 pub(super) mod old_seals;
 #[cfg(feature = "server")]
 mod ownership;

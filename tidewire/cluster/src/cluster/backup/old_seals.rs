@@ -195,13 +195,12 @@ async fn ask(cluster: &Cluster, site: &ClusterId, records: &SmallMap<TreeName, u
     let mut answer = SealAnswer::Unknown;
     for tree in cluster.trees() {
         let name = &tree.identity().tree;
-        let (Some(probe), Some(in_backup)) = (cluster.retirement().probe_of(site, &tree), records.get(name))
-        else {
-            continue;
-        };
+        let Some(probe) = cluster.retirement().probe_of(site, &tree) else { continue };
+        // A tree that has rejoined since the start has what the other peers have sent back.
+        let in_backup = records.get(name).copied().unwrap_or_else(|| tree.tails().covered());
         let Some(reply) = probe.greet().await else { return SealAnswer::Unknown };
         match reply {
-            Body::Welcome(welcome) if own_records(&welcome, &tree) > *in_backup => {
+            Body::Welcome(welcome) if own_records(&welcome, &tree) > in_backup => {
                 return SealAnswer::Doubt(format!("it has later writes from this site in tree {name}"));
             }
             Body::Welcome(_) => answer = SealAnswer::NoLaterWrites,

@@ -32,14 +32,14 @@ const RETRY: Duration = Duration::from_secs(1);
 pub(in crate::cluster) struct Rejoin {
     is_confirmed: bool,
     /// The incarnation for each tree whose log has yet to be created.
-    incarnations: Mutex<SmallMap<String, Incarnation>>,
+    pub(super) incarnations: Mutex<SmallMap<String, Incarnation>>,
 }
 
 /// Why a peer does not say which incarnation it knows.
-struct NoAnswer {
-    reason: String,
+pub(super) struct NoAnswer {
+    pub(super) reason: String,
     /// Whether it cannot say until it is upgraded or its settings change.
-    is_permanent: bool,
+    pub(super) is_permanent: bool,
 }
 
 impl Rejoin {
@@ -186,7 +186,11 @@ impl Restoration<'_> {
     }
 
     /// Returns the incarnation that a peer knows, or why it does not say.
-    async fn ask_peer(self, settings: &TreeConfig, peer: &Peer) -> Result<Option<Incarnation>, NoAnswer> {
+    pub(super) async fn ask_peer(
+        self,
+        settings: &TreeConfig,
+        peer: &Peer,
+    ) -> Result<Option<Incarnation>, NoAnswer> {
         let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
         let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };
         let Some(probe) = self.cluster.retirement().probe_with(peer, hello) else { return Ok(None) };

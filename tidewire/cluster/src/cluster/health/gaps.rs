@@ -1,6 +1,6 @@
 //! Finds the reasons why a tree lacks data that other sites have, so that a scan or a dump does not look complete.
 
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{LogView, Tree};
 
 use crate::cluster::handle::Cluster;
 
@@ -9,8 +9,7 @@ impl Cluster {
     /// Every page of a scan asks, so this looks only at the one tree.
     pub(in crate::cluster) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
         let (name, links) = (&tree.identity().tree, &self.0.links);
-        let (is_restoring, first_catch_up) =
-            (self.restoration().catching_up().is_some(), self.first_catch_up_gap(tree));
+        let (is_restoring, first_catch_up) = (LogView::is_catching_up(tree), self.first_catch_up_gap(tree));
         let gaps = [
             ("restoring", is_restoring),
             ("log_went_back", !is_restoring && links.has_lost_writes(name)),

@@ -16,7 +16,7 @@ pub(super) mod mailboxes;
 mod named_transport;
 mod other_urls;
 mod refused_logs;
-mod registry;
+pub(super) mod registry;
 mod reports;
 mod rights;
 mod round_trips;

@@ -15,7 +15,8 @@ impl Cluster {
     /// [deleted](Self::delete_tree).
     ///
     /// Replication with the peers that have this tree starts immediately. If the data directory already contains files
-    /// of a tree with this name, they are adopted.
+    /// of a tree with this name, they are adopted. A site that was once restored may have lost the tree, so it acts as in
+    /// [`rejoin_tree`](Self::rejoin_tree), unless the tree was deleted here.
     ///
     /// # Examples
     ///
@@ -47,7 +48,20 @@ impl Cluster {
     /// - `Unavailable` if the settings cannot be stored.
     /// - `Busy` if another settings change takes too long.
     pub async fn create_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
-        self.catalog().create_tree_boxed(settings).await
+        self.catalog().create_tree_boxed(settings, false).await
+    }
+
+    /// Creates a tree that other sites already have, and that this site may have lost or deleted.
+    ///
+    /// If the peers know an earlier log of the tree on this site, the tree continues that log. The whole site then refuses
+    /// writes, and is not ready, until they have sent its writes back. That continues after this call, and after a restart.
+    /// Otherwise this is the same as [`create_tree`](Self::create_tree). Repeating it with the same settings changes nothing.
+    ///
+    /// # Errors
+    /// Fails like `create_tree`. Also returns `Conflict` if the peers know different logs, and `Unavailable` if there was
+    /// a log and a peer is unreachable, is paused or refuses the tree.
+    pub async fn rejoin_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
+        self.catalog().create_tree_boxed(settings, true).await
     }
 
     /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
@@ -101,51 +115,72 @@ impl Cluster {
 
 impl<'a> TreeCatalog<'a> {
     #[inline(never)]
-    fn create_tree_boxed(self, settings: TreeConfig) -> BoxFuture<'a, Result<Tree, Error>> {
-        Box::pin(async move {
-            let _one = self.cluster.0.lock_settings().await?;
-            let name = settings.name.clone();
-            if self.cluster.0.source_of(&name) != TreeSource::None {
-                let said = format!(
-                    "tree {name} already exists; change it with `tidewire trees set` (`Cluster::set_tree`)"
-                );
-                return Err(Error::new(ErrorKind::Conflict, said));
+    fn create_tree_boxed(self, settings: TreeConfig, rejoins: bool) -> BoxFuture<'a, Result<Tree, Error>> {
+        let (cluster, task) = (self.cluster.clone(), format!("creating tree {}", settings.name));
+        // Run to completion even if the caller is gone.
+        let work = async move { cluster.catalog().create(settings, rejoins).await };
+        Box::pin(self.tasks.finish(task, work))
+    }
+
+    async fn create(self, settings: TreeConfig, rejoins: bool) -> Result<Tree, Error> {
+        let _one = self.cluster.0.lock_settings().await?;
+        let name = settings.name.clone();
+        if self.cluster.0.source_of(&name) != TreeSource::None {
+            if rejoins && self.cluster.0.config().trees.contains(&settings) {
+                return self.cluster.tree(&name).await;
             }
-            self.check_tree(&settings)?;
+            let said = format!(
+                "tree {name} already exists; change it with `tidewire trees set` (`Cluster::set_tree`)"
+            );
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        self.check_tree(&settings)?;
+        let tree = if self.cluster.restoration().prepare_creation(&settings, rejoins).await? {
+            self.note_kept(&name);
+            self.cluster.start_tree(settings).await?
+        } else {
             let before = self.cluster.0.config();
-            self.cluster.0.change_config(|config| {
-                config.trees.retain(|tree| tree.name != name);
-                config.trees.push(settings.clone());
-            });
-            self.links.flows.know(&settings);
-            let created = async {
-                let tree = self.cluster.tree(&name).await?;
-                check_pinned(&tree, &settings)?;
-                self.cluster.0.check_log_provider(&settings)?;
-                if let Ok(wanted) = settings.interest() {
-                    check_kept(&tree, &wanted)?;
-                }
-                let note = StoredTree { deleting: false, kept: Some(settings) };
-                store(&self.meta.store(), &name, &note).await?;
-                Ok(tree)
-            };
-            let tree = match created.await {
-                Ok(tree) => tree,
-                Err(error) => {
-                    self.cluster.0.change_config(|config| config.trees.clone_from(&before.trees));
-                    return Err(error);
-                }
-            };
-            {
-                let mut roll = self.cluster.0.tree_roll.lock();
-                roll.unlisted.remove(&name);
-                roll.kept.insert(name.clone());
-            }
-            self.cluster.0.bound_logs();
-            self.cluster.await_published(&name).await;
-            tracing::info!(tree = name, "tree created");
-            Ok(tree)
-        })
+            self.configure(&settings);
+            self.open_and_keep(settings).await.inspect_err(|_| {
+                self.cluster.0.change_config(|config| config.trees.clone_from(&before.trees));
+            })?
+        };
+        self.cluster.0.bound_logs();
+        self.cluster.await_published(&name).await;
+        tracing::info!(tree = name, "tree created");
+        Ok(tree)
+    }
+
+    /// Adds a tree to the running configuration.
+    pub(in crate::cluster) fn configure(self, settings: &TreeConfig) {
+        self.cluster.0.change_config(|config| {
+            config.trees.retain(|tree| tree.name != settings.name);
+            config.trees.push(settings.clone());
+        });
+        self.links.flows.know(settings);
+    }
+
+    /// Opens a tree, and stores its settings if they fit the files that it may have adopted.
+    async fn open_and_keep(self, settings: TreeConfig) -> Result<Tree, Error> {
+        let name = settings.name.clone();
+        let tree = match self.cluster.find_tree(&name) {
+            Some(tree) => tree,
+            None => self.cluster.start_tree(settings.clone()).await?,
+        };
+        check_pinned(&tree, &settings)?;
+        self.cluster.0.check_log_provider(&settings)?;
+        if let Ok(wanted) = settings.interest() {
+            check_kept(&tree, &wanted)?;
+        }
+        store(&self.meta.store(), &name, &StoredTree { deleting: false, kept: Some(settings) }).await?;
+        self.note_kept(&name);
+        Ok(tree)
+    }
+
+    fn note_kept(self, name: &str) {
+        let mut roll = self.cluster.0.tree_roll.lock();
+        roll.unlisted.remove(name);
+        roll.kept.insert(name.to_owned());
     }
 
     #[inline(never)]

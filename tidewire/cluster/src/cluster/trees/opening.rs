@@ -130,7 +130,7 @@ impl<'a> TreeCatalog<'a> {
                 letters: Some(Arc::new(letters)),
                 tasks,
                 runner: self.cluster.0.runner.clone(),
-                random: self.cluster.restoration().incarnation_source(&settings.name),
+                random: self.cluster.restoration().random_for_log(&settings.name),
                 wal_metrics: self.cluster.0.wal_metrics.clone(),
                 tree_metrics: self.cluster.0.tree_metrics.clone(),
             };
@@ -139,6 +139,7 @@ impl<'a> TreeCatalog<'a> {
             let tree = self.recover_tree(tree_config).await?;
             self.cluster.0.record_log_created(&settings.name).await?;
             if source == InterestSource::Settings {
+                self.forget_deletion(&settings.name).await?;
                 self.remember_tree(&settings.name).await?;
             }
             tree.history().record_start().await?;

@@ -83,7 +83,8 @@ pub(in crate::cluster) async fn store(
     Ok(meta.commit(vec![change_to(tree, note)?]).await?)
 }
 
-fn change_to(tree: &str, note: &StoredTree) -> Result<MetaChange, Error> {
+/// Returns the change that stores the facts about a tree.
+pub(in crate::cluster) fn change_to(tree: &str, note: &StoredTree) -> Result<MetaChange, Error> {
     if *note == StoredTree::default() {
         return Ok(MetaChange::delete(keys::TREE.of(tree)));
     }
@@ -137,7 +138,7 @@ impl TreeCatalog<'_> {
     }
 
     /// Makes later starts open a tree, unless it has settings.
-    pub(super) async fn remember_tree(self, name: &str) -> Result<(), Error> {
+    pub(in crate::cluster) async fn remember_tree(self, name: &str) -> Result<(), Error> {
         let (meta, key) = (self.meta.store(), keys::TREE.of(name));
         if self.cluster.0.config().trees.iter().all(|tree| tree.name != name)
             && meta.get(&key).await?.is_none()

@@ -2,7 +2,8 @@
 //!
 //! The deletion is first recorded in the metadata, and from then on the tree counts as deleted. If the
 //! process crashes, the next start removes the remaining files before it opens anything. The record is
-//! removed last, in the same transaction as the rest of the tree's metadata.
+//! removed last, in the same transaction as the rest of the tree's metadata. Only the fact of the deletion
+//! remains, until the name is used again.
 
 use tidewire_core::cross_tree::Paused;
 use tidewire_core::cursors::{Registry, SINK};
@@ -10,10 +11,10 @@ use tidewire_core::disk::remove_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{Claim, Retention};
 use tidewire_core::id::TreeName;
-use tidewire_core::meta::{KeyFamily, keys};
+use tidewire_core::meta::{KeyFamily, MetaChange, keys};
 use tidewire_core::tree::{LogView, Tree};
 
-use super::registry::{StoredTree, TreeCatalog, end_of_deletion, store};
+use super::registry::{StoredTree, TreeCatalog, change_to, end_of_deletion};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::PEER;
 use crate::status::TreeSource;
@@ -98,6 +99,7 @@ impl TreeCatalog<'_> {
     async fn forget_deleted(self, name: &str) -> Result<(), Error> {
         let was_damaged = self.cluster.0.is_damaged(name);
         self.cluster.0.tree_roll.lock().forget(name);
+        self.cluster.restoration().forget_tree(name);
         if was_damaged {
             self.cluster.damage().announce_damage();
             if self.cluster.restoration().catching_up().is_none() {
@@ -116,7 +118,8 @@ impl TreeCatalog<'_> {
         }
         let record = async {
             let paused = self.cluster.pause_batches_to_delete(name).await?;
-            store(&self.meta.store(), name, &StoredTree { deleting: true, kept: None }).await?;
+            let record = change_to(name, &StoredTree { deleting: true, kept: None })?;
+            self.meta.store().commit(vec![record, MetaChange::put(keys::DELETED.of(name), "")]).await?;
             Ok::<_, Error>(paused)
         };
         let recorded = record.await;
@@ -124,6 +127,32 @@ impl TreeCatalog<'_> {
             tree.upgrades().freeze_features(false).await;
         }
         recorded
+    }
+
+    /// Returns the names of the deleted trees that have not been used again.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) async fn deleted_trees(self) -> Result<Vec<String>, Error> {
+        let prefix = keys::DELETED.prefix();
+        Ok(self
+            .meta
+            .store()
+            .list(prefix)
+            .await?
+            .iter()
+            .map(|(key, _)| key[prefix.len()..].to_owned())
+            .collect())
+    }
+
+    pub(in crate::cluster) async fn was_deleted(self, tree: &str) -> Result<bool, Error> {
+        Ok(self.meta.store().get(&keys::DELETED.of(tree)).await?.is_some())
+    }
+
+    /// Stores that the name of a deleted tree is in use again.
+    pub(super) async fn forget_deletion(self, tree: &str) -> Result<(), Error> {
+        if self.was_deleted(tree).await? {
+            self.meta.store().commit(vec![MetaChange::delete(keys::DELETED.of(tree))]).await?;
+        }
+        Ok(())
     }
 
     async fn is_half_deleted(self, tree: &str) -> Result<bool, Error> {

@@ -132,7 +132,8 @@ causes! {
     /// The peer sends a tree that this site has deleted or never had. The bundles stay in the mailbox.
     TREE_MISSING = "mailbox.tree_missing", BUNDLES_UNREAD {
         message: "peer {peer}: bundles with writes to tree {tree} are not applied, because this site has no such tree",
-        remedy: "run `tidewire trees create {tree}`, or stop {peer} from sending the tree to {site}, and remove {tree}.bundles \
+        remedy: "run `tidewire trees create {tree}`, with `--all` if {site} had the tree before; or stop {peer} from sending \
+            the tree to {site}, and remove {tree}.bundles \
             from the mailbox",
     }
     /// The peer sends a tree that its settings on this site exclude. The bundles stay in the mailbox.
