@@ -199,6 +199,27 @@ def standbys_reach_the_home_across_a_takeover(new_node):
             closes(subscriber)
 
 
+def a_restored_site_asks_for_a_retry_and_a_retired_one_does_not(new_node):
+    a, b = new_node("a"), new_node("b")
+    a.configure(b).start()
+    b.configure(a, more='[backup]\ndir = "backups"\n').start().await_reply("INCR", "ready")
+    b.admin("backup", "daily")
+    for node in a, b:
+        node.child.kill()
+        node.child.wait()
+    (b.folder / "data").rename(b.folder / "lost")
+    b.run("restore", "backups/daily", "--data-dir", "data")
+    client = b.start().connect(database=1)
+    for command in ["SET", "k", 1], ["INCR", "k"], ["EVAL", "redis.pcall('SET', 'k', 1) return 1", 0]:
+        fails(client.call(*command), "LOADING", "restored")
+    a.start()
+    eventually("the site to catch up", lambda: not client.call("INCR", "k").is_error)
+    equal(client("GET", "k"), b"1")
+    a.admin("peers", "retire", "b", "--force")
+    eventually("the site to learn of its retirement", lambda: client.call("SET", "k", 2).is_error)
+    fails(client.call("SET", "k", 2), "ERR", "retired")
+
+
 class Load:
     """Clients that race for the same series of locks, and reconnect when their connection closes."""
 
@@ -309,6 +330,7 @@ def run(options):
 
     return nodes.run_checks(options, [
         the_lesser_of_the_rights_of_client_and_peer_applies, a_broken_link_closes_connections_and_new_ones_get_loading,
+        a_restored_site_asks_for_a_retry_and_a_retired_one_does_not,
         standbys_reach_the_home_across_a_takeover, a_frozen_site_loses_its_blocked_pops, a_waiting_home_names_the_missing_site,
         a_move_under_load_loses_no_write_and_grants_no_lock_twice, a_session_moves_at_its_first_other_command,
         sites_may_number_their_databases_differently, status_suggests_a_home_for_pops_and_locks, connections_move_over_mutual_tls,

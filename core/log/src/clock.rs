@@ -229,7 +229,7 @@ impl HybridClock {
                 "{doubt}; writes are rejected until the clock is corrected, or confirmed by restarting with \
                  `tidewire serve --accept-clock`"
             );
-            Error::new(ErrorKind::Unavailable, said)
+            Error::new(ErrorKind::Unavailable, said).needing_operator()
         })
     }
 

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Display;
 
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
+use tidewire_core::id::Version;
 use tidewire_core::tree::OperationError;
 
 /// The text of an error reply, starting with its code. It can quote arguments, so it may not be UTF-8.
@@ -26,6 +27,9 @@ impl CommandError {
     pub(crate) const MAX_CLIENTS: Self = Self::fixed("ERR max number of clients reached");
     pub(crate) const BUFFERS_FULL: Self =
         Self::fixed("ERR too many large requests and replies are in progress; retry in a moment");
+    /// Closes the connection in place of a reply. That is how Redis reports a shutdown, and the only way to tell a client
+    /// that a write may have happened.
+    pub(crate) const DISCONNECT: Self = Self::fixed("LOADING the connection is closing");
 
     /// Creates an error from a complete text, including its code.
     pub(crate) const fn fixed(text: &'static str) -> Self {
@@ -57,8 +61,28 @@ impl CommandError {
         Self::new(format_args!("wrong number of arguments for '{command}' command"))
     }
 
+    /// Whether clients react by sending the command again.
+    pub(crate) fn causes_retry(&self) -> bool {
+        self.0.starts_with(b"LOADING ")
+    }
+
     pub(crate) fn text(&self) -> &[u8] {
         &self.0
+    }
+}
+
+/// Checks the outcomes of a command that needs several writes. It cannot get `LOADING` once a part has been written.
+pub(crate) fn check_parts(
+    outcomes: Vec<Result<Option<Version>, Error>>,
+    has_written: &mut bool,
+) -> Result<(), CommandError> {
+    *has_written |= outcomes.iter().any(|outcome| match outcome {
+        Ok(version) => version.is_some(),
+        Err(error) => error.detail() == Some(ErrorDetail::OutcomeUnknown),
+    });
+    match outcomes.into_iter().find_map(Result::err).map(CommandError::from) {
+        Some(error) if *has_written && error.causes_retry() => Err(CommandError::DISCONNECT),
+        error => error.map_or(Ok(()), Err),
     }
 }
 
@@ -76,9 +100,9 @@ impl From<Error> for CommandError {
     fn from(error: Error) -> Self {
         if error.is_memory_full() {
             Self::from_text(format!("OOM command not allowed when used memory > 'maxmemory'. {error}"))
-        } else if error.detail() == Some(ErrorDetail::OutcomeUnknown) {
-            Self::new(format_args!("outcome unknown, the write may have happened: {error}"))
-        } else if error.is_not_home() {
+        } else if error.detail() == Some(ErrorDetail::OutcomeUnknown) || error.is_shutting_down() {
+            Self::DISCONNECT
+        } else if error.is_temporary_refusal() {
             Self::loading(error)
         } else if error.kind() == ErrorKind::Unauthorized {
             Self::WRONG_PASSWORD
@@ -108,12 +132,25 @@ mod tests {
     fn each_error_gets_the_code_that_clients_expect() {
         for (error, start) in [
             (Error::memory_full("full"), "OOM "),
-            (Error::outcome_unknown("no answer"), "ERR outcome unknown, the write may have happened"),
+            (Error::home_waiting("not ready"), "LOADING not ready"),
+            (Error::new(ErrorKind::Busy, "busy"), "LOADING busy"),
             (Error::new(ErrorKind::Unauthorized, "unknown token"), "WRONGPASS "),
-            (Error::shutting_down(), "ERR shutting down"),
+            (Error::new(ErrorKind::Unavailable, "retired").needing_operator(), "ERR retired"),
         ] {
             let reply = CommandError::from(error);
             assert!(reply.text().starts_with(start.as_bytes()), "{}", reply.text().escape_ascii());
         }
+    }
+
+    #[test]
+    fn a_command_gets_loading_only_if_none_of_its_parts_was_written() {
+        let refused = || Err(Error::home_waiting("not ready"));
+        assert_eq!(
+            check_parts(vec![Ok(None), refused()], &mut false),
+            Err(CommandError::loading("not ready"))
+        );
+        assert_eq!(check_parts(vec![refused()], &mut true), Err(CommandError::DISCONNECT));
+        let unknown = Err(Error::outcome_unknown("no answer"));
+        assert_eq!(check_parts(vec![refused(), unknown], &mut false), Err(CommandError::DISCONNECT));
     }
 }

@@ -27,6 +27,7 @@ enum Condition {
     MemoryFull,
     NotHome,
     Timeout,
+    NeedsOperator,
     /// The record that a sink blames for a rejection.
     Suspect(crate::id::Lsn),
 }
@@ -291,6 +292,27 @@ impl Error {
     /// The [kind](Self::kind) of such an error depends on the method, and is often `Conflict`.
     pub fn is_timeout(&self) -> bool {
         self.condition == Some(Condition::Timeout)
+    }
+
+    /// Marks a refusal that lasts until a person acts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needing_operator(self) -> Self {
+        Self { condition: self.condition.or(Some(Condition::NeedsOperator)), ..self }
+    }
+
+    /// Returns `true` if nothing was written, and the cause normally ends by itself, as a takeover or an outage of the
+    /// store does. A full or failing local disk does not count.
+    #[doc(hidden)]
+    pub fn is_temporary_refusal(&self) -> bool {
+        let mut causes = std::iter::successors(std::error::Error::source(self), |cause| (*cause).source());
+        // An I/O error further down the chain has made this node resign, so a takeover follows.
+        let cause = causes.find(|cause| !cause.is::<StorageError>());
+        matches!(self.kind, ErrorKind::Unavailable | ErrorKind::Busy)
+            && self.detail != Some(ErrorDetail::OutcomeUnknown)
+            && !matches!(self.condition, Some(Condition::NeedsOperator | Condition::MemoryFull))
+            && !cause.is_some_and(|cause| cause.is::<std::io::Error>())
+            && !self.is_disk_full()
     }
 
     /// Returns `true` if the site is shutting down or has shut down.

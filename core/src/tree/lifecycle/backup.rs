@@ -231,10 +231,10 @@ impl Tree {
         Ok(Some(files))
     }
 
-    /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`. Writes from peers are
+    /// Rejects local writes with the error `why`, or accepts them again if `why` is `None`. Writes from peers are
     /// still applied.
     #[doc(hidden)]
-    pub fn refuse_writes(&self, why: Option<String>) {
+    pub fn refuse_writes(&self, why: Option<Error>) {
         self.0.seeds.refuse_writes(why);
     }
 

@@ -33,7 +33,7 @@ impl Tree {
     /// Rejects all later writes, local and replicated, with `cause`. Reads keep working.
     #[doc(hidden)]
     pub fn halt(&self, cause: Error) {
-        self.0.writer.halt(cause);
+        self.0.writer.halt(cause.needing_operator());
     }
 
     /// Returns for how long, and why, no write has succeeded, if writers have been trying for at least `after`.

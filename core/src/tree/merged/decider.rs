@@ -133,7 +133,8 @@ impl<'a> RoundDecider<'a> {
         }
         let decided = decided.unwrap_or_else(|_| {
             tracing::error!(tree = %self.context.identity.tree, "a transaction panicked and was rolled back");
-            Err(Error::new(ErrorKind::Unavailable, "the transaction panicked: nothing was written"))
+            Err(Error::new(ErrorKind::Unavailable, "the transaction panicked: nothing was written")
+                .needing_operator())
         });
         decided.map(|()| decision.mutations).map_err(|error| (error, None))
     }

@@ -10,7 +10,7 @@ use super::large_removal::RemovalProgress;
 use super::overlay::Overlay;
 use super::transaction::Transaction;
 use crate::contract::Feature;
-use crate::error::{Error, ErrorKind};
+use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::{Hlc, Version};
 use crate::latest::Latest;
 use crate::tree::Tree;
@@ -176,6 +176,18 @@ impl Run {
         Job { work: self, keys: keys.known.clone(), reads_any_key: keys.any, held, may_lead, may_wait }
     }
 
+    /// Corrects the errors of steps that had already removed some elements, because a refusal says that nothing happened.
+    fn report_partial_removals(&mut self, shrunk_steps: &[usize]) {
+        for step in shrunk_steps {
+            if let Some(Err(error)) = self.outcomes.get_mut(*step)
+                && error.is_temporary_refusal()
+            {
+                let message = "only some of the elements may have been removed; repeat the request";
+                *error = Error::outcome_unknown(message).with_source(error.clone());
+            }
+        }
+    }
+
     fn into_finished<P: Pipeline>(self) -> Finished<P> {
         let pipeline: Box<dyn Any> = self.pipeline;
         Finished {
@@ -310,10 +322,19 @@ impl Tree {
     /// Waits for a job, and submits it again until each of its steps has an outcome.
     async fn finish_run(&self, mut job: SubmittedJob, keys: &KeysRead) -> Run {
         let (mut settled, mut tries) = (0, CLOCK_TRIES);
+        let mut shrunk_steps = Vec::new();
         loop {
             let (work, result) = job.finish().await;
             let mut run: Box<Run> = work.downcast().expect("the log returns the work that it was given");
             let (steps, has_progressed) = (run.pipeline.steps(), run.outcomes.len() > settled);
+            if matches!(run.pause, Some(Pause::Shrunk))
+                && result
+                    .as_ref()
+                    .err()
+                    .is_none_or(|error| error.detail() == Some(ErrorDetail::OutcomeUnknown))
+            {
+                shrunk_steps.push(run.outcomes.len());
+            }
             match (result.map_err(|error| self.explain_refusal(error)), run.pause.take()) {
                 (Err(error), _) if has_progressed => run.outcomes[settled..].fill(Err(error)),
                 (Err(error), _) => run.outcomes.resize(steps, Err(error)),
@@ -352,6 +373,7 @@ impl Tree {
                 if !self.has_lease() {
                     self.check_reads(&mut run.outcomes).await;
                 }
+                run.report_partial_removals(&shrunk_steps);
                 return *run;
             }
             // The other callers are not waiting for this one, so it would wait for them in vain.

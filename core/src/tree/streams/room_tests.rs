@@ -9,7 +9,7 @@ use super::tests::items;
 use super::*;
 use crate::contract::stream_keys::STREAMS;
 use crate::disk::MemDisk;
-use crate::error::ErrorKind;
+use crate::error::{Error, ErrorKind};
 use crate::id::ClusterId;
 use crate::limits::{Limits, StreamRule};
 use crate::tree::Tree;
@@ -109,7 +109,7 @@ async fn a_tree_that_may_not_write_trims_and_deletes_nothing_by_itself() {
     let options = StreamOptions { ttl_seconds: Some(30), ..StreamOptions::default() };
     let first = Append { items: vec!["x".into()], ..Append::default() };
     tree.stream("short").create(options, first).await.expect("created");
-    tree.refuse_writes(Some("restored".to_owned()));
+    tree.refuse_writes(Some(Error::new(ErrorKind::Unavailable, "restored")));
     let before = tree.scan(&STREAMS, None, 99);
     tokio::time::sleep(Duration::from_secs(300)).await;
     let stream = tree.stream("log/a");

@@ -50,6 +50,8 @@ pub(super) struct Executor {
     writes: Option<Box<WriteBatch>>,
     /// The values that were read from disk for the next read.
     fetched: FetchedValues,
+    /// Set once a command gets no reply. Only this many bytes are still sent, or a later reply would pass for its own.
+    replies_end: Option<usize>,
 }
 
 impl Executor {
@@ -62,12 +64,13 @@ impl Executor {
             has_sent_script: false,
             writes: None,
             fetched: FetchedValues::default(),
+            replies_end: None,
         }
     }
 
     /// Runs a command, or collects it so that it shares a sync with others.
     pub(super) async fn run(&mut self, args: Args<'_>) -> Progress {
-        if args.is_empty() {
+        if args.is_empty() || self.replies_end.is_some() {
             return Progress::Done;
         }
         let found = commands::find(args);
@@ -191,7 +194,7 @@ impl Executor {
     }
 
     pub(super) fn has_collected(&self) -> bool {
-        self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty())
+        self.replies_end.is_none() && self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty())
     }
 
     /// Drops the collected commands without a reply. The connection must close without running another command.
@@ -368,6 +371,7 @@ impl Executor {
                     // The answer of a read may show a write that has failed. Reads keep working on a failing disk, so it
                     // runs again, unless it would then see a write that the client sent after it.
                     let runs_again = is_key_read(command)
+                        && self.replies_end.is_none()
                         && last_write.is_none_or(|last| last < index)
                         && self.reply.as_bytes().len() < MAX_REPLY_BYTES;
                     let result = if runs_again {
@@ -414,6 +418,10 @@ impl Executor {
     }
 
     fn finish(&mut self, command: Option<&Command>, result: Result<(), CommandError>) {
+        if result.as_ref().is_err_and(|error| *error == CommandError::DISCONNECT) {
+            self.replies_end.get_or_insert(self.reply.as_bytes().len() - self.reply.current_len());
+            self.session.is_closing = true;
+        }
         let is_ok = self.reply.finish(command.map_or("", |command| command.name), result);
         self.session.count(command, is_ok);
     }
@@ -460,6 +468,9 @@ impl Executor {
 
     pub(super) fn prepare_flush(&mut self) {
         self.session.end_batch();
+        if let Some(end) = &mut self.replies_end {
+            self.reply.truncate(std::mem::take(end));
+        }
         self.reply_share.resize(self.reply.as_bytes().len());
     }
 

@@ -307,11 +307,12 @@ impl Connection {
         };
         let (session, gave_up) = (&mut self.executor.session, blocked.give_up.is_cancelled());
         // Workers that wait without a timeout do not expect a null, but they do reconnect.
-        let has_lost_home =
-            is_blocked && gave_up && (session.is_closing || session.placement.origin.is_some());
+        let is_interrupted = is_blocked
+            && gave_up
+            && (close.is_set() || session.is_closing || session.placement.origin.is_some());
         let is_null = result.as_ref().is_ok_and(|reply| matches!(reply.as_bytes(), b"*-1\r\n" | b"_\r\n"));
         session.is_closing |= gave_up;
-        if !(has_lost_home && is_null) {
+        if !(is_interrupted && is_null) {
             self.executor.finish_blocked(blocked.command, result);
         }
     }

@@ -223,6 +223,9 @@ impl Execution {
             // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
             // An unreadable value or a key that the site does not store must not do that either.
             let result = self.answers.decide(&mut keyspace, &self.commands, index);
+            if result.as_ref().is_err_and(CommandError::causes_retry) {
+                return result.map(|()| false);
+            }
             if let Some(error) = result.err().or_else(|| self.answers.replied_error(index))
                 && (error.text().starts_with(b"OOM ")
                     || keyspace.has_failed_read()

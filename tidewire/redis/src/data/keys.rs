@@ -9,7 +9,7 @@ use super::scans::{KeyList, STEP_KEYS};
 use super::{Keyspace, Replied};
 use crate::commands::flags::{DENYOOM, FAST, READONLY, WRITE};
 use crate::commands::{BlockedReply, Command, Handler};
-use crate::error::CommandError;
+use crate::error::{CommandError, check_parts};
 use crate::protocol::{Args, ReplyWriter};
 use crate::session::Session;
 
@@ -184,16 +184,12 @@ fn flush_in_steps(
     check_flush_options(args)?;
     let tree = session.tree()?.clone();
     Ok(Box::pin(async move {
-        let mut cursor = 0;
+        let (mut cursor, mut has_written) = (0, false);
         while !give_up.is_cancelled() {
             let mut keys = KeyList::default();
             cursor = tree.view(|view| view.scan_keys(cursor, STEP_KEYS, &mut |key, _| keys.push(key)));
             if !keys.is_empty() {
-                tree.run(Deletions(keys))
-                    .await
-                    .outcomes
-                    .into_iter()
-                    .try_for_each(|outcome| outcome.map(drop))?;
+                check_parts(tree.run(Deletions(keys)).await.outcomes, &mut has_written)?;
             }
             if cursor == 0 {
                 reply.ok();
@@ -201,6 +197,6 @@ fn flush_in_steps(
             }
             tokio::task::coop::consume_budget().await;
         }
-        Err(CommandError::new("FLUSHDB was interrupted and has deleted only some keys; send it again"))
+        Err(CommandError::DISCONNECT)
     }))
 }

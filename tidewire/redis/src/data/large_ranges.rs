@@ -12,6 +12,7 @@ use super::arguments::ranks;
 use super::scans::KeyList;
 use super::{Keyspace, Replied, sorted_ranges, streams};
 use crate::commands::Command;
+use crate::error::check_parts;
 use crate::memory::MemoryShare;
 use crate::protocol::{Args, ReplyWriter};
 
@@ -85,7 +86,7 @@ impl RangeRemoval {
         } else {
             reply.count(self.names.len());
         }
-        Ok(tree.run(self).await.outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?)
+        check_parts(tree.run(self).await.outcomes, &mut false)
     }
 }
 

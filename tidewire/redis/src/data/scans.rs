@@ -299,7 +299,7 @@ fn keys_in_steps(
     Ok(Box::pin(async move {
         while !tree.fetch_view(|view| search.step(view)).await?? {
             if give_up.is_cancelled() {
-                return Err(CommandError::new("KEYS was interrupted because the connection is closing"));
+                return Err(CommandError::DISCONNECT);
             }
             tokio::task::yield_now().await;
         }

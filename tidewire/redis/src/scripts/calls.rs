@@ -82,6 +82,8 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
                 }
                 Ok(Ok(value))
             }
+            // The client repeats the whole script, so not even `pcall` may continue.
+            Err(error) if error.causes_retry() => Err(state.budget.stop(error)),
             Err(error) if self.has_written && self.is_unexpected(&error) => Err(state.budget.stop(error)),
             Err(error) => Ok(Err(error)),
         }

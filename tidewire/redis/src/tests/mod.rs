@@ -3,6 +3,7 @@
 mod commands;
 mod data;
 mod pipelines;
+mod refusals;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -127,7 +128,6 @@ async fn a_blocked_command_ends_when_its_client_leaves_or_the_site_stops() {
     drop(leaving);
     until("the disconnect is noticed", || blocked() == 1).await;
     site.stop().await;
-    exchange(&mut staying, "", "*-1|").await;
     assert_eq!(staying.read(&mut [0]).await.expect("closed cleanly"), 0);
 }
 

@@ -16,7 +16,7 @@ use super::{Embedded, PATIENCE, exchange, until};
 use crate::{RedisConfig, RedisServer};
 
 /// Starts a site on a disk that counts its syncs and can fail them.
-async fn on_faulty_disk() -> (Embedded, DiskFaults) {
+pub(super) async fn on_faulty_disk() -> (Embedded, DiskFaults) {
     let (dir, faults) = (tempfile::tempdir().expect("a directory"), DiskFaults::from_seed(1));
     let disk = FaultyDisk::over_memory(MemDisk::new(), faults.clone());
     let builder = Cluster::builder(ClusterConfig::new("a", dir.path())).in_memory().disk(Arc::new(disk));

@@ -54,7 +54,7 @@ fn an_owner_that_cannot_renew_its_lease_answers_no_reads() {
         call(&node, "GET /v1/status", &[], "").check(200, "lease");
         for (client, command) in clients.iter_mut().zip(commands) {
             let reply = client.reply();
-            assert!(reply.starts_with("-ERR") && reply.contains("lease"), "{command}: {reply}");
+            assert!(reply.starts_with("-LOADING") && reply.contains("lease"), "{command}: {reply}");
         }
     });
 }

@@ -336,7 +336,7 @@ impl Drop for ClosedLog {
         if self.is_bound {
             let message = "a batch across trees was interrupted: the write did not happen; restart the node, which \
                            completes the batch";
-            self.refuse_writers(Error::new(ErrorKind::Unavailable, message));
+            self.refuse_writers(Error::new(ErrorKind::Unavailable, message).needing_operator());
             return;
         }
         let mut state = self.shared.state.lock();

@@ -106,7 +106,7 @@ impl FailureCause {
         let in_doubt =
             "a committer panicked: the write may have happened; restart the node, then read the key to check";
         Self {
-            undone: Error::new(ErrorKind::Unavailable, undone),
+            undone: Error::new(ErrorKind::Unavailable, undone).needing_operator(),
             in_doubt: Error::outcome_unknown(in_doubt),
         }
     }

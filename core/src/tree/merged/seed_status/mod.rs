@@ -20,7 +20,7 @@ pub(in crate::tree) struct SeedStatus {
     /// The last seed or replayed dead letter that the state in memory holds.
     joined: AtomicU64,
     /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
-    refusing: Mutex<Option<String>>,
+    refusing: Mutex<Option<Error>>,
     /// Set while range deletes or recovered writes are repeated. They would undo a concurrent write, so local writes
     /// are rejected.
     pub(in crate::tree) repeating_writes: AtomicBool,
@@ -73,8 +73,8 @@ impl SeedStatus {
         merges.is_multiple_of(2).then_some(merges)
     }
 
-    /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`.
-    pub(in crate::tree) fn refuse_writes(&self, why: Option<String>) {
+    /// Rejects local writes with the error `why`, or accepts them again if `why` is `None`.
+    pub(in crate::tree) fn refuse_writes(&self, why: Option<Error>) {
         *self.refusing.lock() = why;
     }
 
@@ -84,7 +84,6 @@ impl SeedStatus {
             let message = "a reseed is repeating this site's earlier writes; retry in a moment";
             return Err(Error::new(ErrorKind::Unavailable, message));
         }
-        let why = self.refusing.lock().clone();
-        why.map_or(Ok(()), |why| Err(Error::new(ErrorKind::Unavailable, why)))
+        self.refusing.lock().clone().map_or(Ok(()), Err)
     }
 }

@@ -346,8 +346,8 @@ impl SeedBook {
         &self.file.dir
     }
 
-    /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`.
-    pub(in crate::tree) fn refuse_writes(&self, why: Option<String>) {
+    /// Rejects local writes with the error `why`, or accepts them again if `why` is `None`.
+    pub(in crate::tree) fn refuse_writes(&self, why: Option<Error>) {
         self.status.refuse_writes(why);
     }
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_applier::RefusalCause;
 use tidewire_core::cursors::Consumer;
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
@@ -158,8 +158,10 @@ impl<'a> Restoration<'a> {
         tree.stream_admin().set_restore_end(*self.state.end.lock());
         tree.set_catching_up(restored.is_some() && self.may_lack_writes(tree));
         let retired = self.cluster.retirement().own_retirement().map(|problem| problem.to_string());
-        let reason = retired.or_else(|| restored.as_deref().map(refusal));
-        tree.refuse_writes(reason.or_else(|| self.cluster.refusal_of_log(tree)));
+        let temporary = |message: String| Error::new(ErrorKind::Unavailable, message);
+        let lasting = |message: String| temporary(message).needing_operator();
+        let reason = retired.map(lasting).or_else(|| restored.as_deref().map(refusal).map(temporary));
+        tree.refuse_writes(reason.or_else(|| self.cluster.refusal_of_log(tree).map(lasting)));
     }
 
     fn may_lack_writes(self, tree: &Tree) -> bool {
