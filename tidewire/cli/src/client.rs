@@ -66,6 +66,8 @@ pub(crate) struct Client {
     base: String,
     /// The name of the site, if the profile lists it.
     site: Option<String>,
+    /// The sites to suggest if this one is down.
+    other_sites: Vec<String>,
     /// A description of the proxy, for messages.
     proxy: Option<String>,
     authorization: Option<String>,
@@ -81,7 +83,8 @@ impl Client {
 
     /// Like [`new`](Self::new), for a command that only writes. Each request fails unless it gets enough replicas.
     pub(crate) fn writer(connection: &Connection, replicas: ReplicaArgs) -> Result<Self, CommandFailure> {
-        Self::with_access(&connection.resolve()?, replicas)
+        let client = Self::with_access(&connection.resolve()?, replicas)?;
+        Ok(Self { other_sites: connection.default_sites()?.into_iter().skip(1).collect(), ..client })
     }
 
     pub(crate) fn with_access(access: &ServerAccess, replicas: ReplicaArgs) -> Result<Self, CommandFailure> {
@@ -106,11 +109,22 @@ impl Client {
             agent,
             base: base.to_owned(),
             site: access.site.clone(),
+            other_sites: Vec::new(),
             proxy,
             authorization,
             replicas,
             gaps: Gaps::default(),
         })
+    }
+
+    /// Fails if the server refuses the connection or stays silent. An error response or a bad certificate is an answer.
+    fn check_running(&self) -> Result<(), CommandFailure> {
+        let request = self.agent.get(self.query_url("/healthz", &[]));
+        match request.config().timeout_per_read(Some(CONNECT)).build().call() {
+            Ok(_) => Ok(()),
+            Err(ureq::Error::Io(error)) if explain_failure(&error, "--ca").is_some() => Ok(()),
+            failed => self.successful(failed).map(drop),
+        }
     }
 
     /// Makes requests fail if the server marks their result as incomplete, with a reason of at least this level.
@@ -252,6 +266,7 @@ impl Client {
             agent,
             base,
             site: self.site.clone(),
+            other_sites: self.other_sites.clone(),
             proxy: self.proxy.clone(),
             authorization,
             replicas: self.replicas,
@@ -281,7 +296,11 @@ impl Client {
     /// Returns the error for a failed or broken connection.
     pub(crate) fn lost(&self, error: &dyn std::fmt::Display) -> CommandFailure {
         if let Some(site) = &self.site {
-            return CommandFailure::server(format!("{}: {error}; is {site} running?", self.route()));
+            let mut message = format!("{}: {error}; is {site} running?", self.route());
+            if !self.other_sites.is_empty() {
+                message += &format!(" To use another site, add --at {}", self.other_sites.join(" or --at "));
+            }
+            return CommandFailure::server(message);
         }
         let hint = if self.base.starts_with("https://") {
             "Check that it serves HTTPS with a certificate for that host from a CA in --ca"

@@ -48,7 +48,7 @@ pub(super) fn retire(args: &RetireArgs, out: &mut dyn Write) -> Result<(), Comma
         dry_run: args.dry_run,
         accept_loss: args.accept_loss,
     };
-    let client = Client::new(&args.connection.avoiding(&args.ids)?)?;
+    let client = Client::new(&args.connection.avoiding(&args.ids))?;
     let (answer, report) = loop {
         let reply = client.call(&request)?;
         let report = reply.parse()?;

@@ -35,7 +35,7 @@ pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     if args.all {
         return super::setup::all_sites::status(connection, out);
     }
-    let (raw, status) = fetch(connection)?;
+    let (raw, status) = fetch(&connection.or_running_site()?)?;
     if connection.json {
         writeln!(out, "{raw}")?;
         return Ok(());

@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use clap::Args;
 use tidewire_cluster::terminal::CommandFailure;
 
-use super::{Profile, ProfileSite};
+use super::{Client, Profile, ProfileSite};
+use crate::warning::warn;
 
 const DEFAULT_URL: &str = "http://127.0.0.1:7401";
 
@@ -32,6 +33,9 @@ pub struct Connection {
     /// Print JSON instead of text
     #[arg(long)]
     pub(crate) json: bool,
+    /// Sites that are neither the default nor an alternative to it.
+    #[arg(skip)]
+    pub(crate) avoided: Vec<String>,
 }
 
 /// The address of a server, and the credentials that may be used with it.
@@ -46,7 +50,8 @@ pub(crate) struct ServerAccess {
 
 impl Connection {
     pub(crate) fn resolve(&self) -> Result<ServerAccess, CommandFailure> {
-        if let Some(name) = &self.at {
+        let defaults = self.default_sites()?;
+        if let Some(name) = self.at.as_ref().or(defaults.first()) {
             if self.url.is_some() {
                 return Err(CommandFailure::usage("--at and --url both select a server; remove one of them"));
             }
@@ -63,12 +68,32 @@ impl Connection {
     }
 
     /// Returns a connection that does not default to one of the `lost` sites.
-    pub(crate) fn avoiding(&self, lost: &[String]) -> Result<Self, CommandFailure> {
+    pub(crate) fn avoiding(&self, lost: &[String]) -> Self {
+        Self { avoided: lost.to_vec(), ..self.clone() }
+    }
+
+    /// Returns the active sites of the profile, of which the first is the default. Empty if the user has chosen a server.
+    pub(super) fn default_sites(&self) -> Result<Vec<String>, CommandFailure> {
         let is_default = self.at.is_none() && self.url.is_none() && variable("TIDEWIRE_URL").is_none();
         let profile = Profile::from_environment()?.filter(|_| is_default);
-        let mut sites = profile.into_iter().flat_map(|profile| profile.sites);
-        let survivor = sites.find(|site| !site.retired && !lost.contains(&site.name));
-        Ok(Self { at: survivor.map(|site| site.name).or_else(|| self.at.clone()), ..self.clone() })
+        let sites = profile.into_iter().flat_map(|profile| profile.sites).filter(|site| !site.retired);
+        Ok(sites.map(|site| site.name).filter(|name| !self.avoided.contains(name)).collect())
+    }
+
+    /// Switches to the next site that answers if the default site is down, and warns about that.
+    pub(crate) fn or_running_site(&self) -> Result<Self, CommandFailure> {
+        let sites = self.default_sites()?;
+        let [first, _, ..] = sites.as_slice() else { return Ok(self.clone()) };
+        let at = |site: &String| Self { at: Some(site.clone()), ..self.clone() };
+        let probe = |site: &String| Client::new(&at(site)).map(|client| client.check_running());
+        let Err(failure) = probe(first)? else { return Ok(self.clone()) };
+        let running = sites[1..].iter().find(|site| matches!(probe(site), Ok(Ok(()))));
+        let running = running.ok_or_else(|| {
+            warn(&format!("cannot reach any of the sites {}", sites.join(", ")));
+            failure
+        })?;
+        warn(&format!("{first} does not answer, so this is {running}; other commands need --at {running}"));
+        Ok(at(running))
     }
 
     pub(crate) fn to_site(&self, profile: &Profile, site: &ProfileSite) -> ServerAccess {
