@@ -8,8 +8,8 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
     /built/tidewire config example > /built/tidewire.toml
 
 FROM debian:bookworm-slim
-# Sinks and commands verify servers against the system's CA certificates. Kafka's TLS and SASL use OpenSSL.
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates libssl3 && \
+# Sinks and commands verify servers against the system's CA certificates. Kafka and the health check use OpenSSL.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates libssl3 openssl && \
     rm -rf /var/lib/apt/lists/*
 RUN groupadd --gid 10001 tidewire && \
     useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/tidewire --shell /usr/sbin/nologin tidewire && \
@@ -20,14 +20,14 @@ COPY --from=build /built/tidewire.toml /etc/tidewire/tidewire.toml
 USER 10001:10001
 # Fails the build if a shared library is missing.
 RUN ["tidewire", "--version"]
-# A relative cluster.data_dir is resolved against this directory.
+# A relative cluster.data_dir starts here. Mount a folder from `tidewire init` here, and run `serve -c tidewire.toml`.
 WORKDIR /var/lib/tidewire
 VOLUME /var/lib/tidewire
 # 6379 is in use only if listen.redis is set to it.
 EXPOSE 6379 7400 7401
-# A liveness check, which also passes while the trees are being opened. Override it if you set listen.http_tls or
-# use another port.
+# A liveness check, with or without TLS, which also passes while the trees are being opened. It sends no secret, so it
+# accepts any certificate. Set HEALTH_PORT if listen.http has another port.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10s \
-    CMD ["bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/7401 && printf 'GET /healthz HTTP/1.1\\r\\nHost: localhost\\r\\nConnection: close\\r\\n\\r\\n' >&3 && grep -q '^HTTP/1.1 200' <&3"]
+    CMD ["bash", "-c", "port=${HEALTH_PORT:-7401}; ask() { printf 'GET /healthz HTTP/1.1\\r\\nHost: localhost\\r\\nConnection: close\\r\\n\\r\\n'; }; ok() { grep -q '^HTTP/1.1 200'; }; (exec 3<>/dev/tcp/127.0.0.1/$port && ask >&3 && ok <&3) || ask | timeout 4 openssl s_client -quiet -connect 127.0.0.1:$port 2>/dev/null | ok"]
 ENTRYPOINT ["tidewire"]
 CMD ["serve", "-c", "/etc/tidewire/tidewire.toml"]

@@ -53,6 +53,7 @@ pub fn init(args: &InitArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     }
     writeln!(out, "{table}\nStart each site:")?;
     args.sites.iter().try_for_each(|site| site_folder::print_start(&profile, site, out))?;
+    site_folder::print_service(out)?;
     writeln!(out, "\nThen, on this machine:")?;
     writeln!(out, "  export TIDEWIRE_PROFILE={}", shell_word(&std::path::absolute(&profile.file)?))?;
     if args.trees.is_empty() {

@@ -97,6 +97,7 @@ fn add(
     }
     writeln!(out, "\nStart the site:")?;
     site_folder::print_start(&profile, site, out)?;
+    site_folder::print_service(out)?;
     writeln!(
         out,
         "\nThe other sites retain their logs for {name} from now on. If it will not start soon, run `tidewire invite --cancel {name}`."

@@ -19,6 +19,7 @@ pub(super) const AUTHORITY: &str = "authority";
 pub(super) const TOKENS: &str = "tokens";
 pub(super) const APP_TOKEN: &str = "app.token";
 pub(super) const ADMIN_TOKEN: &str = "admin.token";
+const UNIT: &str = "tidewire.service";
 /// A site with one of these names would overwrite another file.
 pub(super) const RESERVED_NAMES: [&str; 5] = [PROFILE, AUTHORITY, TOKENS, APP_TOKEN, "ca"];
 
@@ -42,6 +43,7 @@ pub(super) fn write(profile: &Profile, site: &SiteAddress, config: &str) -> Resu
             whole_file::write(&profile.path(name).join(copy), &whole_file::read(&original)?, mode)?;
         }
     }
+    whole_file::write(&profile.path(name).join(UNIT), include_str!("../../tidewire.service"), PUBLIC)?;
     whole_file::write(&config_file(profile, name), config, PUBLIC)
 }
 
@@ -49,7 +51,7 @@ pub(super) fn write(profile: &Profile, site: &SiteAddress, config: &str) -> Resu
 pub(super) fn remove(profile: &Profile, site: &ProfileSite) -> Result<(), CommandFailure> {
     let (name, folder) = (&site.name, profile.path(&site.name));
     let mut files = vec![config_file(profile, name), profile.path(format!("{TOKENS}/{name}.token"))];
-    files.extend(["ca.crt", ADMIN_TOKEN, APP_TOKEN].map(|file| folder.join(file)));
+    files.extend(["ca.crt", ADMIN_TOKEN, APP_TOKEN, UNIT].map(|file| folder.join(file)));
     for directory in profile.authority().iter().chain([&folder]) {
         files.extend(["crt", "key"].map(|extension| directory.join(format!("{name}.{extension}"))));
     }
@@ -88,4 +90,17 @@ pub(super) fn print_start(profile: &Profile, site: &SiteAddress, out: &mut dyn W
     }
     writeln!(out, "  scp -rp {} {}:", shell_word(&profile.path(&site.name)), site.url_host())?;
     writeln!(out, "  tidewire serve -c {}/tidewire.toml    # on {}", site.name, site.host)
+}
+
+/// Prints the commands that install a site's folder as a service.
+pub(super) fn print_service(out: &mut dyn Write) -> std::io::Result<()> {
+    writeln!(
+        out,
+        "\nTo run a site under systemd instead, install /usr/local/bin/tidewire on its machine, and run this in its folder:
+  sudo useradd --system --home-dir /var/lib/tidewire --shell /usr/sbin/nologin tidewire
+  sudo cp -r . /var/lib/tidewire
+  sudo chown -R tidewire: /var/lib/tidewire
+  sudo install -m 644 {UNIT} /etc/systemd/system/
+  sudo systemctl enable --now tidewire"
+    )
 }

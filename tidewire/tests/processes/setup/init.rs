@@ -27,7 +27,7 @@ fn init_keeps_secrets_private_and_writes_nothing_after_a_mistake() {
     assert_eq!(operator.run(r"find shop \( -name '*.key' -o -name '*.token' \) ! -perm 600"), "");
     assert_eq!(
         operator.run("LC_ALL=C ls -A shop/a | xargs"),
-        "a.crt a.key admin.token app.token ca.crt tidewire.toml\n"
+        "a.crt a.key admin.token app.token ca.crt tidewire.service tidewire.toml\n"
     );
     operator.run("cmp shop/a/app.token shop/b/app.token");
     operator.fails("cmp shop/a/admin.token shop/b/admin.token", 1, "differ");
@@ -88,4 +88,26 @@ fn a_token_of_the_profile_goes_only_to_its_own_address() {
     // With a profile, the value has probably been forgotten.
     operator.fails("tidewire put t k --at=a", 2, "nothing was changed");
     assert_eq!(operator.run("tidewire get t k"), "--at=noon");
+}
+
+#[test]
+fn only_status_uses_another_site_while_the_first_is_down() {
+    let mut operator = Operator::new();
+    operator.run("tidewire init shop a=$a b=$b c=$c --tree t");
+    operator.fails("tidewire status", 3, "any of the sites a, b, c");
+    operator.run("start a c");
+    operator.until("tidewire status --at a && tidewire status --at c", "site c");
+    assert_eq!(operator.run("tidewire status > /dev/null"), "");
+    operator.fails("tidewire status --token-file shop/tokens/c.token", 2, "token");
+    for outage in ["kill -STOP ${pid[a]}", "crash a"] {
+        operator.run(outage);
+        assert!(operator.run("tidewire status 2> warning").starts_with("site c"));
+        assert!(operator.run("cat warning").contains("a does not answer"));
+        operator.fails("tidewire put t k v", 3, "--at b or --at c");
+    }
+    operator.fails("tidewire peers retire b", 3, "add --at c");
+    operator.fails("tidewire status --at a", 3, "is a running?");
+    operator.fails("TIDEWIRE_URL=https://127.0.0.1:$((${a#*:} + 1)) tidewire status", 3, "is a running?");
+    operator.run("echo 'retired = true' >> shop/profile.toml");
+    operator.fails("tidewire status", 3, "any of the sites a, b\n");
 }
