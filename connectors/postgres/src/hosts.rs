@@ -12,6 +12,10 @@ use tokio_postgres::config::Host;
 
 use crate::{PostgresError, PostgresErrorKind};
 
+/// The longest time before the next host is tried too, and before one that has refused is asked again. A failover of
+/// the database goes unnoticed for about this long.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+
 /// One place to connect to.
 #[derive(Clone)]
 pub(crate) struct Endpoint {
@@ -133,8 +137,11 @@ fn share(time: Duration, count: usize) -> Duration {
     time / u32::try_from(count).unwrap_or(u32::MAX).max(1)
 }
 
-/// Makes up to `count` attempts, and at least one. The next starts when one fails or after `patience`. The earlier ones
+/// Tries up to `count` hosts, and at least one. The next starts when one fails or after `patience`. The earlier ones
 /// keep running, so a host that is merely slow can still succeed.
+///
+/// Until every host has answered, those that have refused are asked again. While a lost primary stays silent, one of its
+/// standbys is about to be promoted.
 async fn first_success<T, E, F>(
     count: usize,
     patience: Duration,
@@ -143,15 +150,25 @@ async fn first_success<T, E, F>(
 where
     F: Future<Output = Result<T, E>>,
 {
-    let (mut running, mut next) = (FuturesUnordered::new(), 0);
+    let (attempt, patience) = (&attempt, patience.min(SEARCH_INTERVAL));
+    let ask = |index, is_repeat| async move {
+        if is_repeat {
+            tokio::time::sleep(SEARCH_INTERVAL).await;
+        }
+        (index, is_repeat, attempt(index).await)
+    };
+    let (mut running, mut next, mut answered) = (FuturesUnordered::new(), 0, 0);
     loop {
         if next < count.max(1) {
-            running.push(attempt(next));
+            running.push(ask(next, false));
             next += 1;
         }
-        match tokio::time::timeout(patience, running.next()).await {
-            Ok(Some(result)) if result.is_ok() || (running.is_empty() && next >= count) => return result,
-            _ => {}
+        if let Ok(Some((index, is_repeat, result))) = tokio::time::timeout(patience, running.next()).await {
+            answered += usize::from(!is_repeat);
+            if result.is_ok() || answered >= count {
+                return result;
+            }
+            running.push(ask(index, true));
         }
     }
 }
@@ -183,9 +200,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_host_that_hangs_does_not_hide_the_next_one() {
         for (options, behavior, expected) in [
-            ("", [(NEVER, true), (0, false), (1, true)], (Some(3), 11)),
-            ("?connect_timeout=2", [(NEVER, true), (NEVER, true), (0, true)], (Some(3), 4)),
-            ("?connect_timeout=60", [(NEVER, true), (0, true), (0, true)], (Some(2), 10)),
+            ("", [(NEVER, true), (0, false), (1, true)], (Some(3), 2)),
+            ("?connect_timeout=2", [(NEVER, true), (NEVER, true), (0, true)], (Some(3), 2)),
+            ("?connect_timeout=60", [(NEVER, true), (0, true), (0, true)], (Some(2), 1)),
             ("", [(25, true), (0, false), (0, false)], (Some(1), 25)),
             ("", [(1, false), (1, false), (1, false)], (None, 3)),
         ] {
@@ -197,9 +214,22 @@ mod tests {
     async fn the_host_that_worked_last_is_tried_first() {
         let hosts = hosts("");
         let first_hangs = [(NEVER, true), (0, true), (0, false)];
-        assert_eq!(connect(&hosts, first_hangs).await, (Some(2), 10));
+        assert_eq!(connect(&hosts, first_hangs).await, (Some(2), 1));
         assert_eq!(connect(&hosts, first_hangs).await, (Some(2), 0));
-        assert_eq!(connect(&hosts, [(0, true), (NEVER, true), (0, false)]).await, (Some(1), 10));
+        assert_eq!(connect(&hosts, [(0, true), (NEVER, true), (0, false)]).await, (Some(1), 1));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_promotion_is_noticed_within_a_second_while_the_former_primary_hangs() {
+        let promoted = Instant::now() + Duration::from_millis(14_500);
+        let log_in = |endpoint: Endpoint| async move {
+            if endpoint.port == 1 {
+                sleep(Duration::from_secs(NEVER)).await;
+            }
+            if endpoint.port == 3 && Instant::now() >= promoted { Ok(()) } else { Err(()) }
+        };
+        hosts("").connect(log_in, drop).await.unwrap();
+        assert!(promoted.elapsed() <= SEARCH_INTERVAL);
     }
 
     #[test]
