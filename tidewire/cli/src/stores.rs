@@ -51,16 +51,34 @@ pub fn run(command: &StoresCommand, types: &Types, out: &mut dyn Write) -> Resul
 fn check_store(args: &CheckArgs, types: &Types, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
     let config = load_with(&args.config, types)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let report = runtime.block_on(async {
+    let (report, standbys) = runtime.block_on(async {
         let store = types.open_store(&config, &args.name)?.store;
-        Ok::<_, Error>(check(store.as_ref(), CheckDepth::Full, &Random::from_os()).await?)
+        let report = check(store.as_ref(), CheckDepth::Full, &Random::from_os()).await?;
+        Ok::<_, Error>((report, store.synchronous_standbys().await?))
     })?;
+    let note = config.site.as_ref().and_then(|site| {
+        let (journal, files) = (&site.store, site.files.as_ref()?);
+        (journal != files && [journal, files].contains(&&args.name)).then(|| {
+            format!(
+                "site.files keeps the checkpoints in store {files}, apart from the journal in store {journal}. Nodes \
+                 need both to start, so the site survives the loss of a region only if both stores do"
+            )
+        })
+    });
     if args.json {
         let mut shown = json!(report);
         (shown["store"], shown["passed"]) = (json!(args.name), json!(report.passed()));
+        (shown["synchronous_standbys"], shown["note"]) = (json!(standbys), json!(note));
         writeln!(out, "{shown}")?;
     } else if report.passed() {
-        writeln!(out, "{report}\n\nstore {} passed", args.name)?;
+        writeln!(out, "{report}\n")?;
+        if let Some(standbys) = standbys.as_deref() {
+            writeln!(out, "synchronous standbys: {}", if standbys.is_empty() { "none" } else { standbys })?;
+        }
+        if let Some(note) = note {
+            writeln!(out, "note: {note}")?;
+        }
+        writeln!(out, "store {} passed", args.name)?;
     } else {
         writeln!(
             out,

@@ -42,23 +42,35 @@ pub(super) enum Query {
     Create,
     Replace,
     Get,
+    GetMany,
     /// The read after a put. It only tells the writer whether to stop, so it need not wait for the standbys.
     Peek,
     Delete,
     List,
+    Standbys,
 }
 
 /// A statement with its parameters.
 pub(super) type Call<'a> = (Query, &'a [&'a (dyn ToSql + Sync)]);
 
 impl Query {
-    const ALL: [Self; 7] =
-        [Self::Put, Self::Create, Self::Replace, Self::Get, Self::Peek, Self::Delete, Self::List];
+    const ALL: [Self; 9] = [
+        Self::Put,
+        Self::Create,
+        Self::Replace,
+        Self::Get,
+        Self::GetMany,
+        Self::Peek,
+        Self::Delete,
+        Self::List,
+        Self::Standbys,
+    ];
 
     pub(super) fn action(self) -> &'static str {
         match self {
             Self::Put | Self::Create | Self::Replace => "write",
-            Self::Get | Self::Peek => "read",
+            Self::Get | Self::GetMany | Self::Peek => "read",
+            Self::Standbys => "find the standbys of",
             Self::Delete => "delete",
             Self::List => "list",
         }
@@ -69,6 +81,8 @@ impl Query {
             Self::Put | Self::Create => &[Type::TEXT, Type::TEXT, Type::BYTEA],
             Self::Replace => &[Type::TEXT, Type::TEXT, Type::BYTEA, Type::TEXT],
             Self::Get | Self::Peek => &[Type::TEXT, Type::INT4],
+            Self::GetMany => &[Type::TEXT_ARRAY, Type::INT4],
+            Self::Standbys => &[],
             Self::Delete => &[Type::TEXT_ARRAY],
             Self::List => &[Type::TEXT, Type::TEXT],
         }
@@ -76,7 +90,7 @@ impl Query {
 
     /// Whether the rows have the column `writer`: the transaction that the result depends on, if there are standbys.
     fn names_writers(self) -> bool {
-        matches!(self, Self::Get | Self::Delete | Self::List)
+        matches!(self, Self::Get | Self::GetMany | Self::Delete | Self::List)
     }
 
     fn sql(self, table: &str) -> String {
@@ -92,6 +106,13 @@ impl Query {
             Self::Get => {
                 format!("SELECT {contents}, tag, length(bytes), {writer} FROM {table} WHERE name = $1")
             }
+            // Objects beyond the limit still have a row, which tells them from missing ones.
+            Self::GetMany => format!(
+                "SELECT CASE WHEN sum(length(bytes)) OVER (ORDER BY array_position($1::text[], name)) <= $2::int4
+                             THEN bytes END, name, {writer}
+                 FROM {table} WHERE name = ANY($1::text[])"
+            ),
+            Self::Standbys => "SELECT current_setting('synchronous_standby_names')".to_owned(),
             Self::Peek => format!("SELECT {contents} FROM {table} WHERE name = $1"),
             // A delete that finds nothing commits nothing. Any earlier transaction may have removed the rows.
             Self::Delete => format!(

@@ -5,6 +5,8 @@ mod pool;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_site::store::{Latency, Store, StoreError, Swapped, Tag, validate_name, validate_prefix};
@@ -18,6 +20,8 @@ use crate::ConnectionSettings;
 /// The first attempt to read an object returns only its size if it is larger than this. The second attempt then gets a
 /// time limit that suits the size.
 const SMALL_OBJECT_BYTES: i32 = 4 << 20;
+/// The most that a read of several objects returns. It has room for a full slot of the journal.
+const BATCH_BYTES: i32 = 8 << 20;
 
 /// A store in one table. Programs open it with `tidewire_connectors::stores::open`.
 pub struct PostgresStore {
@@ -115,6 +119,26 @@ impl Store for PostgresStore {
         }
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        names.iter().try_for_each(|name| validate_name(name))?;
+        let Some(first) = names.first() else { return Ok(Vec::new()) };
+        let rows = self.run(Query::GetMany, first, &[&names, &BATCH_BYTES], BATCH_BYTES as usize).await?;
+        let found: BTreeMap<&str, Option<&[u8]>> = rows.iter().map(|row| (row.get(1), row.get(0))).collect();
+        let mut objects = Vec::new();
+        for name in names {
+            match found.get(name.as_str()) {
+                None => objects.push(None),
+                Some(Some(bytes)) => objects.push(Some(Bytes::copy_from_slice(bytes))),
+                Some(None) => break,
+            }
+        }
+        if objects.is_empty() {
+            // The first object alone exceeds the limit.
+            objects.push(self.get(first).await?.map(|(bytes, _)| bytes));
+        }
+        Ok(objects)
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         self.delete_many(&[name.to_owned()]).await
     }
@@ -134,6 +158,10 @@ impl Store for PostgresStore {
 
     async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
         self.pool.replicates_asynchronously().await
+    }
+
+    async fn synchronous_standbys(&self) -> Result<Option<String>, StoreError> {
+        Ok(self.run(Query::Standbys, "", &[], 0).await?.first().map(|row| row.get(0)))
     }
 
     fn location(&self) -> String {

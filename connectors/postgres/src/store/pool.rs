@@ -90,7 +90,7 @@ impl Pool {
     }
 
     /// A login costs as much as hundreds of statements. So only one runs at a time, and each request takes the first
-    /// connection that becomes free. Otherwise the burst of reads in a takeover would delay the lease's renewal.
+    /// connection that becomes free. Otherwise a burst of reads would delay the lease's renewal.
     async fn take_or_connect(&self) -> Result<Connection, StoreError> {
         loop {
             if let Some(connection) = self.idle.take() {

@@ -174,6 +174,9 @@ async fn needs_stores_postgres_neither_acknowledges_nor_shows_what_the_standby_l
         ];
         // All three have taken effect on the primary, where a retry would find them.
         errors.push(tokio::join!(store.get("b"), server.cancel_commit()).0.unwrap_err());
+        let names = ["missing", "b"].map(String::from);
+        errors.push(tokio::join!(store.get_many(&names), server.cancel_commit()).0.unwrap_err());
+        assert_eq!(store.synchronous_standbys().await.unwrap().unwrap(), "absent");
         errors.push(tokio::join!(store.list("", ""), server.cancel_commit()).0.unwrap_err());
         errors.push(tokio::join!(store.delete("old"), server.cancel_commit()).0.unwrap_err());
         for error in errors {
@@ -215,4 +218,21 @@ async fn needs_stores_a_server_without_fsync_is_trusted_only_on_request() {
     let error = open(false).put("a", "1".into()).await.unwrap_err();
     assert!(error.to_string().contains("set allow_fsync_off = true"), "{error}");
     open(true).put("a", "1".into()).await.unwrap();
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_limits_the_bytes_of_a_batch_without_hiding_an_object() {
+    let server = TestServer::start();
+    let store = PostgresStore::new(server.settings(), None).unwrap();
+    let names = ["e", "d", "missing", "c", "b", "a"].map(String::from);
+    let mebibytes = [Some(3), Some(3), None, Some(3), Some(9), Some(0)];
+    for (name, size) in names.iter().zip(mebibytes).filter_map(|(name, size)| Some((name, size?))) {
+        store.put(name, vec![1; size << 20].into()).await.unwrap();
+    }
+    for batch in [0..3, 3..4, 4..5, 5..6] {
+        let found = store.get_many(&names[batch.start..]).await.unwrap();
+        let sizes: Vec<_> = found.into_iter().map(|bytes| Some(bytes?.len() >> 20)).collect();
+        assert_eq!(sizes, mebibytes[batch]);
+    }
 }

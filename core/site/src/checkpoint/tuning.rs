@@ -8,7 +8,7 @@ use std::time::Duration;
 pub struct Tuning {
     /// The size of the journal at which a checkpoint starts. It limits the replay during a takeover.
     pub journal_bytes: u64,
-    /// The number of slots at which a checkpoint starts. A takeover needs one request for each.
+    /// The number of slots at which a checkpoint starts. On a bucket, a takeover needs one request for each.
     pub journal_slots: u64,
     /// The size of the journal at which writes are rejected until a checkpoint succeeds.
     pub max_journal_bytes: u64,

@@ -21,8 +21,10 @@ pub(super) const SLOTS_IN_FLIGHT: usize = 4;
 pub(super) const JOURNAL_MEMORY_BYTES: usize = 64 * 1024 * 1024;
 /// The largest entry. Its length must fit the 32 bits that a slot has for it.
 pub(super) const MAX_ENTRY_BYTES: usize = 1024 * 1024 * 1024;
-/// The number of slots that a takeover reads concurrently.
+/// The number of slots that a takeover reads concurrently from a bucket. In any store, it looks this far for a gap.
 pub(super) const READ_AHEAD_SLOTS: usize = 64;
+/// The number of slots that a takeover requests from a database at once. The store limits the bytes that it returns.
+pub(super) const SLOTS_PER_QUERY: u64 = 256;
 /// The most by which a claim raises the epoch. The step is random, because after a rollback of the store two owners
 /// would otherwise get the same epoch and overwrite each other's slots.
 pub(super) const MAX_EPOCH_STEP: u64 = 1 << 16;

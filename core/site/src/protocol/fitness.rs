@@ -18,7 +18,7 @@ pub(crate) struct FitnessFields {
     pub(crate) configured_trees: Vec<String>,
     /// Whether the site has peers, which would refuse the writes of a clock that is ahead.
     pub(crate) has_peers: bool,
-    /// If not zero, the owner is unfit, and asks for notes that name this revision or a later one.
+    /// If not zero, the owner is looking for a successor, and asks for notes that name this revision or a later one.
     pub(crate) unfit: u64,
     /// The number of automatic handovers since an owner was last fit for an hour.
     pub(crate) handovers: u32,

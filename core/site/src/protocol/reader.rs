@@ -1,17 +1,18 @@
 //! [`JournalReader`], which reads the slots that follow a checkpoint, and tells the end of a journal from a gap in it.
 
 use std::future::ready;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::claim::{Claim, confirm_loss};
-use super::config::{READ_AHEAD_SLOTS, SLOTS_IN_FLIGHT};
+use super::config::{READ_AHEAD_SLOTS, SLOTS_IN_FLIGHT, SLOTS_PER_QUERY};
 use super::descriptor::JournalRange;
 use super::evidence::Mark;
 use super::place::{Place, RECOVERY_FROM_NODE};
@@ -19,6 +20,7 @@ use super::queue::JournalSize;
 use super::retry::Retry;
 use super::slot::Slot;
 use super::term::Resignation;
+use crate::store::Latency;
 
 /// The wait before a read of a slot is repeated. It is long because many large slots share the network.
 const READ_PATIENCE: Duration = Duration::from_secs(3);
@@ -86,7 +88,7 @@ impl<'a> JournalReader<'a> {
             match (self.read_slot().await, &term) {
                 (Ok(slot), _) => Ok(slot),
                 (Err(ReadFailure::Gap(gap)), Some(term)) => {
-                    // Reads that are no longer polled would keep all connections to a database for themselves.
+                    // Reads that are no longer polled would keep their connections for themselves.
                     self.fetches = None;
                     Err(confirm_loss(term, gap.error).await)
                 }
@@ -150,7 +152,7 @@ impl<'a> JournalReader<'a> {
 /// A slot's number, and its bytes if it exists.
 type Fetched = (u64, Option<Bytes>);
 
-/// Concurrent reads of the consecutive slots of one journal.
+/// The reads of the consecutive slots of one journal.
 struct Fetches {
     responses: BoxStream<'static, Result<Fetched, Error>>,
     /// The first slot that is not requested.
@@ -159,21 +161,30 @@ struct Fetches {
 
 impl Fetches {
     fn start(place: Place, range: JournalRange) -> Self {
-        let fetch = move |number| {
-            let place = place.clone();
-            async move {
-                let name = place.slot_name(range.epoch, number);
-                let retry = Retry { patience: READ_PATIENCE, ..Retry::within(place.latency(), READ_LIMIT) };
-                let found = retry.run(|| place.store().get(&name)).await;
-                let found = found.map_err(|error| error.reworded(format!("cannot read {name}: {error}")))?;
-                Ok((number, found.map(|(bytes, _)| bytes)))
-            }
-        };
         let end = Arc::new(AtomicU64::new(range.end.unwrap_or(u64::MAX)));
         let limit = end.clone();
-        let numbers = stream::iter(range.first..)
-            .take_while(move |number| ready(*number < limit.load(Ordering::Relaxed)));
-        Self { responses: numbers.map(fetch).buffered(READ_AHEAD_SLOTS).boxed(), end }
+        let batches = match place.latency() {
+            Latency::Bucket => stream::iter(range.first..)
+                .take_while(move |number| ready(*number < limit.load(Ordering::Relaxed)))
+                .map(move |number| fetch(place.clone(), range.epoch, number..number + 1))
+                .buffered(READ_AHEAD_SLOTS)
+                .boxed(),
+            // One query at a time leaves the other connections free for the renewals of the lease.
+            Latency::Database => stream::try_unfold(range.first, move |first| {
+                let end = first.saturating_add(SLOTS_PER_QUERY).min(limit.load(Ordering::Relaxed));
+                let place = place.clone();
+                async move {
+                    if first >= end {
+                        return Ok(None);
+                    }
+                    let batch = fetch(place, range.epoch, first..end).await?;
+                    let next = first + batch.len() as u64;
+                    Ok(Some((batch, next)))
+                }
+            })
+            .boxed(),
+        };
+        Self { responses: batches.map_ok(|batch| stream::iter(batch).map(Ok)).try_flatten().boxed(), end }
     }
 
     async fn next(&mut self) -> Result<Option<Fetched>, ReadFailure> {
@@ -193,6 +204,18 @@ impl Fetches {
         }
         Ok(false)
     }
+}
+
+/// Reads the first of the slots `numbers`, and as many of the following ones as the store returns with it.
+async fn fetch(place: Place, epoch: u64, numbers: Range<u64>) -> Result<Vec<Fetched>, Error> {
+    let names: Vec<_> = numbers.clone().map(|number| place.slot_name(epoch, number)).collect();
+    let retry = Retry { patience: READ_PATIENCE, ..Retry::within(place.latency(), READ_LIMIT) };
+    let error = match retry.run(|| place.store().get_many(&names)).await {
+        Ok(found) if !found.is_empty() => return Ok(numbers.zip(found).collect()),
+        Ok(_) => Error::new(ErrorKind::Invalid, "the store's get_many returned no result"),
+        Err(error) => error,
+    };
+    Err(error.reworded(format!("cannot read {}: {error}", names[0])))
 }
 
 fn lost_slot(place: &Place, name: &str, problem: &str) -> Error {

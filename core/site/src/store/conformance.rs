@@ -14,6 +14,7 @@ use super::error::StoreErrorKind;
 pub async fn store_conformance(store: &dyn Store) {
     assert!(list(store, "", "").await.is_empty(), "the store must be empty at the start");
     reads_and_writes(store).await;
+    reads_of_several_objects(store).await;
     deletes_of_several_objects(store).await;
     peeks(store).await;
     conditions(store).await;
@@ -51,6 +52,24 @@ async fn reads_and_writes(store: &dyn Store) {
     store.delete(name).await.expect("a delete succeeds");
     assert_eq!(read(store, name).await, None, "a deleted object must read as None");
     store.delete(name).await.expect("deleting a missing object must succeed");
+}
+
+async fn reads_of_several_objects(store: &dyn Store) {
+    let objects = [("c", Some("1")), ("missing", None), ("a", Some("")), ("b", Some("2")), ("c", Some("1"))];
+    let names = objects.map(|(name, _)| format!("batch/{name}"));
+    let expected = objects.map(|(_, bytes)| bytes.map(Bytes::from));
+    for index in [0, 2, 3] {
+        store.put(&names[index], expected[index].clone().unwrap_or_default()).await.expect("a put succeeds");
+    }
+    for first in 0..=names.len() {
+        let found = store.get_many(&names[first..]).await.expect("reading several objects succeeds");
+        assert!(
+            expected[first..].starts_with(&found),
+            "objects must be in order, with None for a missing one"
+        );
+        assert!(!found.is_empty() || first == names.len(), "at least the first object must be read");
+    }
+    store.delete_many(&names[1..]).await.expect("a delete succeeds");
 }
 
 async fn deletes_of_several_objects(store: &dyn Store) {

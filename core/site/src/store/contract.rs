@@ -8,6 +8,9 @@ use futures::future::join_all;
 
 use super::error::StoreError;
 
+/// The number of objects that [`Store::get_many`] reads by default.
+const CONCURRENT_GETS: usize = 64;
+
 /// Identifies one version of an object, like an HTTP entity tag. Only the store that issued it can interpret it.
 ///
 /// A store may derive the tag from the object's bytes, so writing the same bytes again can give the same tag.
@@ -78,6 +81,25 @@ pub trait Store: Send + Sync + 'static {
     /// After an error, it is unknown whether the object exists.
     async fn get(&self, name: &str) -> Result<Option<(Bytes, Tag)>, StoreError>;
 
+    /// Reads several objects, each like [`get`](Self::get). Override this if the store can do so in one request.
+    ///
+    /// The results are in the order of `names`. They may end early to limit their size, but include at least the first
+    /// name. The caller asks again for the rest.
+    ///
+    /// # Errors
+    /// After an error, it is unknown whether the objects exist.
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        let mut objects = Vec::new();
+        for result in join_all(names.iter().take(CONCURRENT_GETS).map(|name| self.get(name))).await {
+            match result {
+                Ok(found) => objects.push(found.map(|(bytes, _)| bytes)),
+                Err(error) if objects.is_empty() => return Err(error),
+                Err(_) => break,
+            }
+        }
+        Ok(objects)
+    }
+
     /// Deletes an object if it exists.
     ///
     /// # Errors
@@ -110,6 +132,15 @@ pub trait Store: Send + Sync + 'static {
     /// After `Unavailable`, the previous result still applies. Any other error means that the store cannot tell.
     async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
         Ok(false)
+    }
+
+    /// Describes the replicas that each write waits for, which `stores check` prints. The text is empty if there are
+    /// none. The default, `None`, means that the store cannot tell.
+    ///
+    /// # Errors
+    /// Fails if the store cannot be reached.
+    async fn synchronous_standbys(&self) -> Result<Option<String>, StoreError> {
+        Ok(None)
     }
 
     /// Returns the place where the objects are kept, such as `s3://bucket/prefix`.

@@ -122,6 +122,13 @@ impl Store for FaultyStore {
         self.send(RequestKind::Get, name, |store, name| Box::pin(async move { store.get(&name).await })).await
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        // A fault that is planned for any of the names affects the whole request.
+        let (joined, names) = (names.join(" "), names.to_vec());
+        self.send(RequestKind::Get, &joined, |store, _| Box::pin(async move { store.get_many(&names).await }))
+            .await
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         self.faults.note_deleted(name);
         self.send(RequestKind::Delete, name, |store, name| Box::pin(async move { store.delete(&name).await }))
@@ -138,6 +145,10 @@ impl Store for FaultyStore {
 
     async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
         self.inner.replicates_asynchronously().await
+    }
+
+    async fn synchronous_standbys(&self) -> Result<Option<String>, StoreError> {
+        self.inner.synchronous_standbys().await
     }
 
     fn location(&self) -> String {

@@ -119,6 +119,14 @@ impl Store for MeteredStore {
         Ok(object)
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        let objects = self.record(RequestKind::Get, self.inner.get_many(names)).await?;
+        let length: usize = objects.iter().flatten().map(Bytes::len).sum();
+        self.read.inc_by(length as u64);
+        tidewire_core::heap::count_shared_bytes(length);
+        Ok(objects)
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         self.record(RequestKind::Delete, self.inner.delete(name)).await
     }
@@ -135,6 +143,10 @@ impl Store for MeteredStore {
 
     async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
         self.inner.replicates_asynchronously().await
+    }
+
+    async fn synchronous_standbys(&self) -> Result<Option<String>, StoreError> {
+        self.inner.synchronous_standbys().await
     }
 
     fn location(&self) -> String {

@@ -66,6 +66,10 @@ impl Store for PatientStore {
         self.patience.soften(self.inner.get(name).await)
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        self.patience.soften(self.inner.get_many(names).await)
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         self.patience.soften(self.inner.delete(name).await)
     }
@@ -81,6 +85,10 @@ impl Store for PatientStore {
     async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
         // This error never ends a node, and the caller needs its kind.
         self.inner.replicates_asynchronously().await
+    }
+
+    async fn synchronous_standbys(&self) -> Result<Option<String>, StoreError> {
+        self.inner.synchronous_standbys().await
     }
 
     fn location(&self) -> String {

@@ -57,6 +57,10 @@ impl Store for PrefixedStore {
         self.inner.get(&self.full_name(name)).await
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        self.inner.get_many(&names.iter().map(|name| self.full_name(name)).collect::<Vec<_>>()).await
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         self.inner.delete(&self.full_name(name)).await
     }
@@ -73,6 +77,10 @@ impl Store for PrefixedStore {
 
     async fn replicates_asynchronously(&self) -> Result<bool, StoreError> {
         self.inner.replicates_asynchronously().await
+    }
+
+    async fn synchronous_standbys(&self) -> Result<Option<String>, StoreError> {
+        self.inner.synchronous_standbys().await
     }
 
     fn location(&self) -> String {

@@ -51,3 +51,14 @@ fn serve_creates_nothing_at_a_mistyped_path() {
     assert!(output.contains("there is no site") && !output.contains("standing by"), "{output}");
     assert!(!typo.exists());
 }
+
+#[test]
+fn stores_check_says_that_separate_checkpoints_must_survive_a_region_too() {
+    let (store, files) = (SharedStore::new(), SharedStore::new());
+    let section = format!("[stores.bulk]\ntype = \"dir\"\npath = {:?}\n", files.0.path());
+    for (setting, checked) in [("bulk", "shared"), ("bulk", "bulk"), ("shared", "shared")] {
+        let node = store.node("eu", "a", &format!("files = \"{setting}\"\n{section}"));
+        let (code, output) = with_config(&node, &["stores", "check", checked]);
+        assert_eq!((code, output.contains("site.files")), (Some(0), setting == "bulk"), "{output}");
+    }
+}

@@ -69,6 +69,10 @@ impl Store for CutStore {
         self.cutoff.send(self.inner.get(name)).await
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        self.cutoff.send(self.inner.get_many(names)).await
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         self.cutoff.send(self.inner.delete(name)).await
     }

@@ -78,6 +78,12 @@ impl Store for DelayedStore {
         self.1.deliver(self.0.get(name)).await
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        // A store may end its response after any object.
+        let count = names.len().min(1 + self.1.random.below(64) as usize);
+        self.1.deliver(self.0.get_many(&names[..count])).await
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         self.1.deliver(self.0.delete(name)).await
     }

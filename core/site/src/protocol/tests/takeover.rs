@@ -84,7 +84,13 @@ async fn a_slot_that_never_arrives_is_no_gap_although_the_lease_was_renewed_mean
 
 #[tokio::test(start_paused = true)]
 async fn a_long_journal_is_read_many_slots_at_a_time() {
-    let site = TestSite::with(Latency::Database, 1).await;
+    assert!(reads_of_a_long_journal(Latency::Bucket, 200).await > 300);
+    assert_eq!(reads_of_a_long_journal(Latency::Database, 150).await, 7);
+}
+
+/// Replays 300 slots within `limit_ms` although one read fails, and returns the number of requests.
+async fn reads_of_a_long_journal(latency: Latency, limit_ms: u64) -> u64 {
+    let site = TestSite::with(latency, 1).await;
     let (a, b) = (site.node("a"), site.node("b"));
     let owner = a.own().await;
     let entries: Vec<String> = (0..300).map(|number| number.to_string()).collect();
@@ -96,9 +102,36 @@ async fn a_long_journal_is_read_many_slots_at_a_time() {
     let mut claim = b.claim().await;
     b.faults.set_delay(ms(20), ms(20));
     b.faults.fail_next(RequestKind::Get, "journal", Fault::Before);
-    let start = Instant::now();
+    let (start, before) = (Instant::now(), b.faults.counts().get);
     assert_eq!(replay(&mut claim).await.unwrap(), entries);
-    assert!(start.elapsed() <= ms(150), "{:?}", start.elapsed());
+    assert!(start.elapsed() <= ms(limit_ms), "{:?}", start.elapsed());
+    b.faults.counts().get - before
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_from_a_database_uses_one_connection_while_the_lease_is_renewed() {
+    let site = TestSite::with(Latency::Database, 1).await;
+    let node = site.node("a");
+    commit(&node.own().await, "entry").await;
+    let mut claim = node.claim().await;
+    let revision = site.descriptor(0).revision;
+    node.faults.hold(RequestKind::Get, "journal");
+    assert!(is_pending_for(ms(2_900), replay(&mut claim)).await);
+    assert_eq!((node.faults.held(), site.descriptor(0).revision), (1, revision + 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gap_is_found_at_any_place_in_a_batch() {
+    for missing in [0, 30, 62, 63, 64] {
+        let site = TestSite::with(Latency::Database, 1).await;
+        let owner = site.node("a").own().await;
+        for _ in 0..missing + 5 {
+            commit(&owner, "entry").await;
+        }
+        site.stores[0].remove(&site.place(0).slot_name(owner.epoch(), missing)).unwrap();
+        let reader = JournalReader::unclaimed(site.place(0), &site.descriptor(0).journals);
+        assert_eq!(reader.find_gap().await.unwrap().unwrap().slot, missing);
+    }
 }
 
 #[tokio::test(start_paused = true)]

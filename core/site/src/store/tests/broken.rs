@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
+use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::panic_text;
 
@@ -20,6 +22,7 @@ enum Defect {
     RacySwap,
     CachesReads,
     PeeksEarly,
+    SkipsMissing,
     KeepsDeleted,
     TruncatesLarge,
     ListsUnsorted,
@@ -78,6 +81,12 @@ impl Store for BrokenStore {
         Ok(object.map(|object| self.cache.lock().entry(name.to_owned()).or_insert(object).clone()))
     }
 
+    async fn get_many(&self, names: &[String]) -> Result<Vec<Option<Bytes>>, StoreError> {
+        let mut objects = self.inner.get_many(names).await?;
+        objects.retain(|object| object.is_some() || self.defect != Defect::SkipsMissing);
+        Ok(objects)
+    }
+
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
         if self.defect == Defect::KeepsDeleted { Ok(()) } else { self.inner.delete(name).await }
     }
@@ -106,6 +115,7 @@ async fn the_conformance_suite_names_each_broken_rule() {
         (Defect::KeepsDeleted, "a deleted object must read as None"),
         (Defect::TruncatesLarge, "a large object was read back with different bytes"),
         (Defect::PeeksEarly, "a peek must come after its put"),
+        (Defect::SkipsMissing, "with None for a missing one"),
         (Defect::ListsUnsorted, "in byte order"),
         (Defect::ListsFromStart, "must start after"),
     ] {
@@ -129,4 +139,15 @@ async fn the_short_check_refuses_each_store_that_could_lose_writes() {
         assert!(report.to_string().contains(&format!("FAILED  {step}")), "{defect:?}: {report}");
         assert!(report.to_result().unwrap_err().to_string().contains("not safe for a site"));
     }
+}
+
+#[tokio::test]
+async fn every_wrapper_passes_a_read_of_several_objects_on() {
+    let faulty = FaultyStore::new(Arc::new(BrokenStore::new(Defect::SkipsMissing)), 1);
+    let named =
+        NamedStore { name: "main".to_owned(), store: Arc::new(PrefixedStore::new(Arc::new(faulty), "eu")) };
+    let store = Patience::default().wrap(&StoreMetrics::new(&Metrics::default()).wrap(&named)).store;
+    store.put("b", "x".into()).await.unwrap();
+    // Only the innermost store's own method leaves out the missing object.
+    assert_eq!(store.get_many(&["a", "b"].map(String::from)).await.unwrap(), [Some(Bytes::from("x"))]);
 }
