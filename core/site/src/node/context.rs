@@ -9,6 +9,7 @@ use tidewire_core::tree::Feature;
 use tokio::time::Instant;
 
 use super::config::{NodeConfig, SiteStores};
+use super::distance::Distances;
 use super::fitness::Fitness;
 use super::notes::Namesake;
 use super::view::NodeView;
@@ -29,6 +30,7 @@ pub(super) struct NodeContext {
     /// Whether this process has accepted the store without being able to check it against the node's mark.
     pub(super) skipped_check: AtomicBool,
     pub(super) fitness: Mutex<Fitness>,
+    pub(super) distances: Mutex<Distances>,
     /// On the owner, the features of trees that all known nodes support. Empty until the standbys could report.
     pub(super) common_features: Latest<Vec<Feature>>,
     /// Whether an operator has confirmed the clock. That applies to one ownership only.
@@ -66,6 +68,7 @@ impl NodeContext {
                 trees: config.configured_trees.iter().cloned().collect(),
                 ..Fitness::default()
             }),
+            distances: Mutex::default(),
             accepts_clock: AtomicBool::new(config.accept_clock),
             patience,
             process: config.random.id(),

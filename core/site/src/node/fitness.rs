@@ -1,4 +1,4 @@
-//! How a node judges whether it is fit to own the site, and how an unfit owner finds a successor.
+//! How a node judges whether it is fit to own the site, and how an unfit or distant owner finds a successor.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::context::NodeContext;
 use super::notes::refresh_standbys;
 use super::tenure::Tenure;
+use super::view::StandbyNote;
 use crate::checkpoint::check_room;
 use crate::protocol::{Descriptor, FitnessFields};
 
@@ -40,6 +41,9 @@ pub(super) struct Standing {
     /// Whether the node could not check the store against its mark. That does not make it unfit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) skipped_check: bool,
+    /// Its fastest recent read from a database. Only set in a note, and not in that of an older node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) round_trip_ms: Option<u64>,
 }
 
 /// What a node knows about its own fitness and that of its standbys.
@@ -133,8 +137,8 @@ async fn judge_owner(tenure: &Tenure, clock: &HybridClock) -> Option<String> {
         .or_else(doubt)
 }
 
-/// Judges the owner regularly, and returns the name of a fit standby once the owner has been unfit for long enough.
-pub(super) async fn yield_when_unfit(
+/// Judges the owner regularly, and returns a fit standby once the owner has been unfit or distant for long enough.
+pub(super) async fn await_successor(
     tenure: &Tenure,
     clock: &HybridClock,
     has_peers: impl Fn() -> bool,
@@ -144,7 +148,7 @@ pub(super) async fn yield_when_unfit(
     loop {
         let (unfit, has_peers) = (judge_owner(tenure, clock).await, has_peers());
         if std::mem::replace(&mut was_fit, unfit.is_none()) != was_fit {
-            since = Instant::now();
+            (since, next_question) = (Instant::now(), Instant::now());
         }
         owner.change_fitness(|fields| {
             fields.has_peers = has_peers;
@@ -156,11 +160,18 @@ pub(super) async fn yield_when_unfit(
         context.fitness.lock().own.unfit.clone_from(&unfit);
         let handovers = owner.fitness().handovers;
         let wait = FIRST_WAIT.saturating_mul(2_u32.saturating_pow(handovers)).min(LONGEST_WAIT);
-        if let Some(reason) = unfit.filter(|_| since.elapsed() >= wait && Instant::now() >= next_question) {
-            if let Some(successor) = ask_standbys(tenure).await
-                && judge_owner(tenure, clock).await.is_some()
+        let is_closer = |note: &StandbyNote| is_worth_following(tenure, note, wait);
+        let is_due =
+            if was_fit { context.view.get().standbys.iter().any(is_closer) } else { since.elapsed() >= wait };
+        if is_due && Instant::now() >= next_question {
+            if let Some(successor) = ask_standbys(tenure, |note| !was_fit || is_closer(note)).await
+                && (was_fit || judge_owner(tenure, clock).await.is_some())
             {
-                tracing::warn!(reason, successor, "this node is unfit to own the site; handing it over");
+                if let Some(reason) = unfit {
+                    tracing::warn!(reason, successor, "this node is unfit to own the site; handing it over");
+                } else {
+                    tracing::info!(successor, "another node is closer to the store; handing the site over");
+                }
                 // The handover may end like a crash, so it is counted beforehand.
                 owner.change_fitness(|fields| fields.handovers = handovers.saturating_add(1));
                 owner.announced().await;
@@ -172,8 +183,17 @@ pub(super) async fn yield_when_unfit(
     }
 }
 
-/// Asks the standbys to judge themselves again, and returns one that answers that it can take over.
-async fn ask_standbys(tenure: &Tenure) -> Option<String> {
+/// Returns whether a handover to this standby would make writes faster, and change or interrupt nothing else.
+fn is_worth_following(tenure: &Tenure, note: &StandbyNote, wait: Duration) -> bool {
+    tenure.context.distances.lock().has_been_closer(&note.name, wait)
+        && note.settings_checksum == tenure.context.settings_checksum()
+        && note.version == env!("CARGO_PKG_VERSION")
+        && note.url != tenure.context.config.url
+        && tenure.checkpointer.moving.try_lock().is_ok()
+}
+
+/// Asks the standbys to judge themselves again, and returns a wanted one that answers that it can take over.
+async fn ask_standbys(tenure: &Tenure, is_wanted: impl Fn(&StandbyNote) -> bool) -> Option<String> {
     let (context, owner) = (&tenure.context, &tenure.owner);
     let asked = owner.descriptor().revision.saturating_add(1);
     owner.change_fitness(|fields| fields.unfit = asked);
@@ -188,9 +208,10 @@ async fn ask_standbys(tenure: &Tenure) -> Option<String> {
             };
             note.problem.is_none() && !note.has_namesake && standings.get(&note.name).is_some_and(is_fit)
         });
-        let best = notes
-            .into_iter()
-            .min_by_key(|note| (note.settings_checksum != context.settings_checksum(), note.missing_bytes));
+        let best = notes.into_iter().filter(&is_wanted).min_by_key(|note| {
+            let distance = standings[&note.name].round_trip_ms.unwrap_or(u64::MAX);
+            (note.settings_checksum != context.settings_checksum(), note.missing_bytes, distance)
+        });
         // Only this node can repair the store.
         if let Some(best) = best.filter(|_| tenure.checkpointer.audit.lock().lost.is_empty()) {
             return Some(best.name);

@@ -10,6 +10,7 @@ mod commands;
 mod config;
 mod context;
 mod directory;
+mod distance;
 mod fitness;
 mod handle;
 mod last_copy;

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::context::NodeContext;
+use super::distance::measure_standby;
 use super::fitness::Standing;
 use super::view::StandbyNote;
 use crate::checkpoint::retry;
@@ -80,7 +81,7 @@ pub(super) async fn write_notes(context: &NodeContext, wanted: &Notify) -> Infal
         if view.missing_bytes > 0 && view.problem.is_none() {
             interval = interval.min(SHORT_INTERVAL);
         }
-        sleep(NOTE_GAP.min(interval)).await;
+        futures::join!(sleep(NOTE_GAP.min(interval)), measure_standby(context, &place));
         let _is_due = timeout(interval.saturating_sub(NOTE_GAP), wanted.notified()).await;
     }
 }
@@ -114,7 +115,8 @@ pub(super) async fn write_note(context: &NodeContext, place: &Place, refuses: bo
         problem: view.problem,
         written_ms: context.site_millis(),
     };
-    let standing = context.fitness.lock().own.clone();
+    let round_trip_ms = context.distances.lock().own();
+    let standing = Standing { round_trip_ms, ..context.fitness.lock().own.clone() };
     let features = Feature::all().map(|feature| feature.name().to_owned()).collect();
     let bytes = serde_json::to_vec(&StoredNote { note, refuses, features, standing })
         .expect("a note contains only strings and numbers");

@@ -12,7 +12,7 @@ use tidewire_core::meta::MetaStore;
 use tokio::time::timeout;
 
 use super::audit::{AuditStatus, Audited, audit};
-use super::fitness::yield_when_unfit;
+use super::fitness::await_successor;
 use super::moving::move_cluster;
 use super::tenure::{ResignOnDrop, Tenure};
 use crate::journaled::Journaled;
@@ -95,9 +95,10 @@ impl Ownership {
     }
 
     /// Publishes the site's time, and keeps judging whether this node is fit to own the site. Once it has been unfit for
-    /// a while, returns the name of a fit standby, to which the caller should hand the site over. Cancel-safe.
+    /// a while, returns the name of a fit standby, to which the caller should hand the site over. It does the same
+    /// once a fit standby has been closer to the database for a minute. Cancel-safe.
     pub async fn fit_successor(&self, clock: &HybridClock, has_peers: impl Fn() -> bool) -> String {
-        yield_when_unfit(&self.tenure, clock, has_peers).await
+        await_successor(&self.tenure, clock, has_peers).await
     }
 
     /// Records that the cluster is open, which completes the takeover.

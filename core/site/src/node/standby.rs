@@ -35,6 +35,8 @@ pub(super) struct Claimed {
     pub(super) checkpoint: Checkpoint,
     /// The time since the former owner's last sign of life.
     pub(super) waited: Duration,
+    /// Whether an operator has handed the site to this node.
+    pub(super) is_chosen: bool,
 }
 
 /// A download that has failed.
@@ -75,7 +77,7 @@ struct Watch<'a> {
     remembered: Option<(Memory, Instant)>,
     /// Why saving it has failed since.
     disk_error: Option<String>,
-    /// The revision from which an unfit owner last asked for notes.
+    /// The revision from which the owner last asked for notes.
     question: u64,
     /// Why the node must not claim the cluster at all.
     bar: Option<String>,
@@ -173,8 +175,14 @@ impl<'a> Watch<'a> {
         self.has_downloaded |= self.ready.is_some();
         let (downloaded, clock_agrees) = (self.has_downloaded, memory.clock_lead == 0);
         let skipped_check = context.skipped_check.load(Ordering::Relaxed);
-        let standing =
-            Standing { revision: descriptor.revision, unfit, downloaded, clock_agrees, skipped_check };
+        let standing = Standing {
+            revision: descriptor.revision,
+            unfit,
+            downloaded,
+            clock_agrees,
+            skipped_check,
+            round_trip_ms: None,
+        };
         let mut fitness = context.fitness.lock();
         let has_changed = (fitness.own.unfit.is_some(), fitness.own.downloaded, fitness.own.clock_agrees)
             != (standing.unfit.is_some(), downloaded, clock_agrees);
@@ -302,10 +310,14 @@ impl<'a> Watch<'a> {
         }
     }
 
+    fn is_successor(&self, descriptor: &Descriptor) -> bool {
+        descriptor.reserved.as_ref().is_some_and(|reserved| reserved.node == self.context.config.name)
+    }
+
     /// Returns whether the node's fitness keeps it from claiming a cluster that is claimable.
     fn holds_back(&self, descriptor: &Descriptor) -> bool {
         let config = &self.context.config;
-        let is_chosen = descriptor.reserved.as_ref().is_some_and(|reserved| reserved.node == config.name);
+        let is_chosen = self.is_successor(descriptor);
         let is_early =
             self.claimable_since.is_some_and(|since| since.elapsed() < config.lease * UNFIT_DELAY_LEASES);
         self.bar.is_some() || is_early && !is_chosen && self.context.fitness.lock().own.unfit.is_some()
@@ -321,6 +333,8 @@ impl<'a> Watch<'a> {
             return Ok(None);
         }
         let checkpoint = ready.clone();
+        // An owner that hands over by itself asks for notes first, and leaves that question in the descriptor.
+        let is_chosen = self.is_successor(&latest.descriptor) && self.question == 0;
         self.latest = None;
         // The disk may have filled up since the download.
         let config = &self.context.config;
@@ -334,7 +348,7 @@ impl<'a> Watch<'a> {
         match standby.claim().await {
             Ok(claim) => {
                 let waited = self.renewed.map(|(_, renewed)| renewed.elapsed()).unwrap_or_default();
-                Ok(claim.map(|claim| Claimed { claim, checkpoint, waited }))
+                Ok(claim.map(|claim| Claimed { claim, checkpoint, waited, is_chosen }))
             }
             Err(error) => {
                 self.claim_error = Some(error.to_string());

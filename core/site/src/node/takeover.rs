@@ -40,7 +40,7 @@ pub(super) async fn take_over(
 async fn complete(
     context: &Arc<NodeContext>,
     directory: &NodeDirectory,
-    Claimed { mut claim, checkpoint, waited }: Claimed,
+    Claimed { mut claim, checkpoint, waited, is_chosen }: Claimed,
 ) -> Result<Arc<Tenure>, Error> {
     let settings_differed = ![0, context.settings_checksum()].contains(&claim.previous().settings);
     let mut phases = TakeoverPhases { claim: waited, settings_differed, ..TakeoverPhases::default() };
@@ -69,6 +69,7 @@ async fn complete(
     phases.seal = sealing.elapsed();
     owner.set_settings(context.settings_checksum());
     context.common_features.set(Vec::new());
+    context.distances.lock().become_owner(is_chosen);
     let trees = context.fitness.lock().become_owner();
     // This node's file may be outdated, so only a reload removes trees.
     owner.change_fitness(|fields| {

@@ -12,6 +12,7 @@ use tokio::time::{Instant, timeout};
 use super::checkpointer::Checkpointer;
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
+use super::distance::measure_owner;
 use super::last_copy::LastCopy;
 use super::notes::{delete_note, note_interval, refresh_standbys};
 use super::rebuild::Checkpoint;
@@ -121,7 +122,8 @@ impl Tenure {
             }
             let interval = note_interval(&self.context, &place);
             let pause = early_pauses.next().map_or(interval, |early| interval.min(*early));
-            let _has_moved = timeout(pause, self.moved.notified()).await;
+            let (_has_moved, ()) =
+                futures::join!(timeout(pause, self.moved.notified()), measure_owner(&self.context, &place));
         }
     }
 

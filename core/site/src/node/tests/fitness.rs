@@ -34,7 +34,7 @@ impl Machine {
     }
 
     /// Judges an ownership for at most `seconds`, and returns the successor if it finds one.
-    async fn judge(&self, ownership: &Ownership, has_peers: bool, seconds: u64) -> Option<String> {
+    pub(super) async fn judge(&self, ownership: &Ownership, has_peers: bool, seconds: u64) -> Option<String> {
         let (wall, skew) = (self.config.wall.clone(), self.config.limits.max_clock_skew);
         let clock = HybridClock::open(wall, ownership.ceiling(), skew).await.unwrap();
         clock.ready().await.unwrap();

@@ -4,6 +4,7 @@ mod checkpoints;
 mod commands;
 mod cutoff;
 mod directories;
+mod distances;
 mod fitness;
 mod losses;
 mod moves;
