@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_cluster::config::{ByteSize, Forward, TreeConfig, ValueStorage};
+use tidewire_cluster::internal::MembersFile;
 use tidewire_cluster::{Cluster, ClusterConfig, Peer, Reloaded, Tree};
 use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::error::Error;
@@ -59,6 +60,8 @@ pub struct Site {
     accepts_clock: bool,
     /// Whether an operator confirms with the next start that it has lost its files.
     pub rejoins: bool,
+    /// Its `members.toml`, from the next start.
+    pub members_file: Option<MembersFile>,
     /// Whether it compares its trees after a reseed or a readmission. Most runs compare the sites themselves instead.
     pub compares_after_recovery: bool,
     /// The length to which its writers pad their values with spaces.
@@ -91,6 +94,7 @@ impl Site {
             routes: Vec::new(),
             accepts_clock: false,
             rejoins: false,
+            members_file: None,
             compares_after_recovery: false,
             value_width: 0,
             cluster: None,
@@ -240,6 +244,7 @@ impl Site {
             .simulated(Duration::from_millis(3))
             .accept_clock(std::mem::take(&mut self.accepts_clock))
             .rejoin(std::mem::take(&mut self.rejoins))
+            .members_file(self.members_file.clone())
             .open()
             .await?;
         for peer in &self.peers {

@@ -156,7 +156,10 @@ fn known_incarnation(caller: &Caller, server: &ServerInner) -> Refusal {
     let readable = server.readable.lock().clone();
     let origins = match readable.map(|readable| readable(peer, tree, interest)) {
         Some(Ok(tree)) => tree.origins(),
-        Some(Err(error)) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        Some(Err(error)) if error.kind() == ErrorKind::NotFound => {
+            let detail = format!("{error}, so the log of {peer} is known{KNOWN_AS}{}", Incarnation::ZERO);
+            return Refusal::new(RefusalKind::Incarnation, detail);
+        }
         Some(Err(error)) if error.kind() == ErrorKind::Refused => {
             return Refusal::new(RefusalKind::UnknownTree, error.to_string());
         }

@@ -5,6 +5,7 @@
 mod held_parts;
 mod late_seeds;
 mod levelling;
+mod members_file;
 mod notices;
 mod obstacles;
 mod restored_letters;

@@ -3,6 +3,7 @@
 
 pub use tidewire_mailbox::{BundleReader, Secret};
 
+pub use crate::cluster::backup::members_file::MembersFile;
 pub use crate::cluster::backup::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check, restore};
 pub use crate::cluster::certificates::expiry_warning;
 pub use crate::cluster::shutdowns::{AbandonedClients, log_abandoned};

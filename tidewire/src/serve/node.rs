@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use tidewire_cluster::cluster::Cluster;
 use tidewire_cluster::config::{ClusterConfig, SiteSettings};
-use tidewire_cluster::internal::Types;
+use tidewire_cluster::internal::{MembersFile, Types};
 use tidewire_cluster::site::SiteNode;
 use tidewire_cluster::status::NodeRole;
 use tidewire_core::error::{Error, ErrorKind};
@@ -26,7 +26,9 @@ pub(super) async fn serve(
     types: &Types,
     signals: Signals,
 ) -> Result<ExitCode, Error> {
-    let builder = Cluster::builder(config.clone()).limits(server_limits(&config));
+    let builder = Cluster::builder(config.clone())
+        .limits(server_limits(&config))
+        .members_file(Some(MembersFile::next_to(&args.config)));
     let node = builder.accept_clock(args.accept_clock).types(types.clone()).node().await?;
     let ports = NodePorts::open(&node, (&config, &site), http).await?;
     let reloader = Reloader::new(&args.config, types, config, vec![ports.tokens.clone()]);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tidewire_cluster::cluster::{Cluster, ClusterBuilder};
 use tidewire_cluster::config::ClusterConfig;
-use tidewire_cluster::internal::Types;
+use tidewire_cluster::internal::{MembersFile, Types};
 use tidewire_core::error::Error;
 use tidewire_core::tree::ReplayMonitor;
 use tidewire_http::{HttpConfig, HttpServer, StartupListener};
@@ -26,7 +26,8 @@ pub(super) async fn serve(
     mut signals: Signals,
 ) -> Result<ExitCode, Error> {
     let replays = ReplayMonitor::default();
-    let opening = StartupListener::bind(http.clone(), replays.metrics().clone()).await?;
+    let members = Some(MembersFile::next_to(&args.config));
+    let opening = StartupListener::bind(http.clone(), replays.metrics().clone(), members.clone()).await?;
     let limits = server_limits(&config);
     let redis = redis_config(&config, &limits, &http)?;
     let redis_thread = if redis.is_some() { RedisServer::event_loop()? } else { None };
@@ -38,6 +39,7 @@ pub(super) async fn serve(
         .limits(limits)
         .accept_clock(args.accept_clock)
         .rejoin(args.rejoin)
+        .members_file(members)
         .types(types.clone());
     let opened = opening.during(open(builder, &replays, &mut signals)).await?;
     let cluster = match opened {

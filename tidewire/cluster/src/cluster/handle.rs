@@ -194,13 +194,13 @@ impl Cluster {
             self.recall_shutdowns().await?;
             self.catalog().recall_trees().await?;
             self.0.health.notices.load(self.0.meta.store().as_ref()).await?;
-            let config = self.0.config();
             self.restoration().look_if_restored().await?;
             self.retirement().recall_retirements().await?;
             self.0.links.recall_refused_logs().await?;
             self.check_trees_of_last_batches()?;
             self.restoration().rejoin().await?;
             self.restoration().find_lost_trees().await?;
+            let config = self.0.config();
             self.catalog().open_trees(&config).await?;
             self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;

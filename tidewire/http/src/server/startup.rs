@@ -22,8 +22,9 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use tidewire_cluster::frontend::listener::bind;
 use tidewire_cluster::frontend::tls::handshake;
+use tidewire_cluster::internal::MembersFile;
 use tidewire_cluster::status::causes::ports as causes;
-use tidewire_cluster::status::{ProblemSubject, Readiness};
+use tidewire_cluster::status::{HealthProblem, ProblemSubject, Readiness};
 use tidewire_connectors::accept::{AcceptRetry, next_connection};
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::clock::{SystemClock, WallClock};
@@ -64,8 +65,16 @@ const PROBES: [&[u8]; 6] =
 struct StartupApi {
     config: HttpConfig,
     metrics: Metrics,
+    members: Option<MembersFile>,
     /// When the port was bound, in milliseconds since the Unix epoch.
     bound_ms: u64,
+}
+
+impl StartupApi {
+    fn rejoin_wait(&self) -> Option<HealthProblem> {
+        let wait = self.members.as_ref()?.rejoin_wait()?;
+        Some(causes::REJOIN_WAITING.problem(ProblemSubject::site(), &[("state", &wait)]))
+    }
 }
 
 /// A bound socket whose site has not opened yet.
@@ -78,13 +87,17 @@ pub struct StartupListener {
 }
 
 impl StartupListener {
-    /// Binds the address in `config`. `metrics` is served until the cluster is open.
+    /// Binds the address in `config`. `metrics` is served until the cluster is open, and `members` says why a rejoin waits.
     ///
     /// # Errors
     /// `Unavailable` if it cannot be bound yet, or `Invalid` if the process may not bind it.
-    pub async fn bind(config: HttpConfig, metrics: Metrics) -> Result<Self, Error> {
+    pub async fn bind(
+        config: HttpConfig,
+        metrics: Metrics,
+        members: Option<MembersFile>,
+    ) -> Result<Self, Error> {
         let listener = bind(PROTOCOL, config.address).await?;
-        let api = Arc::new(StartupApi { config, metrics, bound_ms: SystemClock.now_millis() });
+        let api = Arc::new(StartupApi { config, metrics, members, bound_ms: SystemClock.now_millis() });
         Ok(Self { listener, api, waiting: Arc::default() })
     }
 
@@ -132,7 +145,7 @@ impl StartupListener {
 /// Answers a connection, or returns it if the site opens first.
 async fn receive(stream: TcpStream, api: &StartupApi, opened: CancellationToken) -> Option<TcpStream> {
     let waits = async {
-        if !is_probe(&stream).await {
+        if !is_probe(&stream).await && api.rejoin_wait().is_none() {
             tokio::time::sleep(WAIT).await;
         }
     };
@@ -235,11 +248,13 @@ fn answer(parts: &Parts, api: &StartupApi) -> Response {
         return (close, "ok\n").into_response();
     }
     if path == "/readyz" {
-        let starting = causes::STARTING.problem(ProblemSubject::site(), &[]);
+        let starting =
+            api.rejoin_wait().unwrap_or_else(|| causes::STARTING.problem(ProblemSubject::site(), &[]));
         let readiness = Readiness::of(vec![starting.since(api.bound_ms)]);
         return (close, [(RETRY_AFTER, "1")], readiness_response(&readiness)).into_response();
     }
     let said = "the trees are being opened, so the request was not processed; retry in a moment";
+    let said = api.rejoin_wait().map_or_else(|| said.to_owned(), |wait| wait.to_string());
     let refused = RequestFailure::from(Error::new(ErrorKind::Unavailable, said));
     (close, [(RETRY_AFTER, "1")], refused).into_response()
 }
@@ -289,7 +304,7 @@ mod tests {
         ] {
             let metrics = Metrics::default();
             metrics.gauges("tidewire_replay_records", "Records").get_or_create(&Vec::new()).set(7);
-            let opening = StartupListener::bind(config, metrics).await.expect("bound");
+            let opening = StartupListener::bind(config, metrics, None).await.expect("bound");
             let (address, tasks) =
                 (opening.listener.local_addr().expect("bound"), Tasks::new(Threads::Spawn));
             let asked = tasks.blocking(move || ask_with(address, "/metrics", headers));
@@ -301,7 +316,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn the_process_is_alive_and_not_ready_while_the_trees_open() {
-        let opening = StartupListener::bind(config(), Metrics::default()).await.expect("bound");
+        let opening = StartupListener::bind(config(), Metrics::default(), None).await.expect("bound");
         let address = opening.listener.local_addr().expect("bound");
         let tasks = Tasks::new(Threads::Spawn);
         let asked = tasks.blocking(move || {

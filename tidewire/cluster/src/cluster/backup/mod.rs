@@ -6,7 +6,7 @@
 //! They work on a directory (`directory_backup`) or on a store (`store_backup`), through the traits in `storage`.
 //! `catch_up` blocks writes on a restored site until it has recovered its later writes from its peers, and `old_seals`
 //! checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers alone,
-//! and `lost_trees` does that for a single tree.
+//! and `lost_trees` does that for a single tree. `members_file` supplies the peers and trees that such a site has forgotten.
 
 mod catch_up;
 #[cfg(feature = "server")]
@@ -20,6 +20,7 @@ mod jobs;
 #[cfg(feature = "server")]
 mod list;
 mod lost_trees;
+pub(crate) mod members_file;
 pub(super) mod old_seals;
 #[cfg(feature = "server")]
 mod ownership;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use tidewire_applier::parse_known_incarnation;
+use tidewire_applier::{RefusalCause, parse_known_incarnation};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
 use tidewire_core::logging::{RetryLog, log_at};
@@ -21,7 +21,9 @@ use tidewire_core::tree::LogView;
 use tokio::time::sleep;
 
 use super::catch_up::Restoration;
+use super::members_file::MembersFile;
 use crate::cluster::trees::registry::{StoredTree, store};
+use crate::config::members::Members;
 use crate::config::{Peer, TreeConfig};
 
 /// The pause before the peers are asked again.
@@ -31,6 +33,7 @@ const RETRY: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(in crate::cluster) struct Rejoin {
     is_confirmed: bool,
+    pub(super) file: Option<MembersFile>,
     /// The incarnation for each tree whose log has yet to be created.
     pub(super) incarnations: Mutex<SmallMap<String, Incarnation>>,
 }
@@ -42,56 +45,156 @@ pub(super) struct NoAnswer {
     pub(super) is_permanent: bool,
 }
 
+/// What a peer says about the log of one tree on this site.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Answer {
+    Log(Incarnation),
+    NoLog,
+    NoTree,
+}
+
+/// The result of asking the peers about all trees that lack their files.
+#[derive(Default)]
+struct Inquiry {
+    /// The trees that had a log.
+    lost: Vec<(TreeConfig, Incarnation)>,
+    /// Why some peers have not answered, if a tree depends on them.
+    waits: BTreeSet<String>,
+}
+
 impl Rejoin {
-    pub(in crate::cluster) fn new(is_confirmed: bool) -> Self {
-        Self { is_confirmed, ..Self::default() }
+    pub(in crate::cluster) fn new(is_confirmed: bool, file: Option<MembersFile>) -> Self {
+        Self { is_confirmed, file, ..Self::default() }
+    }
+
+    fn show_wait(&self, wait: Option<String>) {
+        if let Some(file) = &self.file {
+            *file.wait.lock() = wait;
+        }
     }
 }
 
 impl Restoration<'_> {
-    /// Prepares the trees that have no files, or whose empty log the peers refuse, if an operator has confirmed that.
-    /// Must run before the trees open. An interrupted call can be repeated.
+    /// Adds the peers and trees that a new, restored or rejoining site lacks. Also prepares the trees that have no files,
+    /// or whose empty log the peers refuse, if an operator has confirmed that. Must run before the trees open. An
+    /// interrupted call can be repeated.
     pub(in crate::cluster) async fn rejoin(self) -> Result<(), Error> {
-        if !self.cluster.0.rejoin.is_confirmed {
+        let (missing, lost) = if self.cluster.0.rejoin.is_confirmed {
+            self.wait_for_answers().await?
+        } else if self.cluster.0.rejoin.file.is_none() {
             return Ok(());
-        }
-        let (config, stored) = (self.cluster.0.config(), self.cluster.0.stored_trees());
-        let mut peers = self.links.stored_peers().await?;
-        peers.retain(|peer| config.peers.iter().all(|listed| listed.id != peer.id));
-        peers.extend(config.peers.iter().cloned());
-        if peers.is_empty() {
-            let message = "cannot rejoin, because this site has no peer to ask; list its peers in the configuration file";
-            return Err(Error::new(ErrorKind::Invalid, message));
-        }
-        let mut lost = Vec::new();
-        for settings in &config.trees {
-            let name = TreeName::new(&settings.name)?;
-            let has_files = stored.contains(&settings.name);
-            let refused = self.links.recreated_log(&name).filter(|_| has_files);
-            if has_files && refused.is_none() {
-                continue;
+        } else if self.catching_up().is_some() {
+            // A restored site must start even if all peers are down, so it asks only once.
+            let mut missing = self.missing_members().await?;
+            let Inquiry { lost, waits } = self.inquire(&[], &mut missing).await?;
+            if !waits.is_empty() {
+                tracing::warn!(reasons = ?waits, "some trees of {} were left out; run `tidewire doctor --fix`", Members::FILE);
             }
-            if refused.is_some() {
-                self.check_no_own_writes(settings).await?;
-            }
-            let known = self.ask_for_incarnation(settings, &peers, refused).await?;
-            lost.extend(known.map(|incarnation| (settings, incarnation)));
-        }
-        if lost.is_empty() {
+            (missing, lost)
+        } else if self.is_directory_new().await? {
+            (self.missing_members().await?, Vec::new())
+        } else {
+            return Ok(());
+        };
+        if !lost.is_empty() {
+            self.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), "1")]).await?;
+            self.look_if_restored().await?;
+        } else if self.cluster.0.rejoin.is_confirmed {
             tracing::info!("no tree needs to rejoin");
-            return Ok(());
         }
-        self.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), "1")]).await?;
-        self.look_if_restored().await?;
+        self.adopt_members(missing).await?;
         for (settings, incarnation) in lost {
-            self.clear_closed_tree(settings).await?;
+            self.clear_closed_tree(&settings).await?;
             tracing::info!(
                 tree = settings.name, %incarnation,
                 "rejoining; writes that no peer has received are lost"
             );
-            self.cluster.0.rejoin.incarnations.lock().insert(settings.name.clone(), incarnation);
+            self.cluster.0.rejoin.incarnations.lock().insert(settings.name, incarnation);
         }
         Ok(())
+    }
+
+    /// Asks until the peers have answered for every tree. An operator can supply other peers meanwhile, by replacing
+    /// `members.toml`. Returns the missing entries of that file, and the trees that had a log.
+    async fn wait_for_answers(self) -> Result<(Members, Vec<(TreeConfig, Incarnation)>), Error> {
+        let mut file = self.missing_members().await?;
+        let (stored, mut trees) = (self.cluster.0.stored_trees(), Vec::new());
+        for settings in &self.cluster.0.config().trees {
+            if !stored.contains(&settings.name) {
+                trees.push((settings.clone(), None));
+            } else if let Some(refused) = self.links.recreated_log(&TreeName::new(&settings.name)?) {
+                self.check_no_own_writes(settings).await?;
+                trees.push((settings.clone(), Some(refused)));
+            }
+        }
+        let (interruption, retries) =
+            (self.cluster.0.tree_metrics.replay_monitor().interruption(), RetryLog::default());
+        let mut unreadable = None;
+        loop {
+            if self.active_peers(&file).await?.is_empty() {
+                let message = "cannot rejoin, because this site has no peer to ask; copy its current members.toml from \
+                               the folder of `tidewire init`, or list its peers in the configuration file";
+                return Err(Error::new(ErrorKind::Invalid, message));
+            }
+            let mut missing = file.clone();
+            let Inquiry { lost, waits } = self.inquire(&trees, &mut missing).await?;
+            if waits.is_empty() {
+                self.cluster.0.rejoin.show_wait(None);
+                return Ok((missing, lost));
+            }
+            let reason = waits.into_iter().chain(unreadable.take()).collect::<Vec<_>>().join("; ");
+            log_at!(retries.failed(), reason, "{}", Members::WAITING);
+            self.cluster.0.rejoin.show_wait(Some(format!("{}: {reason}", Members::WAITING)));
+            tokio::select! { biased;
+                () = interruption.cancelled() => return Err(Error::shutting_down()),
+                () = sleep(RETRY) => {}
+            }
+            // The file may be half copied.
+            match self.missing_members().await {
+                Ok(read) => file = read,
+                Err(error) => unreadable = Some(error.to_string()),
+            }
+        }
+    }
+
+    /// Asks once about the `missing` trees and the `listed` ones, which come with the log that the peers have refused.
+    ///
+    /// A tree is removed from `missing` if it has no answer yet, or if the peers lack it, which means that it was deleted.
+    async fn inquire(
+        self,
+        listed: &[(TreeConfig, Option<Incarnation>)],
+        missing: &mut Members,
+    ) -> Result<Inquiry, Error> {
+        let (peers, stored) = (self.active_peers(missing).await?, self.cluster.0.stored_trees());
+        let added = missing.trees.iter().filter(|tree| !stored.contains(&tree.name));
+        let trees: Vec<_> = listed.iter().cloned().chain(added.map(|tree| (tree.clone(), None))).collect();
+        let calls: Vec<_> =
+            trees.iter().map(|(tree, refused)| self.ask_all(tree, &peers, *refused)).collect();
+        let (answers, mut inquiry) = (join_all(calls).await, Inquiry::default());
+        for ((tree, _), answer) in trees.into_iter().zip(answers) {
+            let is_added = missing.trees.contains(&tree);
+            let waits = match answer {
+                Ok((Answer::Log(incarnation), _)) => {
+                    inquiry.lost.push((tree, incarnation));
+                    continue;
+                }
+                Ok((Answer::NoTree, _)) if is_added => {
+                    tracing::info!(
+                        tree = tree.name,
+                        "leaving out a tree of {} that no peer has",
+                        Members::FILE
+                    );
+                    Vec::new()
+                }
+                Ok((_, waits)) if waits.is_empty() => continue,
+                Ok((_, waits)) => waits,
+                Err(error) if self.cluster.0.rejoin.is_confirmed => return Err(error),
+                Err(error) => vec![error.to_string()],
+            };
+            inquiry.waits.extend(waits);
+            missing.trees.retain(|other| *other != tree);
+        }
+        Ok(inquiry)
     }
 
     /// Returns the generator from which a tree takes the incarnation of a new log.
@@ -130,13 +233,13 @@ impl Restoration<'_> {
         Err(Error::new(ErrorKind::Refused, message))
     }
 
-    /// Asks until a peer names an incarnation other than `refused`. Returns `None` if all peers say that they know none.
-    async fn ask_for_incarnation(
+    /// Returns the peers' joint answer, which is never the log `refused`, and why the other peers have not answered.
+    async fn ask_all(
         self,
         settings: &TreeConfig,
         peers: &[Peer],
         refused: Option<Incarnation>,
-    ) -> Result<Option<Incarnation>, Error> {
+    ) -> Result<(Answer, Vec<String>), Error> {
         let tree = &TreeName::new(&settings.name)?;
         let peers: Vec<&Peer> = peers.iter().filter(|peer| peer.gets(tree)).collect();
         if !peers.is_empty() && peers.iter().all(|peer| peer.mailbox.is_some()) {
@@ -146,43 +249,35 @@ impl Restoration<'_> {
             );
             return Err(Error::new(ErrorKind::Refused, message));
         }
-        let (interruption, retries) =
-            (self.cluster.0.tree_metrics.replay_monitor().interruption(), RetryLog::default());
-        loop {
-            let linked = peers.iter().filter(|peer| peer.mailbox.is_none());
-            let calls: Vec<_> = linked.map(|peer| self.ask_peer(settings, peer)).collect();
-            let (mut known, mut failures) = (BTreeSet::new(), Vec::<NoAnswer>::new());
-            for answer in join_all(calls).await {
-                match answer {
-                    Ok(incarnation) => known.extend(incarnation.filter(|known| Some(*known) != refused)),
-                    Err(failure) => failures.push(failure),
+        let linked = peers.iter().filter(|peer| peer.mailbox.is_none());
+        let calls: Vec<_> = linked.map(|peer| self.ask(settings, peer)).collect();
+        let (mut joint, mut failures) = (None, Vec::<NoAnswer>::new());
+        for answer in join_all(calls).await {
+            match (joint, answer) {
+                (_, Err(failure)) => failures.push(failure),
+                (_, Ok(Answer::Log(known))) if Some(known) == refused => {}
+                (Some(Answer::Log(one)), Ok(Answer::Log(other))) if one != other => {
+                    let message = format!(
+                        "cannot rejoin, because the peers know different logs of tree {tree} on this site; retire \
+                         this site and start it under a new ID"
+                    );
+                    return Err(Error::new(ErrorKind::Conflict, message));
                 }
-            }
-            if known.len() > 1 {
-                let message = format!(
-                    "cannot rejoin, because the peers know different logs of tree {tree} on this site; retire this \
-                     site and start it under a new ID"
-                );
-                return Err(Error::new(ErrorKind::Conflict, message));
-            }
-            if !known.is_empty() || failures.is_empty() {
-                return Ok(known.pop_first());
-            }
-            let reason =
-                failures.iter().map(|failure| failure.reason.as_str()).collect::<Vec<_>>().join("; ");
-            if failures.iter().all(|failure| failure.is_permanent) {
-                let message = format!(
-                    "cannot rejoin, because no peer can say which log tree {tree} had: {reason}; fix that, or retire \
-                     this site and start it under a new ID"
-                );
-                return Err(Error::new(ErrorKind::Refused, message));
-            }
-            log_at!(retries.failed(), %tree, reason, "waiting for a peer in order to rejoin");
-            tokio::select! { biased;
-                () = interruption.cancelled() => return Err(Error::shutting_down()),
-                () = sleep(RETRY) => {}
+                (Some(Answer::Log(_)), _) | (Some(_), Ok(Answer::NoTree)) => {}
+                (_, Ok(answer)) => joint = Some(answer),
             }
         }
+        let is_hopeless = !failures.is_empty() && failures.iter().all(|failure| failure.is_permanent);
+        let reasons: Vec<String> = failures.into_iter().map(|failure| failure.reason).collect();
+        if is_hopeless && !matches!(joint, Some(Answer::Log(_))) {
+            let message = format!(
+                "cannot rejoin, because no peer can say which log tree {tree} had: {}; fix that, or retire this site \
+                 and start it under a new ID",
+                reasons.join("; ")
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        Ok((joint.unwrap_or(Answer::NoLog), reasons))
     }
 
     /// Returns the incarnation that a peer knows, or why it does not say.
@@ -191,14 +286,25 @@ impl Restoration<'_> {
         settings: &TreeConfig,
         peer: &Peer,
     ) -> Result<Option<Incarnation>, NoAnswer> {
+        Ok(match self.ask(settings, peer).await? {
+            Answer::Log(incarnation) => Some(incarnation),
+            Answer::NoLog | Answer::NoTree => None,
+        })
+    }
+
+    async fn ask(self, settings: &TreeConfig, peer: &Peer) -> Result<Answer, NoAnswer> {
         let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
         let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };
-        let Some(probe) = self.cluster.retirement().probe_with(peer, hello) else { return Ok(None) };
+        let Some(probe) = self.cluster.retirement().probe_with(peer, hello) else { return Ok(Answer::NoLog) };
         let Some(refusal) = probe.ask_incarnation().await else {
             return Err(NoAnswer { reason: format!("{} does not answer", peer.id), is_permanent: false });
         };
         if let Some(incarnation) = parse_known_incarnation(&refusal.detail) {
-            return Ok(Some(incarnation).filter(|known| *known != Incarnation::ZERO));
+            return Ok(match RefusalCause::find(&refusal.detail) {
+                _ if incarnation != Incarnation::ZERO => Answer::Log(incarnation),
+                Some(RefusalCause::NoSuchTree(_)) => Answer::NoTree,
+                _ => Answer::NoLog,
+            });
         }
         Err(match refusal.kind.as_str() {
             "malformed" | "protocol" => {

@@ -21,9 +21,7 @@ use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
 
 use super::links::{Links, LinksState, PEER, ReplicatedTree, consumer};
-use super::registry::PeerRegistry;
 use crate::cluster::handle::Cluster;
-use crate::config::Peer;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -163,12 +161,6 @@ impl Links {
             .get(tree)
             .filter(|refused| refused.cause == RefusalCause::Recreated)
             .map(|refused| refused.incarnation)
-    }
-
-    /// Reads the peers that were added by command, which a site that rejoins needs before its links start.
-    pub(in crate::cluster) async fn stored_peers(&self) -> Result<Vec<Peer>, Error> {
-        let registry = PeerRegistry::read(self.meta.as_ref()).await?;
-        Ok(registry.active().map(|(_, peer, _)| peer.clone()).collect())
     }
 
     /// Returns a health problem for each site behind a relay whose log the other end of a link refuses. That site

@@ -40,6 +40,8 @@ pub(in crate::cluster) struct PeerEntry {
     /// Why the stored settings are invalid, if they are. Nothing is replicated with such a peer, but logs are still
     /// retained for it.
     pub(super) bad: Option<String>,
+    /// Whether `members.toml` lists it as retired. It then has no links until it is resumed or this site restarts.
+    pub(in crate::cluster) is_ignored: bool,
 }
 
 impl PeerEntry {
@@ -48,9 +50,9 @@ impl PeerEntry {
         self.listed.as_ref().or(self.note.kept.as_ref()).filter(|_| self.bad.is_none())
     }
 
-    /// Like [`peer`](Self::peer), but `None` if the site is sealed.
+    /// Like [`peer`](Self::peer), but `None` if the site is sealed or ignored.
     pub(super) fn active(&self) -> Option<&Peer> {
-        self.peer().filter(|_| !self.note.sealed)
+        self.peer().filter(|_| !self.note.sealed && !self.is_ignored)
     }
 }
 
@@ -75,7 +77,7 @@ impl PeerRegistry {
             let unread =
                 || format!("cannot read the metadata entry {key}; a newer version may have written it");
             let bad = read.is_none().then(unread);
-            roll.insert(id, PeerEntry { listed: None, note: read.unwrap_or_default(), bad });
+            roll.insert(id, PeerEntry { note: read.unwrap_or_default(), bad, ..PeerEntry::default() });
         }
         Ok(Self(roll))
     }
@@ -132,6 +134,11 @@ impl PeerRegistry {
         self.tidy(id);
     }
 
+    /// Sets whether a peer is ignored. The peer may be listed or loaded later.
+    pub(in crate::cluster) fn set_ignored(&mut self, id: &ClusterId, is_ignored: bool) {
+        self.0.entry(id.clone()).or_default().is_ignored = is_ignored;
+    }
+
     /// Replaces the stored facts about a site in memory.
     pub(super) fn set_note(&mut self, id: &ClusterId, note: StoredPeer) {
         let entry = self.0.entry(id.clone()).or_default();
@@ -153,7 +160,7 @@ impl PeerRegistry {
     }
 
     /// The peers that are not sealed out, and whether each is paused.
-    pub(super) fn active(&self) -> impl Iterator<Item = (&ClusterId, &Peer, bool)> {
+    pub(in crate::cluster) fn active(&self) -> impl Iterator<Item = (&ClusterId, &Peer, bool)> {
         self.0.iter().filter_map(|(id, entry)| Some((id, entry.active()?, entry.note.paused)))
     }
 

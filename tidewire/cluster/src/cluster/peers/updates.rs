@@ -217,6 +217,8 @@ impl Links {
             }
         }
         let kept = self.note(id).kept;
+        self.state.lock().roll.set_ignored(id, false);
+        self.state.lock().declare();
         self.remember(id, StoredPeer { kept, ..StoredPeer::default() }).await?;
         self.end_shippers(id).await;
         if let Some(server) = self.server() {
@@ -361,7 +363,7 @@ impl Links {
         let Some(entry) = self.entry(id) else { return Ok(()) };
         let Some(peer) = entry.active() else {
             tracing::info!(peer = %id,
-                "the peer is sealed or its stored settings are invalid; nothing is replicated with it");
+                "the peer is sealed or retired, or its stored settings are invalid; nothing is replicated with it");
             return Ok(());
         };
         self.grant(std::slice::from_ref(peer)).await?;

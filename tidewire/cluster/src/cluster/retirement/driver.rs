@@ -298,6 +298,12 @@ impl RetirementDriver<'_> {
             if record.notice.retires && record.notice.site != *self.cluster.id() {
                 Handover::list_estates(self.cluster, &mut record);
             }
+            // An outdated `members.toml` lists a readmitted site as retired.
+            let is_ignored =
+                self.links.state.lock().roll.get(&record.notice.site).is_some_and(|it| it.is_ignored);
+            if is_ignored && !record.notice.retires {
+                record.stage = RetirementStage::Announced;
+            }
             records.push(record);
         }
         self.save_records(records.clone()).await?;

@@ -32,6 +32,7 @@ use super::offline::NodeTuner;
 #[cfg(feature = "server")]
 use crate::cluster::backup::BackupJobs;
 use crate::cluster::backup::RestoreState;
+use crate::cluster::backup::members_file::MembersFile;
 use crate::cluster::backup::rejoin::Rejoin;
 use crate::cluster::directory_watch::SiteFiles;
 use crate::cluster::handle::{Cluster, Inner};
@@ -95,6 +96,7 @@ pub struct ClusterBuilder {
     commit_latency: Option<std::time::Duration>,
     pub(super) accept_clock: bool,
     rejoin: bool,
+    members_file: Option<MembersFile>,
     pub(super) log: Option<Arc<dyn LogSource>>,
     pub(super) types: Types,
     /// Whether [`store`](Self::store) was called although the configuration has no `[site]`.
@@ -116,6 +118,7 @@ impl ClusterBuilder {
             commit_latency: None,
             accept_clock: false,
             rejoin: false,
+            members_file: None,
             log: None,
             types: Types::default(),
             has_unused_store: false,
@@ -296,6 +299,15 @@ impl ClusterBuilder {
         self
     }
 
+    /// Sets the file from which a new, rejoining or restored site takes the peers and trees that it lacks.
+    #[cfg(feature = "server")]
+    #[must_use]
+    #[doc(hidden)]
+    pub fn members_file(mut self, file: Option<MembersFile>) -> Self {
+        self.members_file = file;
+        self
+    }
+
     /// Sets a monitor that shows the progress of the replays while [`open`](Self::open) runs, and can interrupt them.
     ///
     /// It is not used with `[site]`, where [`SiteNode::metrics`](crate::site::SiteNode::metrics) shows the progress.
@@ -396,7 +408,7 @@ impl ClusterBuilder {
             #[cfg(feature = "server")]
             latencies: crate::frontend::latency::RequestLatencies::default(),
             restored: RestoreState::default(),
-            rejoin: Rejoin::new(self.rejoin && tenure.is_none()),
+            rejoin: Rejoin::new(self.rejoin && tenure.is_none(), self.members_file),
             retirements: Retirements::default(),
             homes: TreeHomes::default(),
             first_catch_up: FirstCatchUp::default(),

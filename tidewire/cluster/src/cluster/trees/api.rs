@@ -177,6 +177,15 @@ impl<'a> TreeCatalog<'a> {
         Ok(tree)
     }
 
+    /// Stores the settings of a tree before the start opens the trees.
+    pub(in crate::cluster) async fn keep_closed(self, settings: &TreeConfig) -> Result<(), Error> {
+        let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
+        store(&self.meta.store(), &settings.name, &note).await?;
+        self.configure(settings);
+        self.note_kept(&settings.name);
+        Ok(())
+    }
+
     fn note_kept(self, name: &str) {
         let mut roll = self.cluster.0.tree_roll.lock();
         roll.unlisted.remove(name);
@@ -253,7 +262,7 @@ impl<'a> TreeCatalog<'a> {
     }
 
     /// Validates a tree against the rules of the configuration.
-    fn check_tree(self, tree: &TreeConfig) -> Result<(), Error> {
+    pub(in crate::cluster) fn check_tree(self, tree: &TreeConfig) -> Result<(), Error> {
         let mut config = ClusterConfig::clone(&self.cluster.0.config());
         config.trees.retain(|known| known.name != tree.name);
         config.trees.insert(0, tree.clone());

@@ -10,6 +10,12 @@ causes! {
         message: "the trees are being opened",
         remedy: "retry in a moment",
     }
+    /// A site that was started with `--rejoin` needs a peer to tell it which logs it had. It rereads `members.toml`
+    /// while it waits. Only `/readyz` reports this.
+    REJOIN_WAITING = "probe.rejoin_waiting", STARTING {
+        message: "this site is {state}",
+        remedy: "start a peer, or if its peers have changed, copy its current members.toml next to its configuration",
+    }
     /// Another node may have taken over, so this one does not answer as the owner. Only `/readyz` reports this.
     NO_LEASE = "probe.no_lease", LEASE_EXPIRED {
         message: "this node has not been able to renew its lease",

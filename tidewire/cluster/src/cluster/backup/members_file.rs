@@ -1,0 +1,114 @@
+//! Takes peers and trees from `members.toml` while a site lacks its own records of them.
+//!
+//! The copy on a site's machine is usually outdated, so only a new, rejoining or restored site reads it. It never replaces
+//! an entry that the site has.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::meta::keys;
+
+use super::catch_up::Restoration;
+use crate::cluster::peers::registry::{self, PeerRegistry, StoredPeer};
+use crate::config::Peer;
+use crate::config::members::Members;
+
+/// The place of a site's `members.toml`, and the state of a rejoin that may be waiting for a newer one.
+#[derive(Clone, Debug)]
+pub struct MembersFile {
+    path: PathBuf,
+    pub(super) wait: Arc<Mutex<Option<String>>>,
+}
+
+#[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the server has a configuration file"))]
+impl MembersFile {
+    /// Names the file next to a configuration file. It need not exist.
+    pub fn next_to(config: &Path) -> Self {
+        Self { path: config.with_file_name(Members::FILE), wait: Arc::default() }
+    }
+
+    /// Describes the peers that a rejoin is waiting for, if there are any.
+    pub fn rejoin_wait(&self) -> Option<String> {
+        self.wait.lock().clone()
+    }
+}
+
+impl Restoration<'_> {
+    /// Returns whether no earlier start got as far as creating a tree.
+    pub(super) async fn is_directory_new(self) -> Result<bool, Error> {
+        Ok(self.meta.store().get(keys::CATCHING_UP.key()).await?.is_some()
+            && self.cluster.0.stored_trees().is_empty())
+    }
+
+    /// Returns those entries of the file about which this site knows nothing.
+    pub(super) async fn missing_members(self) -> Result<Members, Error> {
+        let Some(MembersFile { path, .. }) = &self.cluster.0.rejoin.file else {
+            return Ok(Members::default());
+        };
+        let invalid = |error: Error| Error::new(ErrorKind::Invalid, format!("{}: {error}", path.display()));
+        let (file, mut missing) = (Members::read(path)?, Members::default());
+        let (config, meta, catalog) = (self.cluster.0.config(), self.meta.store(), self.cluster.catalog());
+        for site in &file.retired {
+            let id = ClusterId::new(site).map_err(|error| invalid(error.into()))?;
+            // A stored notice may be a later readmission.
+            if meta.get(&keys::RETIREMENT.of(&id)).await?.is_none() {
+                missing.retired.push(site.clone());
+            }
+        }
+        for peer in file.peers {
+            let is_listed = config.peers.iter().chain(&missing.peers).any(|listed| listed.id == peer.id);
+            if !is_listed
+                && !missing.retired.contains(&peer.id)
+                && meta.get(&keys::PEER.of(&peer.id)).await?.is_none()
+            {
+                self.links.check_peer(&peer).map_err(invalid)?;
+                missing.peers.push(peer);
+            }
+        }
+        for tree in file.trees {
+            let is_listed = config.trees.iter().chain(&missing.trees).any(|listed| listed.name == tree.name);
+            if !is_listed
+                && meta.get(&keys::TREE.of(&tree.name)).await?.is_none()
+                && !catalog.was_deleted(&tree.name).await?
+            {
+                catalog.check_tree(&tree).map_err(invalid)?;
+                missing.trees.push(tree);
+            }
+        }
+        Ok(missing)
+    }
+
+    /// Returns the peers that this site has together with the `missing` ones, except those that are sealed or retired.
+    pub(super) async fn active_peers(self, missing: &Members) -> Result<Vec<Peer>, Error> {
+        let mut roll = PeerRegistry::read(self.meta.store().as_ref()).await?;
+        for peer in self.cluster.0.config().peers.iter().chain(&missing.peers) {
+            roll.list(&ClusterId::new(&peer.id)?, Some(peer.clone()));
+        }
+        let peers = roll.active().map(|(_, peer, _)| peer);
+        Ok(peers.filter(|peer| !missing.retired.contains(&peer.id)).cloned().collect())
+    }
+
+    /// Stores the missing peers and trees. A retirement is not stored, because only its notice names the heir.
+    pub(super) async fn adopt_members(self, missing: Members) -> Result<(), Error> {
+        for peer in self.active_peers(&Members::default()).await? {
+            if missing.retired.contains(&peer.id) {
+                tracing::info!(peer = peer.id, "ignoring a peer that {} lists as retired", Members::FILE);
+                self.links.state.lock().roll.set_ignored(&ClusterId::new(&peer.id)?, true);
+            }
+        }
+        for peer in missing.peers {
+            let (id, mut note) = (ClusterId::new(&peer.id)?, StoredPeer::default());
+            note.kept = Some(peer);
+            registry::store(&self.meta.store(), &id, &note).await?;
+            tracing::info!(peer = %id, "added a peer from {}", Members::FILE);
+        }
+        for tree in missing.trees {
+            self.cluster.catalog().keep_closed(&tree).await?;
+            tracing::info!(tree = tree.name, "added a tree from {}", Members::FILE);
+        }
+        Ok(())
+    }
+}
