@@ -76,15 +76,25 @@ pub fn run(command: &CertificatesCommand, out: &mut dyn Write) -> Result<(), Com
             if let Some(file) = [&files.key, &files.certificate].into_iter().find(|file| !file.exists()) {
                 return Err(failed(file, &"is missing; copy it back from the site, or leave out --renew"));
             }
-            let file = issue(folder, cluster, dns, DAY * *days)?.certificate;
+            let files = issue(folder, cluster, dns, DAY * *days)?;
+            update_site_folder(&folder.join("..").join(cluster), cluster, &files)?;
             writeln!(
                 out,
                 "renewed {}; copy it over the old file on {cluster}, which loads it within 10 seconds",
-                file.display()
+                files.certificate.display()
             )?;
             Ok(())
         }
     }
+}
+
+/// Replaces the certificate in the folder that `init` wrote for a site, so that a recovery does not start with an expired one.
+fn update_site_folder(folder: &Path, cluster: &str, renewed: &TlsFiles) -> Result<(), CommandFailure> {
+    let copy = site_files(folder, cluster)?;
+    if whole_file::read(&copy.key).ok() != Some(whole_file::read(&renewed.key)?) {
+        return Ok(());
+    }
+    whole_file::write(&copy.certificate, &whole_file::read(&renewed.certificate)?, PUBLIC)
 }
 
 /// Issues or renews a certificate that serves both HTTPS at `host` and replication.

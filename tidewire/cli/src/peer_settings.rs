@@ -10,6 +10,7 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
 use super::client::Connection;
+use super::setup::recording::MemberChange;
 use super::trees::{check_unique, parse_setting};
 
 /// The arguments of `peers set`.
@@ -61,7 +62,10 @@ pub(super) fn set(args: &SetPeerArgs, out: &mut dyn Write) -> Result<(), Command
         };
         settings.insert(key.clone(), value);
     }
-    args.connection.run(&SetPeer { id: args.id.clone(), settings }, out, |_| format!("changed {}", args.id))
+    MemberChange::Peer(&args.id).record(&args.connection, out, |out| {
+        args.connection
+            .run(&SetPeer { id: args.id.clone(), settings }, out, |_| format!("changed {}", args.id))
+    })
 }
 
 pub(super) fn resend(args: &ResendArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {

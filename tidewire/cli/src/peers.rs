@@ -22,6 +22,7 @@ use super::client::{Client, Connection};
 use super::peer_settings::{ResendArgs, SetPeerArgs, parse_toml, resend, set};
 use super::resume::complete;
 use super::retire::{RetireArgs, retire};
+use super::setup::recording::{MemberChange, set_retired};
 use super::status::{fetch, peers_table};
 use super::table::{Table, bytes_for_people};
 use super::warning::warn;
@@ -111,6 +112,7 @@ pub struct ResumeArgs {
     /// The peer's cluster.id
     id: String,
     /// Also recover the writes and stream items that only this peer has, on all sites, and wait until that is done.
+    /// With a profile, adds the peers and trees that it has missed.
     /// Stops before anything that would discard data, and is safe to repeat
     #[arg(long)]
     complete: bool,
@@ -157,7 +159,9 @@ pub struct PeerArgs {
 pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         PeersCommand::List(connection) => list(connection, out),
-        PeersCommand::Add(args) => add(args, out),
+        PeersCommand::Add(args) => {
+            MemberChange::Peer(&args.id).record(&args.connection, out, |out| add(args, out))
+        }
         PeersCommand::Set(args) => set(args, out),
         PeersCommand::Resend(args) => resend(args, out),
         PeersCommand::ReadBundles(args) => read_bundles(args, out),
@@ -170,7 +174,9 @@ pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFai
             complete(id, *dry_run, connection, out)
         }
         PeersCommand::Resume(ResumeArgs { id, connection, .. }) => {
-            act(connection, &ResumePeer { id: id.clone() }, out, |_| format!("resumed {id}"))
+            act(connection, &ResumePeer { id: id.clone() }, out, |_| format!("resumed {id}"))?;
+            set_retired(connection, std::slice::from_ref(id), false);
+            Ok(())
         }
         PeersCommand::Restart(PeerArgs { id, connection }) => {
             act(connection, &RestartPeer { id: id.clone() }, out, |_| format!("restarted {id}"))
@@ -182,7 +188,9 @@ pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFai
         }
         PeersCommand::Retire(args) => retire(args, out),
         PeersCommand::Reseed(args) => reseed(args, out),
-        PeersCommand::Remove(args) => remove(args, out),
+        PeersCommand::Remove(args) => {
+            MemberChange::RemovedPeer(&args.id).record(&args.connection, out, |out| remove(args, out))
+        }
     }
 }
 

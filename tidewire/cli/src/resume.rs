@@ -9,6 +9,8 @@ use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::client::{Client, Connection};
+use super::setup::repair::reconnect;
+use super::warning::warn;
 
 pub(super) fn complete(
     id: &str,
@@ -19,9 +21,28 @@ pub(super) fn complete(
     let client = Client::new(connection)?;
     let mut request = CompleteReturn { id: id.to_owned(), dry_run, repeated: false };
     let (mut done, mut warnings, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
+    let mut is_connected = connection.resolve()?.site.is_none();
     let (mut answer, report) = loop {
-        let reply = client.call(&request)?;
-        let report = reply.parse()?;
+        let mut steps = Vec::new();
+        let reply = client.call(&request).or_else(|failure| {
+            // After a readmission, a site that was invited in the meantime knows nothing of the returning one.
+            if !failure.is_missing() || is_connected {
+                return Err(failure);
+            }
+            is_connected = reconnect(id, connection, dry_run, &mut steps)?;
+            client.call(&request)
+        })?;
+        let mut report = reply.parse()?;
+        // A blocked return may not have readmitted the site.
+        if !is_connected && report.state != RetirementState::Blocked {
+            is_connected = reconnect(id, connection, dry_run, &mut steps)?;
+        }
+        if dry_run {
+            report.planned.extend(steps);
+        } else if !steps.is_empty() {
+            report.done.extend(steps);
+            report.state = RetirementState::InProgress;
+        }
         if !connection.json {
             for line in lines(&report, &waiting) {
                 writeln!(out, "{}", on_one_line(&line))?;
@@ -35,7 +56,11 @@ pub(super) fn complete(
         }
         (request.repeated, waiting) = (true, report.waiting);
     };
+    if !is_connected && report.state == RetirementState::Complete {
+        warn(&format!("not all sites could be read, so {id} may lack peers or trees; run `tidewire doctor`"));
+    }
     if connection.json {
+        answer["planned"] = json!(report.planned);
         (answer["done"], answer["warnings"]) = (json!(done), json!(warnings));
         writeln!(out, "{answer}")?;
     } else if report.state == RetirementState::Complete {

@@ -15,9 +15,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::client::{Client, Connection};
-use super::setup::all_sites::mark_retired;
+use super::setup::recording::set_retired;
 use super::table::counted;
-use super::warning::warn;
 
 /// The arguments of `peers retire`.
 #[derive(Debug, Args)]
@@ -56,10 +55,8 @@ pub(super) fn retire(args: &RetireArgs, out: &mut dyn Write) -> Result<(), Comma
             break (reply.json, report);
         }
     };
-    if !args.dry_run
-        && let Err(failure) = mark_retired(&args.connection, &args.ids)
-    {
-        warn(&format!("the profile was not updated: {failure}"));
+    if !args.dry_run {
+        set_retired(&args.connection, &args.ids, true);
     }
     if args.connection.json {
         writeln!(out, "{answer}")?;

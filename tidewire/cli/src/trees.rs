@@ -15,7 +15,8 @@ use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::client::{Client, Connection};
-use super::setup::all_sites;
+use super::setup::all_trees;
+use super::setup::recording::MemberChange;
 use super::table::{Table, bytes_for_people};
 
 /// The commands about trees.
@@ -67,6 +68,9 @@ pub struct SetArgs {
     /// Allow a change of `interest` that removes keys from this site
     #[arg(long)]
     force: bool,
+    /// Change the tree on every site of the profile
+    #[arg(long, conflicts_with_all = ["at", "url"])]
+    all: bool,
 }
 
 /// The arguments of `trees move`.
@@ -102,6 +106,9 @@ pub struct DeleteTreeArgs {
     /// Delete the tree even if a sink or a peer still needs it
     #[arg(long)]
     force: bool,
+    /// Delete the tree on every site of the profile; all of them must answer
+    #[arg(long, conflicts_with_all = ["at", "url"])]
+    all: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -139,29 +146,29 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
                 return Err(CommandFailure::usage("name= contradicts the name of the tree; remove it"));
             }
             if *all {
-                return all_sites::create_tree(&CreateTree { settings }, &args.connection, out);
+                return all_trees::create(&CreateTree { settings }, &args.connection, out);
             }
-            args.connection.run(&CreateTree { settings }, out, |created| match created.entries {
-                0 => format!("created {} (kept across restarts)", args.name),
-                1 => format!("adopted {} with its existing entry", args.name),
-                entries => format!("adopted {} with its {entries} existing entries", args.name),
+            MemberChange::Tree(&args.name).record(&args.connection, out, |out| {
+                args.connection.run(&CreateTree { settings }, out, |created| match created.entries {
+                    0 => format!("created {} (kept across restarts)", args.name),
+                    1 => format!("adopted {} with its existing entry", args.name),
+                    entries => format!("adopted {} with its {entries} existing entries", args.name),
+                })
             })
         }
-        TreesCommand::Set(SetArgs { changed: args, force }) => {
+        TreesCommand::Set(SetArgs { changed: args, force, all }) => {
             if args.settings.is_empty() {
                 return Err(CommandFailure::usage("specify at least one setting: KEY=VALUE"));
             }
             let request =
                 SetTree { tree: args.name.clone(), force: *force, settings: text_settings(&args.settings)? };
-            args.connection.run(&request, out, |changed| match changed.needs_restart.as_slice() {
-                [] => format!("changed {}", args.name),
-                later => {
-                    format!(
-                        "changed {}; these settings take effect at the next start: {}",
-                        args.name,
-                        later.join(", ")
-                    )
-                }
+            if *all {
+                return all_trees::set(&request, &args.connection, out);
+            }
+            MemberChange::Tree(&args.name).record(&args.connection, out, |out| {
+                args.connection.run(&request, out, |changed| {
+                    format!("changed {}{}", args.name, all_trees::describe_restart(&changed.needs_restart))
+                })
             })
         }
         TreesCommand::Move(args) => move_tree(args, out),
@@ -170,8 +177,14 @@ pub fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), CommandFai
             None => connection.run(&AcceptAllLosses {}, out, |losses| describe_losses(&losses)),
         },
         TreesCommand::Delete(args) => {
-            args.connection.run(&DeleteTree { tree: args.name.clone(), force: args.force }, out, |deleted| {
-                format!("deleted {}; freed {} of log", args.name, bytes_for_people(deleted.freed_bytes))
+            let request = DeleteTree { tree: args.name.clone(), force: args.force };
+            if args.all {
+                return all_trees::delete(&request, &args.connection, out);
+            }
+            MemberChange::DeletedTree(&args.name).record(&args.connection, out, |out| {
+                args.connection.run(&request, out, |deleted| {
+                    format!("deleted {}; freed {} of log", args.name, bytes_for_people(deleted.freed_bytes))
+                })
             })
         }
     }

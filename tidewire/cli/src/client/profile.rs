@@ -11,9 +11,11 @@ use super::connection::variable;
 use crate::whole_file::{self, PUBLIC, failed};
 
 const HEADER: &str = "# Set TIDEWIRE_PROFILE to this file. Relative paths start at its directory.\n\
-                      # `tidewire invite` and `tidewire peers retire` rewrite it, and keep no comments.\n";
+                      # `tidewire invite` and other commands rewrite it, and keep no comments.\n";
+/// How often a command tries to get the lock, 100 ms apart.
+const LOCK_ATTEMPTS: u32 = 300;
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Profile {
     #[serde(skip)]
@@ -22,7 +24,7 @@ pub(crate) struct Profile {
     pub(crate) sites: Vec<ProfileSite>,
 }
 
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ProfileSite {
     pub(crate) name: String,
@@ -82,18 +84,18 @@ impl Profile {
         whole_file::write(&self.file, &format!("{HEADER}{text}"), PUBLIC)
     }
 
-    /// Reads the profile again for a change. Other changes are refused until the returned file is dropped.
+    /// Reads the profile again for a change. Other changes wait until the returned file is dropped.
     pub(crate) fn locked(self) -> Result<(Self, std::fs::File), CommandFailure> {
         // The file itself is replaced when it is saved, so the lock is on its directory.
         #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
         let lock = std::fs::File::open(self.path(".")).map_err(|error| failed(&self.file, &error))?;
-        if matches!(lock.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
-            return Err(failed(
-                &self.file,
-                &"another command is changing it; try again when that has finished",
-            ));
+        for _ in 0..LOCK_ATTEMPTS {
+            if !matches!(lock.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
+                return Ok((Self::read(&self.file)?, lock));
+            }
+            super::wait(100);
         }
-        Ok((Self::read(&self.file)?, lock))
+        Err(failed(&self.file, &"another command is changing it; try again when that has finished"))
     }
 
     /// Resolves a path against the directory of the profile.

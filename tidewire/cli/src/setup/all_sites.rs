@@ -1,12 +1,9 @@
-//! The parts of `status`, `trees create` and `peers retire` that concern the whole profile.
+//! `status --all`, and the results that all commands with `--all` report for absent sites.
 
 use std::collections::BTreeSet;
 use std::io::Write;
 
 use serde_json::{Value, json};
-use tidewire_cluster::admin::trees::CreateTree;
-use tidewire_cluster::config::TreeConfig;
-use tidewire_cluster::internal::tree_of;
 use tidewire_cluster::status::{Direction, PeerState};
 use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 
@@ -75,54 +72,7 @@ fn status_row(report: &SiteReport) -> [String; 7] {
     ]
 }
 
-/// Creates a tree on every site that lacks it, so that a second run completes the first.
-pub(crate) fn create_tree(
-    request: &CreateTree,
-    connection: &Connection,
-    out: &mut dyn Write,
-) -> Result<(), CommandFailure> {
-    let wanted = tree_of(request.settings.clone())?;
-    let mut survey = Survey::take(&Profile::required_by("--all")?, connection, SurveyDepth::Trees);
-    let existing = |report: &SiteReport| -> Option<TreeConfig> {
-        report.trees.iter().find(|tree| tree.name == wanted.name)?.settings.clone()
-    };
-    if let Some(report) =
-        survey.reports.iter().find(|report| existing(report).is_some_and(|tree| tree != wanted))
-    {
-        return Err(CommandFailure::negative(format!(
-            "nothing was changed, because {} already has {} with other settings; `tidewire doctor` prints the \
-             command that creates it on the other sites",
-            report.site.name, wanted.name
-        )));
-    }
-    let mut results = Vec::new();
-    for report in &survey.reports {
-        let result = match existing(report) {
-            Some(_) => Ok("exists"),
-            None => report
-                .client
-                .call(request)
-                .map(|reply| if reply.json["entries"] == 0 { "created" } else { "adopted" }),
-        };
-        match result {
-            Ok(result) => results.push(json!({"site": report.site.name, "result": result})),
-            Err(failure) => survey.failures.push((report.site.clone(), failure)),
-        }
-    }
-    results.extend(absent_sites(&survey));
-    if connection.json {
-        writeln!(out, "{}", Value::from(results))?;
-    } else {
-        for result in &results {
-            let text = result["result"].as_str().or(result["error"].as_str()).unwrap_or("retired");
-            writeln!(out, "{}: {text}", result["site"].as_str().unwrap_or_default())?;
-        }
-    }
-    verdict(&survey, "cannot create the tree on")
-        .map_err(|failure| failure.with("fix the cause and repeat the command"))
-}
-
-fn absent_sites(survey: &Survey) -> impl Iterator<Item = Value> {
+pub(super) fn absent_sites(survey: &Survey) -> impl Iterator<Item = Value> {
     let failures = survey
         .failures
         .iter()
@@ -130,21 +80,11 @@ fn absent_sites(survey: &Survey) -> impl Iterator<Item = Value> {
     failures.chain(survey.retired.iter().map(|name| json!({"site": name, "retired": true})))
 }
 
-fn verdict(survey: &Survey, problem: &str) -> Result<(), CommandFailure> {
+pub(super) fn verdict(survey: &Survey, problem: &str) -> Result<(), CommandFailure> {
     let names: Vec<&str> = survey.failures.iter().map(|(site, _)| site.name.as_str()).collect();
     if names.is_empty() {
         Ok(())
     } else {
         Err(CommandFailure::negative(format!("{problem} {}", names.join(", "))))
     }
-}
-
-/// Marks sites as retired in the profile, if the command went to one of its sites.
-pub(crate) fn mark_retired(connection: &Connection, names: &[String]) -> Result<(), CommandFailure> {
-    if connection.resolve()?.site.is_none() {
-        return Ok(());
-    }
-    let (mut profile, _lock) = Profile::required_by("peers retire")?.locked()?;
-    profile.sites.iter_mut().for_each(|site| site.retired |= names.contains(&site.name));
-    profile.save()
 }

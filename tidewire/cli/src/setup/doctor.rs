@@ -1,35 +1,70 @@
-//! The `doctor` command: reads all sites of the profile, and prints the findings.
+//! The `doctor` command: reads all sites of the profile, prints the findings, and adds missing peers and trees on request.
 
 use std::io::Write;
 
 use clap::Args;
 use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 
-use super::findings;
+use super::member_files::{MemberFiles, SiteFiles};
+use super::repair_plan::{RepairPlan, RepairStep};
 use super::survey::{Survey, SurveyDepth};
-use crate::client::{Connection, Profile};
+use super::{findings, member_findings};
+use crate::client::{Connection, Profile, wait};
 use crate::table::counted;
+
+/// How long `--fix` lets the sites connect and catch up before it reports what is left.
+const SETTLING_SECONDS: u32 = 20;
 
 /// The arguments of `doctor`.
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
+    /// Complete each site's members.toml, and give the sites the peers and trees that they lack. Never deletes, retires
+    /// or readmits anything
+    #[arg(long)]
+    fix: bool,
+    /// Show what --fix would do, and change nothing
+    #[arg(long, requires = "fix")]
+    dry_run: bool,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
 }
 
 pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let profile = Profile::required_by("doctor")?;
-    let survey = Survey::take(&profile, &Connection::default(), SurveyDepth::Trees);
-    let (findings, notices) = (findings::all(&profile, &survey), findings::notices(&survey));
+    let (mut changes, mut notices) = (Vec::new(), Vec::new());
+    let (files, survey) = if args.fix && !args.dry_run {
+        fix(&mut changes, &mut notices)?
+    } else {
+        let profile = Profile::required_by("doctor")?;
+        let survey = take_survey(&profile);
+        // A damaged file must not keep the sites from being checked.
+        let files = MemberFiles::read(profile.clone()).unwrap_or_else(|failure| {
+            notices.push(format!("{failure}; delete the file, and run `tidewire doctor --fix`"));
+            let sites = profile.sites.iter().map(|site| (site.name.clone(), SiteFiles::default())).collect();
+            MemberFiles { profile, sites }
+        });
+        (files, survey)
+    };
+    let plan = RepairPlan::new(files, &survey);
+    let (findings, outdated) = (findings::all(&plan), plan.files.unsaved());
+    if args.dry_run {
+        changes.extend(outdated.iter().map(|file| format!("would update {}", file.display())));
+        changes.extend(plan.steps().iter().map(|step| format!("would add {step}")));
+    } else if let Some(file) = outdated.first() {
+        notices.push(format!("{} is missing or outdated; run `tidewire doctor --fix`", file.display()));
+    }
+    let obstacle = plan.obstacle().filter(|_| args.fix && !findings.is_empty());
+    notices.extend(obstacle.map(|obstacle| format!("--fix changes no site while {obstacle}")));
+    notices.extend(member_findings::notes(&plan).into_iter().chain(findings::notices(&survey)));
     let checked: Vec<&str> = survey.reports.iter().map(|report| report.site.name.as_str()).collect();
     if args.json {
         writeln!(
             out,
             "{}",
-            serde_json::json!({"checked": checked, "retired": survey.retired, "findings": findings, "notices": notices})
+            serde_json::json!({"checked": checked, "retired": survey.retired, "findings": findings, "notices": notices, "changes": changes})
         )?;
     } else {
+        changes.iter().try_for_each(|change| writeln!(out, "{change}"))?;
         for name in &survey.retired {
             writeln!(out, "{name} is retired, and was not checked")?;
         }
@@ -47,5 +82,45 @@ pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailu
         0 if checked.is_empty() => Err(CommandFailure::negative("all sites of the profile are retired")),
         0 => Ok(()),
         count => Err(CommandFailure::negative(format!("found {}", counted(count as u64, "problem")))),
+    }
+}
+
+fn take_survey(profile: &Profile) -> Survey {
+    Survey::take(profile, &Connection::default(), SurveyDepth::Trees)
+}
+
+/// Completes the folder and the sites, and returns their state afterwards.
+fn fix(
+    changes: &mut Vec<String>,
+    failures: &mut Vec<String>,
+) -> Result<(MemberFiles, Survey), CommandFailure> {
+    let (mut files, _lock) = MemberFiles::locked("doctor")?;
+    let mut seconds = 0;
+    // A new link brings notices of retirements and readmissions, which can allow further steps.
+    loop {
+        let survey = take_survey(&files.profile);
+        let mut plan = RepairPlan::new(files, &survey);
+        changes.extend(plan.files.unsaved().iter().map(|file| format!("updated {}", file.display())));
+        plan.files.save()?;
+        let steps = plan.steps();
+        let mut problems = survey.reports.iter().flat_map(|report| &report.detailed.problems);
+        let is_settled = seconds == 0
+            || findings::all(&plan).is_empty() && !problems.any(|problem| problem.blocks_readiness);
+        if steps.is_empty() && is_settled || seconds == SETTLING_SECONDS || !failures.is_empty() {
+            return Ok((plan.files, survey));
+        }
+        for step in steps {
+            let Err(failure) = step.run(false) else {
+                changes.push(format!("added {step}"));
+                continue;
+            };
+            failures.push(failure.to_string());
+            // Without that peer, a tree could miss writes that its site has made.
+            if matches!(step, RepairStep::AddPeer(..)) {
+                break;
+            }
+        }
+        wait(1_000);
+        (files, seconds) = (plan.files, seconds + 1);
     }
 }

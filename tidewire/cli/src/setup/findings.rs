@@ -4,16 +4,17 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use tidewire_cluster::config::{ByteSize, Forward, Peer, TreeConfig};
-use tidewire_cluster::status::{
-    Direction, HealthProblem, PeerState, ProblemSeverity, TreeSource, problem_kinds,
-};
+use tidewire_cluster::config::{ByteSize, TreeConfig};
+use tidewire_cluster::internal::Members;
+use tidewire_cluster::status::{Direction, HealthProblem, PeerState, ProblemSeverity, problem_kinds};
 use tidewire_cluster::terminal::CommandFailure;
 use ureq::http::Uri;
 
-use super::shell_word;
+use super::member_files::members_file;
+use super::repair_plan::RepairPlan;
 use super::site_config::changed_settings;
-use super::survey::{SiteReport, Survey, restriction};
+use super::survey::{SiteReport, Survey};
+use super::{member_findings, shell_word};
 use crate::client::{Profile, ProfileSite};
 
 /// NTP keeps clocks much closer than this. Beyond it, the earlier of two concurrent writes can noticeably win.
@@ -28,16 +29,16 @@ pub(super) struct Finding {
 }
 
 impl Finding {
-    fn new(kind: &'static str, site: &ProfileSite, problem: &str, fix: String) -> Self {
+    pub(super) fn new(kind: &'static str, site: &ProfileSite, problem: &str, fix: String) -> Self {
         Self { kind, site: site.name.clone(), problem: format!("{} {problem}", site.name), fix }
     }
 }
 
-pub(super) fn all(profile: &Profile, survey: &Survey) -> Vec<Finding> {
+pub(super) fn all(plan: &RepairPlan<'_>) -> Vec<Finding> {
+    let (profile, survey) = (&plan.files.profile, plan.survey);
     let mut findings: Vec<Finding> =
-        survey.failures.iter().map(|(site, failure)| unreadable(profile, survey, site, failure)).collect();
-    findings.extend(missing_trees(survey));
-    findings.extend(missing_peers(profile, survey));
+        survey.failures.iter().map(|(site, failure)| unreadable(plan, site, failure)).collect();
+    findings.extend(member_findings::all(plan));
     findings.extend(broken_links(survey));
     findings.extend(tree_differences(survey));
     findings.extend(site_differences(survey));
@@ -61,7 +62,8 @@ pub(super) fn notices(survey: &Survey) -> Vec<String> {
     survey.reports.iter().filter_map(describe).collect()
 }
 
-fn unreadable(profile: &Profile, survey: &Survey, site: &ProfileSite, failure: &CommandFailure) -> Finding {
+fn unreadable(plan: &RepairPlan<'_>, site: &ProfileSite, failure: &CommandFailure) -> Finding {
+    let (profile, survey) = (&plan.files.profile, plan.survey);
     let (name, message) = (&site.name, failure.to_string());
     // The TLS library's error reaches this point only as text.
     if message.contains("not valid for name") {
@@ -87,6 +89,30 @@ fn unreadable(profile: &Profile, survey: &Survey, site: &ProfileSite, failure: &
         _ if !failure.is_servers() => {
             format!("check its entry in {}, and that TIDEWIRE_TOKEN_FILE is not set", profile.file.display())
         }
+        _ if message.contains(Members::WAITING) => {
+            let folder = shell_word(&profile.path(name));
+            let first = if plan.files.sites[name].has_folder {
+                String::new()
+            } else {
+                format!("`mkdir {folder}` and ")
+            };
+            format!(
+                "start the peers that it names, or retire those that are lost; then run {first}`tidewire doctor --fix`, and \
+                 copy {} next to the site's configuration file, where it is read without a restart",
+                members_file(profile, name).display()
+            )
+        }
+        Some(other) if site.retired => {
+            format!(
+                "tidewire peers retire {name} --at {}    # or start it, if the profile is wrong to mark it as retired",
+                other.site.name
+            )
+        }
+        Some(_) if !survey.has_linked(name) && survey.listing_site(name).is_none() => {
+            format!(
+                "start it, or retire it if it is lost, or if it has never run: tidewire invite --cancel {name}"
+            )
+        }
         Some(other) => {
             format!("start it, or if it is lost: tidewire peers retire {name} --at {}", other.site.name)
         }
@@ -103,80 +129,6 @@ fn renewal(profile: &Profile, site: &str, options: &str) -> String {
         "tidewire certificates issue {} {site} --renew{options}    # then copy {site}.crt to the site",
         shell_word(&authority)
     )
-}
-
-fn missing_trees(survey: &Survey) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for tree in survey.tree_names().into_iter().filter_map(|name| survey.tree_to_copy(name)) {
-        let name = &tree.name;
-        let (holders, others): (Vec<_>, Vec<_>) =
-            survey.reports.iter().partition(|report| report.tree(name).is_some());
-        let shares = |peer: &Peer| {
-            (peer.trees.is_empty() || peer.trees.contains(name))
-                && (peer.rights.is_empty() || peer.rights.iter().any(|right| right.tree == *name))
-        };
-        let settings = arguments(&changed_settings(&tree, &TreeConfig::new(name)));
-        for SiteReport { site, .. } in others {
-            // A tree that is kept from a site on purpose is not missing there.
-            if let Some(holder) = holders.iter().find(|holder| holder.peer(&site.name).is_some_and(shares)) {
-                let problem = format!("lacks the tree {name}, which {} has", holder.site.name);
-                let fix = format!("tidewire trees create {name}{settings} --at {}", site.name);
-                findings.push(Finding::new("missing_tree", site, &problem, fix));
-            }
-        }
-    }
-    findings
-}
-
-fn missing_peers(profile: &Profile, survey: &Survey) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    // With relays or limits, sites are unconnected on purpose, and advice to connect them could bypass a limit.
-    let mut peers = survey.reports.iter().flat_map(SiteReport::active_peers);
-    let is_mesh = peers.all(|peer| restriction(peer).is_none() && peer.forward != Forward::from(true));
-    for report in &survey.reports {
-        let name = &report.site.name;
-        for other in
-            profile.sites.iter().filter(|other| other.name != *name && !survey.is_retired(&other.name))
-        {
-            let is_expected =
-                is_mesh || survey.report(&other.name).is_some_and(|other| other.peer(name).is_some());
-            if report.member(&other.name).is_some_and(|member| member.sealed) {
-                let fix = format!(
-                    "tidewire peers resume {} --at {name}    # or retire it if it is lost",
-                    other.name
-                );
-                findings.push(Finding::new(
-                    "missing_peer",
-                    &report.site,
-                    &format!("has sealed {}", other.name),
-                    fix,
-                ));
-            } else if is_expected && report.peer(&other.name).is_none() {
-                let limits = if is_mesh { "" } else { "    # add the limits that it should have" };
-                let fix =
-                    format!("tidewire peers add {} {} --at {name}{limits}", other.name, other.replication);
-                findings.push(Finding::new(
-                    "missing_peer",
-                    &report.site,
-                    &format!("lacks the peer {}", other.name),
-                    fix,
-                ));
-            }
-        }
-        for peer in report
-            .active_peers()
-            .filter(|peer| restriction(peer).is_none() && profile.site(&peer.id).is_err())
-        {
-            let problem = format!("has the peer {}, which the profile does not list", peer.id);
-            let fix = format!(
-                "add it to {}, or: tidewire peers remove {} --at {name}",
-                profile.file.display(),
-                peer.id
-            );
-            findings.push(Finding::new("unknown_peer", &report.site, &problem, fix));
-        }
-    }
-    findings
 }
 
 /// Reports the links that are down although both sites run. Health ignores such a link while it has nothing to send.
@@ -246,8 +198,7 @@ pub(super) fn tree_differences(survey: &Survey) -> Vec<Finding> {
 
 fn tree_fix(report: &SiteReport, tree: &str, key: &str, value: &str) -> String {
     let site = &report.site.name;
-    let is_listed =
-        report.trees.iter().any(|member| member.name == tree && member.source == TreeSource::Listed);
+    let is_listed = report.lists_tree(tree);
     if key == "partitions" {
         // The number is fixed when a tree is created, and no other site has been able to receive this copy's writes.
         let first =
@@ -272,7 +223,7 @@ fn tree_fix(report: &SiteReport, tree: &str, key: &str, value: &str) -> String {
 }
 
 /// Formats settings as the arguments of `trees create`, each with a space before it.
-fn arguments(settings: &toml::Table) -> String {
+pub(super) fn arguments(settings: &toml::Table) -> String {
     let argument = |(key, value): (&String, &toml::Value)| {
         let text = match value {
             toml::Value::String(text) => text.clone(),

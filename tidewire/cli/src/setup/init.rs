@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use tidewire_cluster::config::{Peer, TreeConfig};
+use tidewire_cluster::internal::Members;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::id::TreeName;
 
 use super::address::{SiteAddress, SitePort};
-use super::shell_word;
 use super::site_config::SiteTemplate;
 use super::site_folder::{self, APP_TOKEN, AUTHORITY, PROFILE};
+use super::{member_files, shell_word};
 use crate::certificates;
 use crate::client::Profile;
 use crate::table::{Table, counted};
@@ -113,6 +114,7 @@ pub(super) fn write_sites(
         site_folder::create_token(&profile.path(APP_TOKEN))?;
     }
     for (site, config) in sites.iter().zip(configs) {
+        member_files::write(&profile, &site.name, &Members::default())?;
         site_folder::write(&profile, site, &config)?;
     }
     profile.save()?;

@@ -8,19 +8,21 @@ use std::io::Write;
 use clap::Args;
 use tidewire_cluster::admin::JsonText;
 use tidewire_cluster::admin::peers::{AddPeer, RemovePeer};
-use tidewire_cluster::config::Peer;
+use tidewire_cluster::config::{Peer, TreeConfig};
 use tidewire_cluster::retirement::RetirementStage;
-use tidewire_cluster::status::{HomeStatus, PeerSource};
+use tidewire_cluster::status::HomeStatus;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::small_map::SmallMap;
 
 use super::address::SiteAddress;
-use super::findings;
-use super::site_config::{SiteTemplate, tree_section};
+use super::member_files::{EntryList, MemberFiles, members_file};
+use super::repair_plan::RepairPlan;
+use super::site_config::SiteTemplate;
 use super::site_folder::{self, APP_TOKEN, RESERVED_NAMES};
 use super::survey::{SiteReport, Survey, SurveyDepth, restriction};
+use super::{findings, refusal};
 use crate::client::{Connection, Profile, ProfileSite, wait};
-use crate::whole_file::{self, PUBLIC, failed};
+use crate::whole_file;
 
 /// How long to wait for all sites to learn of a retirement or a new home.
 const SETTLING_SECONDS: u32 = 30;
@@ -37,9 +39,9 @@ pub struct InviteArgs {
 }
 
 pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let (mut profile, _lock) = Profile::required_by("invite")?.locked()?;
+    let (files, _lock) = MemberFiles::locked("invite")?;
     let name = args.site.as_ref().map(|site| &site.name).or(args.cancel.as_ref()).expect("clap requires one");
-    let take_survey = || Survey::take(&profile, &Connection::default(), SurveyDepth::Trees);
+    let take_survey = || Survey::take(&files.profile, &Connection::default(), SurveyDepth::Trees);
     let mut survey = take_survey();
     // `peers retire` and `trees move` can return a moment before every site knows the result.
     for _ in 0..SETTLING_SECONDS {
@@ -62,27 +64,34 @@ pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     if survey.reports.is_empty() {
         return Err(refusal("all sites of the profile are retired; add the remaining sites to it"));
     }
-    profile.sites.iter_mut().for_each(|site| site.retired = survey.retired.contains(&site.name));
+    let files = RepairPlan::new(files, &survey).files;
     match &args.site {
-        Some(site) => add(profile, &survey, site, out),
-        None => cancel(profile, &survey, name, out),
+        Some(site) => add(files, &survey, site, out),
+        None => cancel(files, &survey, name, out),
     }
 }
 
 fn add(
-    mut profile: Profile,
+    mut files: MemberFiles,
     survey: &Survey,
     site: &SiteAddress,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
-    let (name, entry) = (&site.name, site.profile_entry(profile.ca.is_some()));
-    check_name(&profile, survey, &entry)?;
-    check_mesh(&profile, survey)?;
+    let (name, entry) = (&site.name, site.profile_entry(files.profile.ca.is_some()));
+    check_name(&files.profile, survey, &entry)?;
+    check_mesh(&files.profile, survey)?;
     let is_running = survey.report(name).is_some();
     if !is_running {
-        prepare_folder(&mut profile, survey, site)?;
-        writeln!(out, "wrote {}", profile.path(name).display())?;
+        prepare_folder(&mut files, survey, site)?;
+        writeln!(out, "wrote {}", files.profile.path(name).display())?;
     }
+    // Retired sites get the entry too, for the day on which they rejoin.
+    for (other, own) in files.sites.iter_mut().filter(|(other, _)| *other != name) {
+        if survey.report(other).map_or(own.listed.peers.named(name), |report| report.peer(name)).is_none() {
+            own.members.peers.set_named(name, Some(&Peer::new(name, &entry.replication)));
+        }
+    }
+    files.save()?;
     let peer = serde_json::json!({"id": name, "url": entry.replication});
     let request = AddPeer { peer: JsonText(peer.to_string().into()) };
     for report in survey.reports.iter().filter(|report| report.site.name != *name) {
@@ -96,7 +105,7 @@ fn add(
         return Ok(());
     }
     writeln!(out, "\nStart the site:")?;
-    site_folder::print_start(&profile, site, out)?;
+    site_folder::print_start(&files.profile, site, out)?;
     site_folder::print_service(out)?;
     writeln!(
         out,
@@ -117,14 +126,15 @@ fn add(
 fn check_name(profile: &Profile, survey: &Survey, entry: &ProfileSite) -> Result<(), CommandFailure> {
     let (name, reports) = (&entry.name, || survey.reports.iter());
     if survey.is_retired(name)
-        || reports().any(|report| report.member(name).is_some_and(|member| member.sealed))
+        || survey.is_sealed(name)
+        || profile.site(name).is_ok_and(|known| known.retired)
     {
         return Err(refusal(&format!("{name} was retired or sealed; give the new site another name")));
     }
     let has_connected = reports().any(|report| report.has_heard_from(name));
     let is_taken = match profile.site(name) {
         Ok(known) if known.replication != entry.replication => true,
-        Ok(_) => survey.report(name).is_none() && (has_connected || listing_site(survey, name).is_some()),
+        Ok(_) => survey.report(name).is_none() && (has_connected || survey.listing_site(name).is_some()),
         Err(_) => has_connected || reports().any(|report| report.peer(name).is_some()),
     };
     if is_taken {
@@ -136,18 +146,15 @@ fn check_name(profile: &Profile, survey: &Survey, entry: &ProfileSite) -> Result
     Ok(())
 }
 
-/// Returns a site whose configuration file lists this peer. An invitation adds peers only by command.
-fn listing_site<'a>(survey: &'a Survey, name: &str) -> Option<&'a str> {
-    let mut reports = survey.reports.iter();
-    let listing =
-        reports.find(|report| report.member(name).is_some_and(|member| member.source == PeerSource::Listed));
-    listing.map(|report| report.site.name.as_str())
-}
-
 /// Checks that a site which exchanges everything with all others fits in.
 fn check_mesh(profile: &Profile, survey: &Survey) -> Result<(), CommandFailure> {
     for report in &survey.reports {
         let site = &report.site.name;
+        if profile.site(site)?.retired {
+            return Err(refusal(&format!(
+                "{site} is retired, but running; stop it, or run `tidewire peers resume {site} --complete`"
+            )));
+        }
         for peer in report.active_peers() {
             if let Some(setting) = restriction(peer) {
                 return Err(refusal(&format!(
@@ -202,20 +209,23 @@ fn change_in_progress(survey: &Survey) -> Option<String> {
     None
 }
 
-fn prepare_folder(profile: &mut Profile, survey: &Survey, site: &SiteAddress) -> Result<(), CommandFailure> {
-    let mut peers = Vec::new();
+fn prepare_folder(
+    files: &mut MemberFiles,
+    survey: &Survey,
+    site: &SiteAddress,
+) -> Result<(), CommandFailure> {
+    let (retired, mut peers) = (files.retired(), Vec::new());
+    let profile = &mut files.profile;
     for other in survey.reports.iter().map(|report| &report.site) {
         SiteAddress::of(other).iter().try_for_each(|other| site.check_against(other))?;
-        let mut peer = Peer::new(&other.name, &other.replication);
-        // Only its peers know the other nodes of a site, and the name in its certificate.
-        if let Some(known) = survey.reports.iter().find_map(|report| report.peer(&other.name)) {
-            peer.other_urls =
-                known.other_urls.iter().filter(|url| **url != other.replication).cloned().collect();
-            peer.certificate.clone_from(&known.certificate);
-        }
-        peers.push(peer);
+        peers.push(survey.peer_to_copy(other));
     }
-    let template = SiteTemplate { is_secured: profile.ca.is_some(), ..template_of(survey) };
+    let mut template = SiteTemplate { is_secured: profile.ca.is_some(), ..template_of(survey) };
+    // A tree in the configuration could not be changed or deleted by command, so the others go into `members.toml`.
+    let is_listed = |tree: &TreeConfig| survey.reports.iter().any(|report| report.lists_tree(&tree.name));
+    let mut trees = template.trees.clone();
+    trees.retain(|tree| is_listed(tree) || survey.deleting_site(&tree.name).is_none());
+    template.trees.retain(is_listed);
     let config = template.render(site, &peers)?;
     for file in
         profile.authority().iter().flat_map(|authority| [authority.join("ca.key"), profile.path(APP_TOKEN)])
@@ -228,18 +238,14 @@ fn prepare_folder(profile: &mut Profile, survey: &Survey, site: &SiteAddress) ->
         profile.sites.push(site.profile_entry(template.is_secured));
     }
     profile.save()?;
-    let file = site_folder::config_file(profile, &site.name);
-    if !file.exists() {
-        return site_folder::write(profile, site, &config);
-    }
-    // The operator may have edited the file since the first run, so only add the trees that are new.
-    let mut text = whole_file::read(&file)?;
-    let written: serde_json::Value =
-        toml::from_str(&text).map_err(|error: toml::de::Error| failed(&file, &error.message()))?;
-    let is_listed =
-        |name: &str| written["trees"].as_array().into_iter().flatten().any(|tree| tree["name"] == name);
-    text.extend(template.trees.iter().filter(|tree| !is_listed(&tree.name)).map(tree_section));
-    whole_file::write(&file, &text, PUBLIC)
+    // The operator may have edited the configuration since the first run, so it is written only once.
+    let is_new = !site_folder::config_file(profile, &site.name).exists();
+    let own = files.sites.entry(site.name.clone()).or_default();
+    let listed = if is_new { &template.trees } else { &own.listed.trees };
+    trees.retain(|tree| listed.named(&tree.name).is_none());
+    (own.members.trees, own.members.retired, own.has_folder) = (trees, Vec::from_iter(retired), true);
+    files.save()?;
+    if is_new { site_folder::write(&files.profile, site, &config) } else { Ok(()) }
 }
 
 fn template_of(survey: &Survey) -> SiteTemplate {
@@ -260,11 +266,12 @@ fn template_of(survey: &Survey) -> SiteTemplate {
 }
 
 fn cancel(
-    mut profile: Profile,
+    mut files: MemberFiles,
     survey: &Survey,
     name: &str,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
+    let profile = &files.profile;
     let entry = profile.site(name)?;
     let has_started =
         entry.retired || survey.report(name).is_some() || profile.path(name).join("data").exists();
@@ -273,7 +280,7 @@ fn cancel(
             "{name} has been started, and may have accepted writes; stop it and run `tidewire peers retire {name}`"
         )));
     }
-    if let Some(site) = listing_site(survey, name) {
+    if let Some(site) = survey.listing_site(name) {
         return Err(refusal(&format!(
             "the configuration file of {site} lists {name}; run `tidewire peers retire {name}`"
         )));
@@ -284,16 +291,15 @@ fn cancel(
     }
     // A profile that was written by hand may have a site called `ca`, whose key must not be taken for a generated one.
     if !RESERVED_NAMES.contains(&name) {
-        site_folder::remove(&profile, entry)?;
+        whole_file::remove(&members_file(profile, name))?;
+        site_folder::remove(profile, entry)?;
     }
-    profile.sites.retain(|site| site.name != name);
-    profile.save()?;
+    files.profile.sites.retain(|site| site.name != name);
+    files.sites.remove(name);
+    files.sites.values_mut().for_each(|site| site.members.peers.set_named(name, None));
+    files.save()?;
     writeln!(out, "removed {name} from all sites and from the profile; delete any copies of its folder")?;
     Ok(())
-}
-
-fn refusal(reason: &str) -> CommandFailure {
-    CommandFailure::negative(format!("nothing was changed, because {reason}"))
 }
 
 fn unfinished(site: &ProfileSite, failure: &CommandFailure) -> CommandFailure {

@@ -2,28 +2,40 @@
 
 mod address;
 pub(crate) mod all_sites;
+pub(crate) mod all_trees;
 mod doctor;
 mod findings;
 mod init;
 mod invite;
+mod member_files;
+mod member_findings;
 mod playground;
+pub(crate) mod recording;
+pub(crate) mod repair;
+mod repair_plan;
 mod site_config;
 mod site_folder;
 mod survey;
 
 use std::path::Path;
 
+use tidewire_cluster::terminal::CommandFailure;
+
 pub use self::doctor::{DoctorArgs, doctor};
 pub use self::init::{InitArgs, init};
 pub use self::invite::{InviteArgs, invite};
 pub use self::playground::{PlaygroundArgs, playground};
+
+fn refusal(reason: &str) -> CommandFailure {
+    CommandFailure::negative(format!("nothing was changed, because {reason}"))
+}
 
 /// Quotes a path for a command that the user will paste into a shell.
 fn shell_word(path: &Path) -> String {
     let text = path.to_string_lossy();
     if text.is_empty() {
         ".".to_owned()
-    } else if text.chars().all(|character| character.is_alphanumeric() || "/._-".contains(character)) {
+    } else if text.chars().all(|character| character.is_alphanumeric() || "/._-:=".contains(character)) {
         text.into_owned()
     } else {
         format!("'{}'", text.replace('\'', r"'\''"))

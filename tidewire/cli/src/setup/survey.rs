@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use serde::Deserialize;
-use tidewire_cluster::admin::trees::ListTrees;
+use tidewire_cluster::admin::trees::{ListTrees, TreeList};
 use tidewire_cluster::config::{Peer, TreeConfig};
-use tidewire_cluster::status::{DetailedStatus, Member, TreeMember};
+use tidewire_cluster::status::{DetailedStatus, Member, PeerSource, PeerState, TreeMember, TreeSource};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
 
@@ -35,12 +35,18 @@ pub(super) struct SiteReport {
     pub(super) json: serde_json::Value,
     pub(super) detailed: DetailedStatus,
     pub(super) trees: Vec<TreeMember>,
+    /// The trees that were deleted on this site. Older servers do not report them.
+    pub(super) deleted_trees: Vec<String>,
     /// How far the site's clock is ahead of this machine's. The range is as wide as the request took.
     pub(super) clock_offset_ms: Option<RangeInclusive<i64>>,
 }
 
 impl Survey {
     pub(super) fn take(profile: &Profile, connection: &Connection, depth: SurveyDepth) -> Self {
+        Self::ask(profile, connection, depth).without_retired(profile)
+    }
+
+    pub(super) fn ask(profile: &Profile, connection: &Connection, depth: SurveyDepth) -> Self {
         let mut survey = Self::default();
         // A site that is marked as retired is contacted only if the others do not confirm that. It may have returned.
         for is_marked in [false, true] {
@@ -60,15 +66,40 @@ impl Survey {
                 }
             });
         }
-        // A site that runs without knowing of its retirement still accepts writes, so it stays in view.
-        let is_gone = |name: &String| {
-            survey.is_retired(name) && survey.report(name).is_none_or(|own| own.has_retired(name))
+        survey
+    }
+
+    pub(super) fn without_retired(mut self, profile: &Profile) -> Self {
+        let is_gone = |ProfileSite { name, retired, .. }: &&ProfileSite| match self.report(name) {
+            // A site that runs without knowing of its retirement still accepts writes, so it stays in view.
+            Some(own) => own.has_retired(name),
+            None if self.is_retired(name) => true,
+            // After a recovery, the sites may know neither the retired site nor its retirement.
+            None => {
+                *retired
+                    && !self.reports.is_empty()
+                    && self.reports.iter().all(|report| report.member(name).is_none())
+            }
         };
         let retired: Vec<String> =
-            profile.sites.iter().map(|site| site.name.clone()).filter(is_gone).collect();
-        survey.reports.retain(|report| !retired.contains(&report.site.name));
-        survey.failures.retain(|(site, _)| !retired.contains(&site.name));
-        Self { retired, ..survey }
+            profile.sites.iter().filter(is_gone).map(|site| site.name.clone()).collect();
+        self.reports.retain(|report| !retired.contains(&report.site.name));
+        self.failures.retain(|(site, _)| !retired.contains(&site.name));
+        Self { retired, ..self }
+    }
+
+    /// Makes the reports look as they will once a readmission has reached every site.
+    pub(super) fn assume_readmitted(&mut self, name: &str) {
+        for SiteReport { site, detailed, deleted_trees, .. } in &mut self.reports {
+            // What the returning site remembers about other sites and about deleted trees is outdated.
+            let is_outdated = |id: &str| id == name || site.name == name;
+            let status = &mut detailed.status;
+            status.retirements.retain(|retirement| !is_outdated(&retirement.id));
+            status.members.retain(|member| member.peer.is_some() || !is_outdated(&member.id));
+            status.members.iter_mut().for_each(|member| member.sealed &= !is_outdated(&member.id));
+            deleted_trees.retain(|_| site.name != name);
+            detailed.joined_peers.push(name.to_owned());
+        }
     }
 
     pub(super) fn report(&self, site: &str) -> Option<&SiteReport> {
@@ -78,6 +109,66 @@ impl Survey {
     /// Whether any site says that this one is retired. It need not be in the profile.
     pub(super) fn is_retired(&self, site: &str) -> bool {
         self.reports.iter().any(|report| report.has_retired(site))
+    }
+
+    pub(super) fn is_sealed(&self, site: &str) -> bool {
+        self.reports.iter().any(|report| report.member(site).is_some_and(|member| member.sealed))
+    }
+
+    /// Returns a site whose configuration file lists this peer. An invitation adds peers only by command.
+    pub(super) fn listing_site(&self, name: &str) -> Option<&str> {
+        let lists = |report: &&SiteReport| {
+            report.member(name).is_some_and(|member| member.source == PeerSource::Listed)
+        };
+        self.reports.iter().find(lists).map(|report| report.site.name.as_str())
+    }
+
+    /// Whether a site has ever had a link with another. After a restore, only one end may remember that.
+    pub(super) fn has_linked(&self, site: &str) -> bool {
+        self.reports.iter().any(|report| {
+            if report.site.name == site {
+                !report.detailed.joined_peers.is_empty()
+            } else {
+                report.has_heard_from(site)
+            }
+        })
+    }
+
+    /// Returns the settings with which a site of a full mesh should add this one as a peer.
+    pub(super) fn peer_to_copy(&self, site: &ProfileSite) -> Peer {
+        let mut peer = Peer::new(&site.name, &site.replication);
+        // Only its peers know the other nodes of a site, and the name in its certificate.
+        if let Some(known) = self.reports.iter().find_map(|report| report.peer(&site.name)) {
+            peer.other_urls =
+                known.other_urls.iter().filter(|url| **url != site.replication).cloned().collect();
+            peer.certificate.clone_from(&known.certificate);
+        }
+        peer
+    }
+
+    pub(super) fn holders(&self, tree: &str) -> impl Iterator<Item = &SiteReport> {
+        self.reports.iter().filter(move |report| report.tree(tree).is_some())
+    }
+
+    /// Names a site on which the tree was deleted.
+    pub(super) fn deleting_site(&self, tree: &str) -> Option<&str> {
+        let report = self.reports.iter().find(|report| report.deleted_trees.iter().any(|name| name == tree));
+        report.map(|report| report.site.name.as_str())
+    }
+
+    /// Names the sites that may have a site's writes to a tree, and that it would not ask because it lacks them as peers.
+    pub(super) fn forgotten_peers<'a>(
+        &'a self,
+        report: &'a SiteReport,
+        tree: &'a str,
+    ) -> impl Iterator<Item = &'a str> {
+        let site = &report.site.name;
+        let linked = self.holders(tree).filter(move |other| {
+            other.shares(tree, site)
+                && other.has_heard_from(site)
+                && other.peer(site).is_some_and(Peer::sends)
+        });
+        linked.map(|other| other.site.name.as_str()).filter(|other| report.member(other).is_none())
     }
 
     pub(super) fn tree_names(&self) -> BTreeSet<&str> {
@@ -109,8 +200,11 @@ impl SiteReport {
         depth: SurveyDepth,
     ) -> Result<Self, CommandFailure> {
         let client = Client::with_access(&connection.to_site(profile, site), ReplicaArgs::default())?;
-        let trees =
-            if depth == SurveyDepth::Trees { client.call(&ListTrees {})?.parse()?.trees } else { Vec::new() };
+        let list = if depth == SurveyDepth::Trees {
+            client.call(&ListTrees {})?.parse()?
+        } else {
+            TreeList::default()
+        };
         let asked = SystemClock.now_millis();
         let json = client.json("/v1/status", &[])?;
         let answered = SystemClock.now_millis();
@@ -123,7 +217,15 @@ impl SiteReport {
         let clock_offset_ms = detailed.clock_ms.map(|clock| {
             clock.wrapping_sub(answered).cast_signed()..=clock.wrapping_sub(asked).cast_signed()
         });
-        Ok(Self { site: site.clone(), client, json, detailed, trees, clock_offset_ms })
+        Ok(Self {
+            site: site.clone(),
+            client,
+            json,
+            detailed,
+            trees: list.trees,
+            deleted_trees: list.deleted,
+            clock_offset_ms,
+        })
     }
 
     pub(super) fn has_retired(&self, site: &str) -> bool {
@@ -146,6 +248,32 @@ impl SiteReport {
             .filter_map(|member| member.peer.as_ref())
     }
 
+    pub(super) fn has_active_peer(&self, site: &str) -> bool {
+        self.active_peers().any(|peer| peer.id == site)
+    }
+
+    pub(super) fn replicates_with(&self, site: &str) -> bool {
+        let mut links = self.detailed.status.peers.iter().filter(|link| link.id == site);
+        self.has_active_peer(site)
+            && links.any(|link| matches!(link.state, PeerState::CaughtUp | PeerState::Streaming))
+    }
+
+    /// Whether the other site is a peer whose limits include the tree.
+    pub(super) fn shares(&self, tree: &str, site: &str) -> bool {
+        self.peer(site).is_some_and(|peer| {
+            (peer.trees.is_empty() || peer.trees.iter().any(|name| name == tree))
+                && (peer.rights.is_empty() || peer.rights.iter().any(|right| right.tree == tree))
+        })
+    }
+
+    pub(super) fn lists_tree(&self, name: &str) -> bool {
+        self.trees.iter().any(|tree| tree.name == name && tree.source == TreeSource::Listed)
+    }
+
+    pub(super) fn tree_settings(&self, name: &str) -> Option<&TreeConfig> {
+        self.trees.iter().find(|tree| tree.name == name)?.settings.as_ref()
+    }
+
     /// Whether this site has ever had a link with the other one, has its writes, or knows it as a home.
     pub(super) fn has_heard_from(&self, site: &str) -> bool {
         let status = &self.detailed.status;
@@ -166,6 +294,19 @@ impl SiteReport {
         }
         Some(tree)
     }
+}
+
+/// Returns the peers that were added by command.
+pub(super) fn added_peers(members: &[Member]) -> impl Iterator<Item = &Peer> {
+    members
+        .iter()
+        .filter(|member| member.source == PeerSource::Kept)
+        .filter_map(|member| member.peer.as_ref())
+}
+
+/// Returns the trees that were created by command.
+pub(super) fn created_trees(trees: &[TreeMember]) -> impl Iterator<Item = &TreeConfig> {
+    trees.iter().filter(|tree| tree.source == TreeSource::Kept).filter_map(|tree| tree.settings.as_ref())
 }
 
 /// Returns the setting that keeps a peer from being an ordinary member of a full mesh.

@@ -27,7 +27,7 @@ fn init_keeps_secrets_private_and_writes_nothing_after_a_mistake() {
     assert_eq!(operator.run(r"find shop \( -name '*.key' -o -name '*.token' \) ! -perm 600"), "");
     assert_eq!(
         operator.run("LC_ALL=C ls -A shop/a | xargs"),
-        "a.crt a.key admin.token app.token ca.crt tidewire.service tidewire.toml\n"
+        "a.crt a.key admin.token app.token ca.crt members.toml tidewire.service tidewire.toml\n"
     );
     operator.run("cmp shop/a/app.token shop/b/app.token");
     operator.fails("cmp shop/a/admin.token shop/b/admin.token", 1, "differ");

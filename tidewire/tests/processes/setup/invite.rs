@@ -28,7 +28,8 @@ fn an_interrupted_invitation_completes_and_the_new_site_gets_every_tree() {
     operator.run("tidewire peers remove d --at c; echo '# edited' >> shop/d/tidewire.toml");
     operator.fails("tidewire trees create late consistency=eventual --all", 1, "c: created");
     operator.run("tidewire invite d=$d; cmp shop/d/d.crt first.crt");
-    let config = operator.run("cat shop/d/tidewire.toml");
+    operator.fails("grep -E '\"(cache|late)\"' shop/d/tidewire.toml", 1, "");
+    let config = operator.run("cat shop/d/tidewire.toml shop/d/members.toml");
     for line in [
         "# edited",
         "home = \"b\"",

@@ -5,6 +5,7 @@ mod doctor;
 mod init;
 mod invite;
 mod playground;
+mod recovery;
 
 use super::guides::Terminal;
 use super::server::free_ports;

@@ -1,0 +1,198 @@
+//! [`MemberFiles`]: the profile, and the `members.toml` of each site in the operator's folder.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use tidewire_cluster::config::{Peer, TreeConfig};
+use tidewire_cluster::internal::Members;
+use tidewire_cluster::terminal::CommandFailure;
+
+use super::site_config::{changed_settings, tree_section};
+use super::site_folder::{check_empty, config_file};
+use crate::client::Profile;
+use crate::warning::warn;
+use crate::whole_file::{self, PUBLIC, SECRET};
+
+const HEADER: &str = "# The peers and trees that commands have added to this site. Those commands rewrite the file.\n\
+                      # The site reads it only at its first start, with --rejoin, or after a restore.\n";
+
+/// What the operator's folder records. Changes stay in memory until they are [saved](Self::save).
+#[derive(Clone)]
+pub(super) struct MemberFiles {
+    pub(super) profile: Profile,
+    /// Has an entry for every site of the profile.
+    pub(super) sites: BTreeMap<String, SiteFiles>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct SiteFiles {
+    pub(super) members: Members,
+    /// The contents of `members.toml` on disk, if it exists.
+    pub(super) saved: Option<Members>,
+    pub(super) listed: ListedMembers,
+    /// False if the folder was moved to the site's machine, or if the profile was written by hand.
+    pub(super) has_folder: bool,
+}
+
+/// The entries of a site's `tidewire.toml`, which commands never rewrite.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct ListedMembers {
+    pub(super) peers: Vec<Peer>,
+    pub(super) trees: Vec<TreeConfig>,
+}
+
+/// A list of peers or trees, in which each name occurs once.
+pub(super) trait EntryList<T> {
+    fn named(&self, name: &str) -> Option<&T>;
+    /// Adds an entry, unless there is one of that name.
+    fn add_missing(&mut self, entry: &T);
+    /// Replaces, adds or removes an entry.
+    fn set_named(&mut self, name: &str, entry: Option<&T>);
+}
+
+pub(super) trait NamedEntry: Clone {
+    fn name(&self) -> &str;
+}
+
+impl NamedEntry for Peer {
+    fn name(&self) -> &str {
+        &self.id
+    }
+}
+
+impl NamedEntry for TreeConfig {
+    fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+impl<T: NamedEntry> EntryList<T> for Vec<T> {
+    fn named(&self, name: &str) -> Option<&T> {
+        self.iter().find(|entry| entry.name() == name)
+    }
+
+    fn add_missing(&mut self, entry: &T) {
+        if self.named(entry.name()).is_none() {
+            self.push(entry.clone());
+        }
+    }
+
+    fn set_named(&mut self, name: &str, entry: Option<&T>) {
+        if let Some(index) = self.iter().position(|known| known.name() == name) {
+            self.splice(index..=index, entry.cloned());
+        } else {
+            self.extend(entry.cloned());
+        }
+    }
+}
+
+impl MemberFiles {
+    pub(super) fn read(profile: Profile) -> Result<Self, CommandFailure> {
+        let mut sites = BTreeMap::new();
+        for name in profile.sites.iter().map(|site| &site.name) {
+            let (folder, file) = (profile.path(name), members_file(&profile, name));
+            let saved = file.exists().then(|| Members::read(&file)).transpose()?;
+            let config = whole_file::read(&config_file(&profile, name)).ok();
+            // Next to a profile that was written by hand, a directory of this name may serve another purpose.
+            let has_folder =
+                saved.is_some() || config.is_some() || folder.is_dir() && check_empty(&folder).is_ok();
+            let listed = config.and_then(|text| toml::from_str(&text).ok()).unwrap_or_default();
+            let members = saved.clone().unwrap_or_default();
+            sites.insert(name.clone(), SiteFiles { members, saved, listed, has_folder });
+        }
+        Ok(Self { profile, sites })
+    }
+
+    /// Reads the folder for a change. Other changes wait until the returned file is dropped.
+    pub(super) fn locked(command: &str) -> Result<(Self, std::fs::File), CommandFailure> {
+        let (profile, lock) = Profile::required_by(command)?.locked()?;
+        Ok((Self::read(profile)?, lock))
+    }
+
+    /// Records a change that the sites have already made. A failure is therefore only a warning.
+    pub(super) fn record(change: impl FnOnce(&mut Self) -> Result<(), CommandFailure>) {
+        let recorded = Self::locked("this command")
+            .and_then(|(mut files, _lock)| change(&mut files).and_then(|()| files.save()));
+        warn_if_unrecorded(recorded);
+    }
+
+    /// Like [`record`](Self::record), for a command that already holds the lock.
+    pub(super) fn save_or_warn(&mut self) {
+        warn_if_unrecorded(self.save());
+    }
+
+    pub(super) fn members_mut(&mut self, site: &str) -> &mut Members {
+        &mut self.sites.entry(site.to_owned()).or_default().members
+    }
+
+    /// Returns the sites that the profile or any file marks as retired.
+    pub(super) fn retired(&self) -> BTreeSet<String> {
+        let marked = self.profile.sites.iter().filter(|site| site.retired).map(|site| &site.name);
+        marked.chain(self.sites.values().flat_map(|site| &site.members.retired)).cloned().collect()
+    }
+
+    /// Sets or ends the mark of a site. Its `[[peers]]` entries stay, so that it returns with its limits.
+    pub(super) fn set_retired(&mut self, name: &str, is_retired: bool) {
+        self.profile
+            .sites
+            .iter_mut()
+            .filter(|site| site.name == name)
+            .for_each(|site| site.retired = is_retired);
+        for (site, SiteFiles { members, .. }) in &mut self.sites {
+            members.retired.retain(|retired| retired != name);
+            members.retired.extend((is_retired && site != name).then(|| name.to_owned()));
+            members.retired.sort();
+        }
+    }
+
+    /// Returns the files that [`save`](Self::save) would write.
+    pub(super) fn unsaved(&self) -> Vec<PathBuf> {
+        let sites = self.sites.iter().filter(|(_, site)| site.is_unsaved());
+        let profile = self.is_profile_unsaved().then(|| self.profile.file.clone());
+        sites.map(|(name, _)| members_file(&self.profile, name)).chain(profile).collect()
+    }
+
+    pub(super) fn save(&mut self) -> Result<(), CommandFailure> {
+        for (name, site) in self.sites.iter_mut().filter(|(_, site)| site.is_unsaved()) {
+            write(&self.profile, name, &site.members)?;
+            site.saved = Some(site.members.clone());
+        }
+        if self.is_profile_unsaved() { self.profile.save() } else { Ok(()) }
+    }
+
+    fn is_profile_unsaved(&self) -> bool {
+        !Profile::read(&self.profile.file).is_ok_and(|saved| saved.sites == self.profile.sites)
+    }
+}
+
+impl SiteFiles {
+    fn is_unsaved(&self) -> bool {
+        self.has_folder && self.saved.as_ref() != Some(&self.members)
+    }
+}
+
+fn warn_if_unrecorded(result: Result<(), CommandFailure>) {
+    if let Err(failure) = result {
+        warn(&format!("the profile's folder was not updated: {failure}; fix that and repeat the command"));
+    }
+}
+
+pub(super) fn members_file(profile: &Profile, site: &str) -> PathBuf {
+    profile.path(site).join(Members::FILE)
+}
+
+pub(super) fn write(profile: &Profile, site: &str, members: &Members) -> Result<(), CommandFailure> {
+    let mut text = format!("{HEADER}retired = {}\n", toml::Value::from(members.retired.clone()));
+    for peer in &members.peers {
+        text += "\n[[peers]]\n";
+        // Each value is printed by itself, so that tables such as `mailbox` stay inline.
+        let settings = changed_settings(peer, &Peer::new("", ""));
+        text.extend(settings.iter().map(|(key, value)| format!("{key} = {value}\n")));
+    }
+    text.extend(members.trees.iter().map(tree_section));
+    // The settings of a mailbox or the address of a custom transport may contain credentials.
+    let is_secret = members.peers.iter().any(|peer| peer.mailbox.is_some() || peer.transport.is_some());
+    whole_file::write(&members_file(profile, site), &text, if is_secret { SECRET } else { PUBLIC })
+}

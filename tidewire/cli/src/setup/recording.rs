@@ -1,0 +1,72 @@
+//! Records in the operator's folder what the `peers` and `trees` commands have changed on one site.
+
+use std::io::Write;
+
+use tidewire_cluster::admin::peers::ListPeers;
+use tidewire_cluster::admin::trees::ListTrees;
+use tidewire_cluster::terminal::CommandFailure;
+
+use super::member_files::{EntryList, MemberFiles};
+use super::survey::{added_peers, created_trees};
+use crate::client::{Client, Connection};
+
+/// The entry of `members.toml` that a command changes.
+#[derive(Clone, Copy)]
+pub(crate) enum MemberChange<'a> {
+    Peer(&'a str),
+    Tree(&'a str),
+    RemovedPeer(&'a str),
+    DeletedTree(&'a str),
+}
+
+impl MemberChange<'_> {
+    /// Runs `command`, and then copies the entry from the site to its file, if the site is in the profile.
+    pub(crate) fn record(
+        self,
+        connection: &Connection,
+        out: &mut dyn Write,
+        command: impl FnOnce(&mut dyn Write) -> Result<(), CommandFailure>,
+    ) -> Result<(), CommandFailure> {
+        // The output comes last, because a closed pipe ends the command.
+        let (site, mut output) = (connection.resolve()?.site, Vec::new());
+        let result = command(&mut output);
+        // The site refuses a repeated command, but the first run may have stopped before it wrote the file.
+        let is_repeated = result.as_ref().is_err_and(|failure| match self {
+            Self::Peer(_) | Self::Tree(_) => failure.is_conflict(),
+            Self::RemovedPeer(_) | Self::DeletedTree(_) => failure.is_missing(),
+        });
+        if let Some(site) = site.filter(|_| result.is_ok() || is_repeated) {
+            MemberFiles::record(|files| {
+                if !files.sites.get(&site).is_some_and(|site| site.has_folder) {
+                    return Ok(());
+                }
+                let (members, client) = (files.members_mut(&site), Client::new(connection)?);
+                match self {
+                    Self::Peer(id) if !is_repeated || members.peers.named(id).is_none() => {
+                        let peers = client.call(&ListPeers {})?.parse()?.members;
+                        members.peers.set_named(id, added_peers(&peers).find(|peer| peer.id == id));
+                    }
+                    Self::Tree(name) if !is_repeated || members.trees.named(name).is_none() => {
+                        let trees = client.call(&ListTrees {})?.parse()?.trees;
+                        members.trees.set_named(name, created_trees(&trees).find(|tree| tree.name == name));
+                    }
+                    Self::Peer(_) | Self::Tree(_) => {}
+                    Self::RemovedPeer(id) => members.peers.set_named(id, None),
+                    Self::DeletedTree(name) => members.trees.set_named(name, None),
+                }
+                Ok(())
+            });
+        }
+        result.and_then(|()| Ok(out.write_all(&output)?))
+    }
+}
+
+/// Marks sites as retired, or ends their marks, if the command went to a site of the profile.
+pub(crate) fn set_retired(connection: &Connection, names: &[String], is_retired: bool) {
+    if connection.resolve().is_ok_and(|access| access.site.is_some()) {
+        MemberFiles::record(|files| {
+            names.iter().for_each(|name| files.set_retired(name, is_retired));
+            Ok(())
+        });
+    }
+}
