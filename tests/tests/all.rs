@@ -6,6 +6,7 @@ mod golden;
 mod health;
 mod homes;
 mod hours;
+mod lost_trees;
 mod mailboxes;
 mod merged;
 mod minutes;
