@@ -22,7 +22,7 @@ use crate::links::link::{Admission, serve};
 use crate::links::port::{Ending, Port};
 use crate::links::slot::Slot;
 use crate::observe::status::ReceiveStatus;
-use crate::protocol::certificates::{Certificates, RefusedCaller, RefusedCallers};
+use crate::protocol::certificates::{Certificates, RefusedCaller, RefusedCallers, UnknownCallers};
 use crate::protocol::hello;
 use crate::protocol::hello::{Caller, Known};
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -80,6 +80,7 @@ pub(crate) struct Enrolled {
     pub(crate) rights: Rights,
     certificates: Certificates,
     refused: RefusedCallers,
+    unknown: UnknownCallers,
     sessions: u64,
 }
 
@@ -177,6 +178,7 @@ impl Server {
     /// Allows a peer to send the given trees, or all trees if `trees` is `None`. Replaces the list of a known peer.
     pub fn allow(&self, peer: &ClusterId, trees: Option<BTreeSet<TreeName>>) {
         let mut state = self.inner.state.lock();
+        state.unknown.forget(peer);
         let Enrolled { peers, trees: open, .. } = &mut *state;
         let entry = peers.entry(peer.clone()).or_insert_with(|| Peer {
             trees: None,
@@ -214,6 +216,14 @@ impl Server {
     /// Returns the most recent callers whose certificate did not match the name they claimed, oldest first.
     pub fn refused_callers(&self) -> Vec<RefusedCaller> {
         self.inner.state.lock().refused.all()
+    }
+
+    /// Returns the other sites that have recently proven their name, and are neither peers, sealed nor retired.
+    #[doc(hidden)]
+    pub fn unknown_callers(&self) -> BTreeSet<ClusterId> {
+        let (state, me) = (self.inner.state.lock(), &self.inner.config.cluster);
+        let callers = state.unknown.recent();
+        callers.filter(|site| *site != me && state.check_not_sealed(site, me).is_ok()).cloned().collect()
     }
 
     /// Closes all sessions of a tree cleanly, so that each peer reconnects and learns the tree's current state.
@@ -308,14 +318,8 @@ impl ServerInner {
     ) -> Result<Admission, Refusal> {
         let mut caller = hello::identify(hello)?;
         let mut state = self.state.lock();
-        let Enrolled { peers, trees, sessions, sealed, retired, rights, certificates, refused, damaged } =
-            &mut *state;
-        // Unknown peers are refused below, with a more specific reason.
-        if peers.contains_key(&caller.peer) {
-            let me = &self.config.cluster;
-            let proven = certificates.check(me, &caller.peer, identity, self.proves_identity);
-            proven.inspect_err(|_| refused.note(remote, &caller.peer, identity))?;
-        }
+        self.check_certificate(&mut state, &caller.peer, identity, remote)?;
+        let Enrolled { peers, trees, sessions, sealed, retired, rights, damaged, .. } = &mut *state;
         if let Some(detail) = retired.get(&caller.peer) {
             return Err(Refusal::new(RefusalKind::Sealed, detail.clone()));
         }
@@ -380,11 +384,27 @@ impl ServerInner {
     ) -> Result<(), Refusal> {
         let (mut state, me) = (self.state.lock(), &self.config.cluster);
         state.check_not_sealed(peer, me)?;
+        self.check_certificate(&mut state, peer, identity, remote)?;
         if !state.peers.contains_key(peer) {
             let detail = format!("{peer} is not a peer of {me}; add it there");
             return Err(Refusal::new(RefusalKind::UnknownPeer, detail));
         }
-        let proven = state.certificates.check(me, peer, identity, self.proves_identity);
+        Ok(())
+    }
+
+    /// Checks the certificate of a peer. Other callers are only noted, and are refused later with a more specific reason.
+    fn check_certificate(
+        &self,
+        state: &mut Enrolled,
+        peer: &ClusterId,
+        identity: Option<&PeerIdentity>,
+        remote: &str,
+    ) -> Result<(), Refusal> {
+        if !state.peers.contains_key(peer) {
+            state.unknown.note(peer, identity);
+            return Ok(());
+        }
+        let proven = state.certificates.check(&self.config.cluster, peer, identity, self.proves_identity);
         proven.inspect_err(|_| state.refused.note(remote, peer, identity))
     }
 

@@ -8,11 +8,14 @@ use std::collections::VecDeque;
 use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::{CertificateNames, PeerIdentity};
+use tokio::time::{Duration, Instant};
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// How many callers are remembered.
 const REMEMBERED: usize = 16;
+/// How long an unknown caller is remembered after its last call.
+const UNKNOWN_MEMORY: Duration = Duration::from_mins(10);
 
 /// The names that prove each peer, and whether it may come without a certificate.
 #[derive(Debug, Default)]
@@ -106,6 +109,31 @@ impl RefusedCallers {
     }
 }
 
+/// The callers that have proven their name but are not peers, each with its last call, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct UnknownCallers(VecDeque<(ClusterId, Instant)>);
+
+impl UnknownCallers {
+    /// Remembers a caller if its certificate proves its name. Anybody could claim a name without one.
+    pub(crate) fn note(&mut self, claimed: &ClusterId, identity: Option<&PeerIdentity>) {
+        if identity.is_some_and(|identity| CertificateNames::of(claimed, None, None).proven_by(identity)) {
+            self.forget(claimed);
+            if self.0.len() >= REMEMBERED {
+                self.0.pop_front();
+            }
+            self.0.push_back((claimed.clone(), Instant::now()));
+        }
+    }
+
+    pub(crate) fn forget(&mut self, site: &ClusterId) {
+        self.0.retain(|(caller, _)| caller != site);
+    }
+
+    pub(crate) fn recent(&self) -> impl Iterator<Item = &ClusterId> {
+        self.0.iter().filter(|(_, last)| last.elapsed() < UNKNOWN_MEMORY).map(|(caller, _)| caller)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -144,6 +172,17 @@ mod tests {
         );
         certificates.forget(&b);
         assert_eq!(certificates.check(&me, &b, None, false), Ok(()));
+    }
+
+    #[test]
+    fn only_the_last_unknown_callers_with_a_certificate_are_remembered() {
+        let mut unknown = UnknownCallers::default();
+        for name in (0..20).chain([7]).map(|number| format!("s{number}")) {
+            unknown.note(&id(&name), Some(&proven(&name)));
+        }
+        unknown.note(&id("unproven"), None);
+        let names: Vec<&str> = unknown.recent().map(ClusterId::as_str).collect();
+        assert_eq!((names.len(), names[0], names[REMEMBERED - 1]), (REMEMBERED, "s4", "s7"));
     }
 
     #[test]

@@ -14,6 +14,7 @@ mod readers;
 mod risks;
 mod shared_states;
 mod shortened_logs;
+mod unknown_callers;
 mod writers;
 
 use std::time::Duration;

@@ -130,6 +130,8 @@ problem_kinds! {
 
     /// One end of a link refuses the other.
     LINK_REFUSED = "link_refused", Degraded;
+    /// A site with a valid certificate is calling, but is not a peer.
+    UNKNOWN_CALLER = "unknown_caller", Notice;
     /// A link has pending records and delivers none.
     LINK_STALLED = "link_stalled", Degraded;
     /// Frames have lately been damaged, missing or out of order on a transport.

@@ -212,6 +212,7 @@ impl Cluster {
                 self.0.links.stranded_mail().into_iter().filter(|mail| !self.damage().is_about_damage(mail)),
             );
             problems.extend(self.0.links.doubtful());
+            problems.extend(self.0.links.unknown_callers());
             problems.extend(self.0.links.unstored_site_names());
             problems.extend(self.stalls(links, sinks));
             problems.extend(self.dead_letter_problems(sinks));

@@ -7,8 +7,8 @@ use tidewire_shipper::{ShipError, ShipperStatus};
 
 use super::links::{Links, ReplicatedTree, consumer};
 use crate::status::{
-    ComesFrom, Direction, Lag, PeerState, PeerStatus, ProblemSubject, RefusedStatus, WaitingPins,
-    WaitingStatus, WaitsFor,
+    ComesFrom, Direction, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, RefusedStatus,
+    WaitingPins, WaitingStatus, WaitsFor, causes,
 };
 
 impl Links {
@@ -22,6 +22,16 @@ impl Links {
             count: caller.count,
         });
         shown.collect()
+    }
+
+    /// Returns a notice for each site that calls with a valid certificate, but is unknown here.
+    pub(in crate::cluster) fn unknown_callers(&self) -> Vec<HealthProblem> {
+        let mut callers = self.server().map(|server| server.unknown_callers()).unwrap_or_default();
+        // The server does not know a peer whose settings are invalid, which has a problem of its own.
+        let registry = &self.state.lock().roll;
+        callers.retain(|site| registry.peer(site).is_err() && registry.doubtful().all(|(id, _)| id != site));
+        let notice = |site| causes::links::UNKNOWN_CALLER.problem(ProblemSubject::site().peer(site), &[]);
+        callers.iter().map(notice).collect()
     }
 
     /// Whether the peer of a sending link has writes of this site that the log here has lost.

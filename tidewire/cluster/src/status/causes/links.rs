@@ -17,6 +17,13 @@ causes! {
         remedy: "stop the clients of that site. If it runs on an older copy, reseed it from a site that has its lost writes; if \
             it was wiped, save its writes, retire it, and start it under a new ID",
     }
+    /// This site may have forgotten a peer in a restore or a rejoin. The notice ends when the caller becomes a peer, or ten
+    /// minutes after its last call.
+    UNKNOWN_CALLER = "link.unknown_caller", UNKNOWN_CALLER {
+        message: "{peer} has called with a valid certificate, but is not a peer of this site, so its writes are refused",
+        remedy: "run `tidewire doctor --fix`, or `tidewire peers add {peer} URL` here; if {peer} should not replicate with this \
+            site, remove this site from its peers",
+    }
     /// The link has pending records, and has delivered none for 30 seconds. The sender's log retains them.
     STALLED = "link.stalled", LINK_STALLED {
         message: "peer {peer} ({tree}): nothing delivered for {seconds} s, with {records} to {direction}: {reason}",
