@@ -210,3 +210,21 @@ fn a_site_that_a_restore_could_not_ask_is_reported_until_it_is_resumed_or_sealed
         });
     }
 }
+
+#[test]
+fn a_restore_gives_no_notice_of_a_retirement_that_all_peers_still_report() {
+    for was_readmitted in [false, true] {
+        virtual_time(async {
+            let mut world = mesh(1, 3, |_| {}).await;
+            let earlier = backup_before_readmission(&world, true).await;
+            world.sites[2].crash().await;
+            retire_completely(&world, 1, &["c"], &RetireOptions::default()).await;
+            sleep(5 * SECOND).await;
+            let backup = if was_readmitted { earlier } else { world.sites[0].backup() };
+            restore(&mut world, backup).await;
+            until_writable(&world).await;
+            let has_notice = cluster(&world, 0).has_problem(problem_kinds::LOSS_CHECK_UNAVAILABLE);
+            assert_eq!(has_notice, was_readmitted, "{}", account(&world));
+        });
+    }
+}

@@ -6,7 +6,8 @@
 //!
 //! A sealed peer cannot readmit itself, so its answer only blocks writes until an operator resumes it or seals it again.
 //! A peer that cannot be reached only causes a notice, because that is the normal state of a sealed site. The notice is
-//! stored, and the same two commands end it, as does accepting it.
+//! stored, and the same two commands end it, as does accepting it. There is no notice if all active peers report the
+//! retirement that the backup knows, because the site has then not been readmitted since.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -36,6 +37,8 @@ pub(super) struct OldSeals {
     /// The number of this site's own records in each tree at the start.
     records: SmallMap<TreeName, u64>,
     sites: BTreeSet<ClusterId>,
+    /// The number of the last readmission of each site that was retired at the start.
+    readmissions: SmallMap<ClusterId, u32>,
     /// Why the seal of a site may be outdated. This is kept if the site becomes unreachable again.
     doubts: SmallMap<ClusterId, String>,
     /// The sites that the last check could not ask.
@@ -51,6 +54,7 @@ impl OldSeals {
         Self {
             records: cluster.trees().iter().map(records).collect(),
             sites: excluded_sites(cluster),
+            readmissions: cluster.retirement().last_readmissions(),
             doubts: SmallMap::new(),
             unasked: BTreeSet::new(),
             is_checked: false,
@@ -85,8 +89,10 @@ impl OldSeals {
         let answers = join_all(calls).await;
         self.unasked.clear();
         for (site, answer) in self.sites.iter().zip(answers) {
+            let after = self.readmissions.get(site).copied().unwrap_or(0);
             match answer {
                 SealAnswer::NoLaterWrites => {}
+                SealAnswer::Unknown if cluster.retirement().is_confirmed_by_all(site, after) => {}
                 SealAnswer::Unknown => {
                     tracing::warn!(
                         %site,

@@ -133,6 +133,23 @@ impl AppliedWrites {
 }
 
 impl RetirementDriver<'_> {
+    /// Returns the [`Notice::after`] of each retired site, which tells its retirements apart.
+    pub(in crate::cluster) fn last_readmissions(self) -> SmallMap<ClusterId, u32> {
+        let table = self.state.table();
+        table.retirements().map(|record| (record.notice.site.clone(), record.notice.after)).collect()
+    }
+
+    /// Returns whether there are active peers, and all report the retirement of `site` that followed readmission `after`.
+    pub(in crate::cluster) fn is_confirmed_by_all(self, site: &ClusterId, after: u32) -> bool {
+        let (inbox, table) = (self.read_inbox(), self.state.table());
+        let same = inbox.heard.iter().filter(|(it, _)| it.retires && it.site == *site && it.after == after);
+        let confirming: BTreeSet<&ClusterId> = same.flat_map(|(_, peers)| peers).collect();
+        let unsealed = inbox.members.iter().filter(|member| !member.sealed);
+        let ids = unsealed.filter_map(|member| ClusterId::new(&member.id).ok());
+        let mut active = ids.filter(|peer| !table.is_retired(peer)).peekable();
+        active.peek().is_some() && active.all(|peer| confirming.contains(&peer))
+    }
+
     pub(super) fn read_inbox(self) -> Inbox {
         let read = |ReceivedReport { report, via }: ReceivedReport| {
             let bulletin = report.attachment::<wire::RetirementBulletin>(ATTACHMENT)?;
