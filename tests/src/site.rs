@@ -62,6 +62,8 @@ pub struct Site {
     pub rejoins: bool,
     /// Its `members.toml`, from the next start.
     pub members_file: Option<MembersFile>,
+    /// Its setting `compatibility.oldest_release`, from the next start.
+    pub oldest_release: Option<&'static str>,
     /// Whether it compares its trees after a reseed or a readmission. Most runs compare the sites themselves instead.
     pub compares_after_recovery: bool,
     /// The length to which its writers pad their values with spaces.
@@ -95,6 +97,7 @@ impl Site {
             accepts_clock: false,
             rejoins: false,
             members_file: None,
+            oldest_release: None,
             compares_after_recovery: false,
             value_width: 0,
             cluster: None,
@@ -261,6 +264,7 @@ impl Site {
 
     fn config(&self) -> ClusterConfig {
         let mut config = ClusterConfig::new(self.id.as_str(), format!("/data/{}", self.id));
+        config.compatibility.oldest_release = self.oldest_release.map(str::to_owned);
         config.trees = vec![self.settings.clone()];
         config.trees.extend(self.other_trees.iter().cloned());
         for tree in config.trees.iter_mut().filter(|_| !self.compares_after_recovery) {

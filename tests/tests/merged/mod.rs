@@ -15,6 +15,7 @@ mod full_sites;
 mod reaping;
 mod removals;
 mod repairs;
+mod silent_peers;
 mod sums;
 pub(crate) mod tally;
 

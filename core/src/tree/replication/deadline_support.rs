@@ -149,7 +149,8 @@ impl Upgrades<'_> {
                 _ => report.as_ref().map(|report| report.attachment(ATTACHMENT).unwrap_or_default()),
             };
             let is_heard = heard.is_some();
-            let recalled = SupportReport { is_supported: recalls && was_clear, ..SupportReport::default() };
+            let is_supported = recalls && was_clear || features.is_presumed(site, Feature::Deadlines.name());
+            let recalled = SupportReport { is_supported, ..SupportReport::default() };
             let obstacles =
                 heard.unwrap_or(recalled).obstacles(site.as_str(), self.identity.cluster.as_str(), &known);
             if is_heard && obstacles.is_empty() != was_clear {

@@ -5,6 +5,7 @@
 //! data directory and shippers know which peers to refuse.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -27,6 +28,15 @@ pub(super) const CONNECT_GRACE: Duration = Duration::from_secs(3);
 const STANDBY_GRACE: Duration = Duration::from_secs(15);
 /// How often it checks for their answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// What release 0.5 supports. A later feature must not be added here.
+const RELEASE_0_5: [&str; 6] = [
+    "streams",
+    Feature::Merge.name(),
+    Feature::CrossTree.name(),
+    Feature::LongMembers.name(),
+    Feature::RedisStreams.name(),
+    Feature::Deadlines.name(),
+];
 
 type StoreFeatures = Box<dyn Fn(&[Feature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
 type PeerSupport = SmallMap<ClusterId, BTreeSet<String>>;
@@ -50,6 +60,8 @@ pub(in crate::tree) struct Features {
     of_nodes: Mutex<Option<Follower<Vec<Feature>>>>,
     /// When each peer began to receive the tree in this run.
     added: Mutex<SmallMap<ClusterId, Instant>>,
+    /// Whether the settings promise that no site is older than release 0.5.
+    presumes_release_0_5: AtomicBool,
     opened: Instant,
 }
 
@@ -64,6 +76,7 @@ impl Features {
             support: Latest::new(PeerSupport::new()),
             of_nodes: Mutex::new(None),
             added: Mutex::default(),
+            presumes_release_0_5: AtomicBool::new(false),
             opened: Instant::now(),
         }
     }
@@ -97,6 +110,19 @@ impl Features {
                 names.remove(name);
             }
         });
+    }
+
+    /// Returns whether the settings promise that a peer supports `name`, and its last answer does not contradict them.
+    /// This is never stored as the peer's support, which would pass for a connection.
+    pub(super) fn is_presumed(&self, peer: &ClusterId, name: &str) -> bool {
+        if !self.presumes_release_0_5.load(Ordering::Relaxed) || !RELEASE_0_5.contains(&name) {
+            return false;
+        }
+        let answer = self.peers.lock().get(peer).map(|all| all.contains(&Feature::Deadlines));
+        answer.unwrap_or_else(|| {
+            self.was_supported(peer, Feature::Deadlines.name())
+                || !RELEASE_0_5.iter().any(|name| self.was_supported(peer, name))
+        })
     }
 
     pub(in crate::tree) fn was_supported(&self, peer: &ClusterId, name: &str) -> bool {
@@ -194,6 +220,11 @@ impl Upgrades<'_> {
         self.features.store.get_or_init(|| Box::new(store));
     }
 
+    /// Lets silent peers count as supporting everything that release 0.5 does.
+    pub fn presume_release_0_5(self) {
+        self.features.presumes_release_0_5.store(true, Ordering::Relaxed);
+    }
+
     /// Tells the tree which features all nodes of its site support.
     pub fn declare_node_features(self, common: Follower<Vec<Feature>>) {
         *self.features.of_nodes.lock() = Some(common);
@@ -225,7 +256,7 @@ impl Upgrades<'_> {
         let (features, used) = (self.features, feature.description());
         let answer = |peer: &ClusterId| features.peers.lock().get(peer).map(|all| all.contains(&feature));
         while !self.tree.has_feature(feature) {
-            if !self.awaits_peer(answer)? {
+            if !self.awaits_peer(feature.name(), answer)? {
                 self.check_peer_support(feature.name(), used, answer)?;
                 if !features.has_older_node(feature) {
                     return self.adopt_feature(feature).await;
@@ -245,15 +276,19 @@ impl Upgrades<'_> {
 
     /// Returns whether a first use should wait for a peer's handshake. `answer` returns what a peer has said in this run.
     ///
-    /// A peer may have been downgraded since the last run, so it gets the chance to answer in any case.
+    /// A peer may have been downgraded since the last run, so it gets the chance to answer unless its support for
+    /// the feature `name` is presumed.
     pub(in crate::tree) fn awaits_peer(
         self,
+        name: &str,
         answer: impl Fn(&ClusterId) -> Option<bool>,
     ) -> Result<bool, Error> {
         self.tree.check_open_for_writes()?;
         let added = self.features.added.lock().clone();
         let is_awaited = |(peer, since): (&ClusterId, &Instant)| {
-            answer(peer).is_none() && since.elapsed() < self.tree.timeout_for(peer.as_str(), CONNECT_GRACE)
+            answer(peer).is_none()
+                && !self.features.is_presumed(peer, name)
+                && since.elapsed() < self.tree.timeout_for(peer.as_str(), CONNECT_GRACE)
         };
         Ok(added.keys().all(|peer| answer(peer) != Some(false)) && added.iter().any(is_awaited))
     }
@@ -273,9 +308,11 @@ impl Upgrades<'_> {
                 format!("{peer} does not support {used}; upgrade {peer} before you use them in tree {tree}");
             return Err(Error::new(ErrorKind::Conflict, message));
         }
-        let unknown = answers
-            .iter()
-            .find(|(peer, answer)| answer.is_none() && !self.features.was_supported(peer, name));
+        let unknown = answers.iter().find(|(peer, answer)| {
+            answer.is_none()
+                && !self.features.was_supported(peer, name)
+                && !self.features.is_presumed(peer, name)
+        });
         let Some((peer, _)) = unknown else { return Ok(()) };
         let message = format!(
             "{peer} has not confirmed that it supports {used}; every peer must connect once before tree {tree} first \

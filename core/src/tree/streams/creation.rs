@@ -54,7 +54,9 @@ impl<'t> CreationChecks<'t> {
     /// which case the caller looks again.
     pub(in crate::tree) async fn wait_before_creating(&self) -> Result<bool, Error> {
         let mut has_waited = false;
-        while self.handle.upgrades().awaits_peer(|peer| self.streams.answer_of(peer))? && self.is_first() {
+        while self.handle.upgrades().awaits_peer(STREAMS_FEATURE, |peer| self.streams.answer_of(peer))?
+            && self.is_first()
+        {
             has_waited = true;
             tokio::time::sleep(CATCH_UP_POLL).await;
         }

@@ -71,6 +71,9 @@ impl TreeCatalog<'_> {
             store(&used).await?;
         }
         tree.upgrades().declare_feature_store(&used, store);
+        if self.cluster.0.config().compatibility.promises_release_0_5() {
+            tree.upgrades().presume_release_0_5();
+        }
         tree.partners().load_partners(self.meta.store()).await?;
         let site = Arc::downgrade(&self.cluster.0);
         tree.upgrades().declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));

@@ -18,9 +18,9 @@ pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 use super::declaration::DeclaredSection;
 use super::{
-    BackupSettings, Identity, LimitSettings, Listen, LogSettings, PathSettings, Peer, RedisSettings,
-    SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig,
-    TreeConfig, Types,
+    BackupSettings, CompatibilitySettings, Identity, LimitSettings, Listen, LogSettings, PathSettings, Peer,
+    RedisSettings, SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings,
+    TokenConfig, TreeConfig, Types,
 };
 
 /// One section of the file.
@@ -89,6 +89,7 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
             keys: Vec::new(),
         },
         single::<PathSettings>("paths", "Where the relative paths in this file start."),
+        single::<CompatibilitySettings>("compatibility", "The releases of the other sites."),
         single::<BackupSettings>("backup", "Backups of the running node."),
         SectionSchema {
             optional: true,

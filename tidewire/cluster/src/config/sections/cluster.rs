@@ -12,8 +12,9 @@ use tidewire_core::limits::Limits;
 
 use crate::config::declaration::settings;
 use crate::config::{
-    LimitSettings, Listen, LogSettings, PathSettings, Peer, ProviderSettings, RedisSettings, SinkConfig,
-    SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
+    CompatibilitySettings, LimitSettings, Listen, LogSettings, PathSettings, Peer, ProviderSettings,
+    RedisSettings, SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings,
+    TokenConfig, TreeConfig,
 };
 use crate::memory::process_bound;
 
@@ -45,6 +46,9 @@ pub struct ClusterConfig {
     /// Where the relative paths of the file start.
     #[serde(default)]
     pub paths: PathSettings,
+    /// What this site may assume about the releases of the other sites.
+    #[serde(default)]
+    pub compatibility: CompatibilitySettings,
     /// The addresses to listen on, and access to the HTTP API.
     #[serde(default)]
     pub listen: Listen,
@@ -101,6 +105,7 @@ impl ClusterConfig {
         Self {
             cluster: Identity { data_dir: data_dir.into(), ..Identity::with_defaults(id.into()) },
             paths: PathSettings::default(),
+            compatibility: CompatibilitySettings::default(),
             listen: Listen::default(),
             tls: TlsSettings::default(),
             tokens: Vec::new(),

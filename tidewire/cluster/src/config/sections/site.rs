@@ -70,8 +70,10 @@ impl ClusterConfig {
             files: None,
             ..site
         });
-        let text = toml::Table::try_from(&shared).unwrap_or_default().to_string();
-        xxhash_rust::xxh3::xxh3_64(text.as_bytes())
+        let mut table = toml::Table::try_from(&shared).unwrap_or_default();
+        // Nodes that predate this section must get the same checksum from the same file.
+        table.retain(|section, _| section != "compatibility" || self.compatibility.oldest_release.is_some());
+        xxhash_rust::xxh3::xxh3_64(table.to_string().as_bytes())
     }
 
     /// Returns the warnings about settings that are unsuitable for several nodes.
