@@ -64,7 +64,12 @@ impl Reporting {
         if outbox.has_reports() {
             link.postpone();
         } else {
-            link.frames().into_iter().for_each(|frame| outbox.push(frame));
+            self.send_now(outbox);
         }
+    }
+
+    /// Queues the reports that the peer lacks, without the usual pause. The peer must support reports.
+    pub(crate) fn send_now(&mut self, outbox: &mut Outbox) {
+        self.link.iter_mut().flat_map(ReportLink::frames).for_each(|frame| outbox.push(frame));
     }
 }

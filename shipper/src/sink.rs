@@ -6,6 +6,7 @@ mod renewal;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -46,6 +47,8 @@ struct OpenLink {
 
 /// The number of consecutive seeds after which the shipper backs off.
 const SEEDS_IN_A_ROW: u32 = 3;
+/// How long a stopping site waits for a peer to read its last report.
+const LAST_REPORT_WAIT: Duration = Duration::from_secs(1);
 
 /// The result of dialling a peer.
 enum Dialed {
@@ -446,9 +449,21 @@ impl Sink for Shipper {
     async fn close(&mut self) -> Result<(), SinkError> {
         self.board.closed();
         let Some(mut live) = self.live.take() else { return Ok(()) };
+        let has_last_report = live.log.report_board().is_some_and(|board| {
+            board.has_announced_stop() && board.exchanges_reports(self.peer()) == Some(true)
+        });
+        if has_last_report {
+            live.reports.send_now(&mut live.outbox);
+        }
         live.outbox.push(live.session.goodbye("the shipper is stopping"));
         live.outbox.close().await.map_err(|error| {
             SinkError::new(SinkErrorKind::Transient, "cannot close the link cleanly").with_source(error)
-        })
+        })?;
+        if has_last_report {
+            // Dropping the link could discard the report. The peer closes its side once it has read the goodbye.
+            let closed = async { while let Ok(Some(_)) = live.receiver.receive().await {} };
+            let _silent = timeout_at(Instant::now() + LAST_REPORT_WAIT, closed).await;
+        }
+        Ok(())
     }
 }

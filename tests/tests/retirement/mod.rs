@@ -2,6 +2,7 @@
 
 #![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
 
+mod clean_stops;
 mod held_parts;
 mod late_seeds;
 mod levelling;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::clean_stops::{self, CleanStops};
 use super::narrowing::{self, Narrowing};
 use super::neighbors::{self, Neighbors};
 use super::own_report::{LocalProgress, OwnReport};
@@ -16,6 +17,7 @@ use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, Version};
 use crate::latest::{Follower, Latest};
+use crate::limits::MAX_ATTACHMENT_BYTES;
 use crate::record::Interest;
 
 #[derive(Debug)]
@@ -24,6 +26,7 @@ struct BoardState {
     own: OwnReport,
     neighbors: Neighbors,
     narrowing: Narrowing,
+    stops: CleanStops,
     /// The number of announcements of a narrower interest in this run.
     announcements: u64,
     /// The peers that have acknowledged nothing since [`ReportBoard::suspect`] named them.
@@ -67,6 +70,7 @@ impl ReportBoard {
             own: OwnReport::default(),
             neighbors: Neighbors::default(),
             narrowing: Narrowing::default(),
+            stops: CleanStops::default(),
             announcements: 0,
             suspected: BTreeSet::new(),
             sessions: 0,
@@ -279,6 +283,33 @@ impl ReportBoard {
         id.is_some_and(|id| Narrowing::of(report).is_none_or(|theirs| !theirs.seen.contains(&id)))
     }
 
+    /// Marks the next report as this site's last one. If the mark does not fit, the stop looks like a crash.
+    #[doc(hidden)]
+    pub fn announce_stop(&self) {
+        self.attach_line(clean_stops::ATTACHMENT, clean_stops::STOPPED, Some(""), MAX_ATTACHMENT_BYTES);
+    }
+
+    /// Returns whether this site has made such a report, which a link must send before it closes.
+    #[doc(hidden)]
+    pub fn has_announced_stop(&self) -> bool {
+        self.own_report().is_some_and(|report| report.is_last())
+    }
+
+    /// Returns the stops that other sites have announced. The owner of the tree stores them.
+    #[doc(hidden)]
+    pub fn clean_stops(&self) -> CleanStops {
+        self.state.lock().stops.clone()
+    }
+
+    /// Restores the stops that were stored in an earlier run, unless some are known already.
+    #[doc(hidden)]
+    pub fn recall_clean_stops(&self, stops: CleanStops) {
+        let known = &mut self.state.lock().stops;
+        if *known == CleanStops::default() {
+            *known = stops;
+        }
+    }
+
     /// Returns this site's last report, or `None` if it has not made one yet.
     pub fn own_report(&self) -> Option<Arc<SiteReport>> {
         self.state.lock().own.last.clone()
@@ -318,6 +349,7 @@ impl ReportBoard {
             let mut state = self.state.lock();
             state.sessions += 1;
             let session = state.sessions;
+            state.stops.note_run(peer, copy.run, true);
             if state.table.admits(peer)
                 && let Some(entry) = state.table.entry(peer)
             {
@@ -364,7 +396,9 @@ impl ReportBoard {
             } else if state.table.accepts(peer, &report.site)
                 && let Some(entry) = state.table.entry(&report.site)
             {
-                changed |= entry.receive(Arc::new(report), peer);
+                let report = Arc::new(report);
+                changed |= entry.receive(report.clone(), peer);
+                state.stops.note_report(&report, report.site == *peer);
             }
         }
         drop(state);

@@ -11,6 +11,7 @@
 #[doc(hidden)]
 pub mod attachments;
 mod board;
+mod clean_stops;
 mod narrowing;
 mod neighbors;
 mod own_report;
@@ -23,6 +24,8 @@ mod table;
 mod tests;
 
 pub use board::ReportBoard;
+#[doc(hidden)]
+pub use clean_stops::CleanStops;
 pub use neighbors::Neighbors;
 pub(crate) use neighbors::ProgressNeeds;
 pub use own_report::LocalProgress;

@@ -88,7 +88,7 @@ fn backups_read_positions_first_and_keep_unknown_keys() {
     for prefix in ["cursor", "seeded", "destination", "expiry", "reader"] {
         assert_eq!(BackupRule::of(&format!("{prefix}/t/sink out")), BackupRule::BeforeLog);
     }
-    for key in ["log/t", "log_end/t", "shutdowns", "backup/failing"] {
+    for key in ["log/t", "log_end/t", "shutdowns", "backup/failing", "clean_stops/t"] {
         assert_eq!(BackupRule::of(key), BackupRule::Omit, "{key}");
     }
     assert_eq!(BackupRule::of("newer/t"), BackupRule::AfterLog);

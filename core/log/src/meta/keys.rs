@@ -135,6 +135,9 @@ key_families! {
     /// The features that the peer supported when it last answered, separated by spaces. `deadlines-reported` means that its
     /// last report allowed the feature `deadlines`.
     PEER_SUPPORT = "site/{tree}/{peer}/supports", Tree, AfterLog, Reset;
+    /// The owners of sinks that have shut down cleanly, as the protobuf message `CleanStops` in
+    /// `core/feed/src/reports/clean_stops.rs`.
+    CLEAN_STOPS = "clean_stops/{tree}", Tree, Omit, Reset;
     /// The state of a [mailbox's sender](#mailbox-keys).
     MAILBOX_SENDER = "mailbox/{tree}/{peer}/sender", Peer, AfterLog, Report;
     /// The first series that this sender began after a restore.

@@ -206,6 +206,12 @@ impl Stability<'_> {
         LocalProgress { frontier, newest, interest, incomplete: self.awaits_keys() }
     }
 
+    /// Makes this site's last report. Call it after the tree has drained and its own sinks have stopped.
+    pub fn announce_stop(self) {
+        self.reports.announce_stop();
+        self.reports.publish(self.local_progress(), reading(&self.tree.0.clock));
+    }
+
     /// Keeps this site's report up to date until the future is dropped. It sets no timer while the tree is idle.
     pub async fn keep_reporting(self) {
         let board = self.reports;

@@ -177,7 +177,10 @@ impl SenderTask {
     /// Writes the last closed timestamps, and stores the final position.
     async fn finish(&mut self) {
         self.end_session();
-        if self.draft.has_unsent_heartbeats() || self.hello.is_some() && self.owes_first_bundle() {
+        let has_last_report = self.parts.log.report_board().is_some_and(|board| board.has_announced_stop());
+        if self.draft.has_unsent_heartbeats()
+            || self.hello.is_some() && (has_last_report || self.owes_first_bundle())
+        {
             self.write_draft().await;
         }
         // Without this, the next run sends the last bundle's writes again.

@@ -124,7 +124,11 @@ impl Cluster {
         let trees = self.trees();
         join_all(trees.iter().map(|tree| tree.drain(left()))).await;
         let standbys = self.standby_sinks();
-        let deliveries = join(self.0.sinks.stop(left()), self.0.links.stop(left()));
+        let links = async {
+            join_all(trees.iter().map(|tree| self.0.sinks.announce_stop(tree, left()))).await;
+            self.0.links.stop(left()).await;
+        };
+        let deliveries = join(self.0.sinks.stop(left()), links);
         let is_stuck = timeout(left().saturating_add(CLOSING_TIME), deliveries).await.is_err();
         // On a node, uploading and downloading a snapshot would take longer than the replay that it saves.
         if self.0.tenure.is_none() {

@@ -181,9 +181,17 @@ impl Standby {
         standing: Standing,
     ) -> Result<(), Error> {
         // The last report of a lost owner is about a second old. Without fencing, nothing says what it delivered after that.
-        let former = progress.as_ref().map(|progress| &progress.author.site);
-        if let Some(former) =
-            former.filter(|former| **former != owner.site && !self.owned.has_stood_down(former))
+        let (stops, here) = (self.owned.host.report_board().clean_stops(), &standing.progress);
+        // A gap in the epochs means that another owner came in between, and never reported its progress.
+        let has_left_nothing = |former: &SinkOwner| {
+            former.epoch + 1 == owner.epoch
+                && stops.has_left_nothing(&former.site, &here.frontier, &here.watermarks)
+        };
+        let former =
+            progress.as_ref().map(|progress| &progress.author).filter(|former| !has_left_nothing(former));
+        if let Some(SinkOwner { site: former, .. }) = former
+            && *former != owner.site
+            && !self.owned.has_stood_down(former)
             && !self.is_fenced
             && self.owned.min_replicas < 2
         {

@@ -2,17 +2,18 @@
 //!
 //! Reports themselves are not stored. Without the names, a restarted site would forget a site behind a relay, and would
 //! consider writes stable that this site lacks. The features that each peer supports are stored with them, so that the
-//! first use of one does not need the peer to be running.
+//! first use of one does not need the peer to be running. So are the clean stops of sites that own sinks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
-use tidewire_core::reports::{PeerRole, ReportPolicy};
+use tidewire_core::reports::{CleanStops, PeerRole, ReportPolicy};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
@@ -103,6 +104,8 @@ pub(super) async fn recall_sites(meta: &dyn MetaStore, tree: &Tree) -> Result<BT
             tree.upgrades().set_peer_support(&peer, names.split_whitespace().map(str::to_owned).collect());
         }
     }
+    let stops = meta.get(&keys::CLEAN_STOPS.of(&tree.identity().tree)).await?.unwrap_or_default();
+    tree.reports().recall_clean_stops(CleanStops::decode(stops).unwrap_or_default());
     Ok(sites)
 }
 
@@ -114,12 +117,14 @@ pub(super) fn keep_reporting(
 ) -> StoreFailure {
     let (reporter, stop, failure) = (tree.clone(), tree.tasks().stop_token(), StoreFailure::default());
     let (shown, support) = (failure.clone(), tree.upgrades().follow_peer_support().peek());
+    let stops = tree.reports().clean_stops();
     tree.tasks().spawn(format!("reports of {}", tree.identity().tree), async move {
         tokio::select! { biased;
             () = stop.cancelled() => {}
             () = reporter.stability().keep_reporting() => {}
             () = store_sites(meta.as_ref(), &reporter, stored, &failure) => {}
             () = store_support(meta.as_ref(), &reporter, support) => {}
+            () = store_clean_stops(meta.as_ref(), &reporter, stops) => {}
         }
     });
     shown
@@ -144,6 +149,23 @@ async fn store_support(meta: &dyn MetaStore, tree: &Tree, mut stored: SmallMap<C
             changes.changed().await;
         } else {
             // At worst, the peer has to connect once more after a restart. Other work reports a failing store.
+            tokio::time::sleep(RETRY).await;
+        }
+    }
+}
+
+async fn store_clean_stops(meta: &dyn MetaStore, tree: &Tree, mut stored: CleanStops) {
+    let (key, mut changes) = (keys::CLEAN_STOPS.of(&tree.identity().tree), tree.reports().follow_reports());
+    loop {
+        changes.mark_seen();
+        let stops = tree.reports().clean_stops();
+        if stops == stored
+            || meta.commit(vec![MetaChange::put(key.clone(), stops.encode_to_vec())]).await.is_ok()
+        {
+            stored = stops;
+            changes.changed().await;
+        } else {
+            // Other work reports a failing store.
             tokio::time::sleep(RETRY).await;
         }
     }

@@ -19,6 +19,8 @@ use crate::status::{OwnedSink, SinkTakeover};
 
 /// How long the deletion of an owner key may take.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the links of a stopping site stay open for the sinks that it owns.
+const STOP_WAIT: Duration = Duration::from_secs(4);
 /// How often a takeover is repeated because the destination names a later owner than this site had heard of.
 const ATTEMPTS: u32 = 3;
 
@@ -93,6 +95,23 @@ struct KnownSink {
 }
 
 impl Sinks {
+    /// At a shutdown, drains the sinks of a tree that this site owns, and then reports that they have stopped.
+    pub(in crate::cluster) async fn announce_stop(&self, tree: &Tree, budget: Duration) {
+        let name = &tree.identity().tree;
+        let handles = self.of_tree(name).into_iter().filter_map(|sink| self.handle(name, &sink).ok());
+        let owned: Vec<SinkHandle> = handles
+            .filter(|sink| sink.ownership().is_some_and(|now| now.role != SinkRole::Standby))
+            .collect();
+        let drained = futures::future::join_all(owned.iter().map(|sink| sink.drain(budget)));
+        // The doubts of this site would be lost with it, so a successor has to raise its own.
+        if !owned.is_empty()
+            && timeout(STOP_WAIT.min(budget), drained).await.is_ok()
+            && owned.iter().all(|sink| sink.doubts().is_empty())
+        {
+            tree.stability().announce_stop();
+        }
+    }
+
     /// Returns the sinks of a tree that `site` owns, each with the other sites that have it.
     fn owned_in(&self, tree: &Tree, site: &str) -> SmallMap<SinkName, KnownSink> {
         let (identity, mut sinks) = (tree.identity(), SmallMap::new());
