@@ -64,6 +64,17 @@ fn an_interrupted_invitation_completes_and_the_new_site_gets_every_tree() {
 }
 
 #[test]
+fn an_invitation_copies_the_oldest_release_only_if_every_site_has_it() {
+    for (edit, copies) in [("true", true), ("sed -i.old /oldest_release/d shop/b/tidewire.toml", false)] {
+        let mut operator = Operator::new();
+        operator.run(&format!("tidewire init shop a=$a b=$b --tree t; {edit}; start a b"));
+        operator.until("tidewire doctor", "no problems");
+        let config = operator.run("tidewire invite c=$c; cat shop/c/tidewire.toml");
+        assert_eq!(config.contains("oldest_release = \"0.5\""), copies, "{config}");
+    }
+}
+
+#[test]
 fn an_invitation_can_be_cancelled_and_never_bypasses_a_limit() {
     let mut operator = Operator::new();
     operator.run("tidewire init shop a=$a --tree t; start a; find shop | sort > before");
