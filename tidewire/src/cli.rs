@@ -250,7 +250,10 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         // These commands write raw bytes for other programs. `get` checks for a terminal itself.
         Command::Generate(command) => generate::run(command, CommandLine::command(), raw)?,
         Command::Get(args) => data::get(args, raw)?,
-        Command::Dump(args) => dump::dump(&args, raw)?,
+        Command::Dump(args) => {
+            crate::serve::raise_open_files();
+            dump::dump(&args, types, crate::serve::start_private_api, raw)?;
+        }
         Command::Config(command) => config::run(&command, types, out)?,
         Command::Certificates(command) => certificates::run(&command, out)?,
         Command::Playground(args) => setup::playground(&args, out)?,

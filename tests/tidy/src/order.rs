@@ -110,6 +110,7 @@ const CLUSTER: Building = Building {
         "sources",
         "backup",
         "retirement",
+        "isolation",
         "reload",
         "stopping",
         "site",

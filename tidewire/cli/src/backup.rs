@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, Subcommand};
-use serde_json::json;
+use serde_json::{Value, json};
 use tidewire_cluster::admin::maintenance::WriteBackup;
 use tidewire_cluster::internal::restore as restore_backup;
 use tidewire_cluster::internal::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check};
-use tidewire_cluster::internal::{Types, load_with};
+use tidewire_cluster::internal::{Types, load_with, stored_contacts};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::disk::RealDisk;
 use tidewire_core::id::TreeName;
@@ -18,8 +18,16 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tokio_util::sync::CancellationToken;
 
 use super::client::{Client, Connection};
+use super::hyphens::is_before_marker;
+use super::setup::all_backups;
 use super::symlinks::link_target;
 use super::table::{bytes_for_people, counted};
+
+/// Words that people try as subcommands when they do not want a new backup. They are names only after `--`.
+const COMMAND_WORDS: [&str; 16] = [
+    "check", "delete", "describe", "help", "history", "info", "inspect", "list", "ls", "prune", "remove",
+    "restore", "rm", "show", "status", "verify",
+];
 
 /// The arguments of `backup`.
 #[derive(Debug, Args)]
@@ -27,9 +35,13 @@ use super::table::{bytes_for_people, counted};
 pub struct BackupArgs {
     #[command(subcommand)]
     command: Option<BackupCommand>,
-    /// The name of the backup, which the server writes under its backup.dir or to its backup.store
+    /// The name of the backup, which the server writes under its backup.dir or to its backup.store. A name that
+    /// looks like a command, such as list, must follow --
     #[arg(default_value = "backup")]
     name: String,
+    /// Back up every active site of the profile
+    #[arg(long, conflicts_with_all = ["at", "url"])]
+    all: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -48,20 +60,20 @@ enum BackupCommand {
 
 /// The arguments that say where a backup is.
 #[derive(Debug, Args)]
-struct SourceArgs {
+pub(crate) struct SourceArgs {
     /// The directory of the backup, or its name if --store is given
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     /// Read the backup from this store of the configuration file
     #[arg(long, value_name = "NAME")]
-    store: Option<String>,
+    pub(crate) store: Option<String>,
     /// With --store: the configuration file of the site that was backed up (default: tidewire.toml)
     #[arg(short, long, value_name = "FILE", requires = "store")]
-    config: Option<PathBuf>,
+    pub(crate) config: Option<PathBuf>,
 }
 
 impl SourceArgs {
     /// Must be called within a runtime.
-    fn open(&self, types: &Types) -> Result<Box<dyn BackupSource>, CommandFailure> {
+    pub(crate) fn open(&self, types: &Types) -> Result<Box<dyn BackupSource>, CommandFailure> {
         let Some(store) = &self.store else {
             let tasks = Tasks::new(Threads::Inline);
             return Ok(Box::new(DirectoryBackup::new(Arc::new(RealDisk), tasks, self.path.clone())));
@@ -102,12 +114,32 @@ pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(
             told(out, &check(source.as_ref()).await?, source.location(), *json, "is intact")
         });
     }
-    let client = Client::new(&args.connection)?;
+    let name = &args.name;
+    if COMMAND_WORDS.contains(&name.as_str()) && is_before_marker(name.as_ref()) {
+        return Err(CommandFailure::usage(format!(
+            "no backup was made, because {name:?} looks like a command; backups are the folders in backup.dir or \
+             backup.store, `tidewire status` shows the age of the last one, and `tidewire backup check PATH` verifies \
+             one; to make a backup with this name, put any options first and run `tidewire backup -- {name}`"
+        )));
+    }
+    if args.all {
+        return all_backups::back_up(name, &args.connection, out);
+    }
+    let (json, text) = write_backup(&Client::new(&args.connection)?, name, "this site")?;
+    Ok(writeln!(out, "{}", if args.connection.json { json.to_string() } else { text })?)
+}
+
+/// Backs up one server, which warnings call `site`. Returns the result as JSON and as text.
+pub(crate) fn write_backup(
+    client: &Client,
+    name: &str,
+    site: &str,
+) -> Result<(Value, String), CommandFailure> {
     // Whether the awaited backup was requested by this command, and therefore has all writes made before it.
     let mut is_own = false;
     loop {
         // The server responds within a minute, finished or not. Repeating the request waits for the same backup.
-        let reply = client.call(&WriteBackup { name: Some(args.name.clone()) })?;
+        let reply = client.call(&WriteBackup { name: Some(name.to_owned()) })?;
         let answer = reply.parse()?;
         is_own |= !answer.resumed;
         if !answer.done || !is_own {
@@ -115,20 +147,15 @@ pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(
         }
         for tree in &answer.omitted_trees {
             let warning = format!(
-                "tree {tree} has files on this site, but is not in the backup because it is not served; \
+                "tree {tree} has files on {site}, but is not in the backup because it is not served; \
                  list it in the configuration, or remove it with `tidewire trees delete {tree}`"
             );
             CommandFailure::usage(warning).report();
         }
-        if args.connection.json {
-            writeln!(out, "{}", reply.json)?;
-        } else {
-            let [all, copied] =
-                [answer.bytes, answer.copied_bytes].map(|bytes| bytes_for_people(bytes.unwrap_or(0)));
-            let path = answer.path.unwrap_or_default();
-            writeln!(out, "backed up to {path}: {all} in total, {copied} newly copied")?;
-        }
-        return Ok(());
+        let [all, copied] =
+            [answer.bytes, answer.copied_bytes].map(|bytes| bytes_for_people(bytes.unwrap_or(0)));
+        let path = answer.path.unwrap_or_default();
+        return Ok((reply.json, format!("backed up to {path}: {all} in total, {copied} newly copied")));
     }
 }
 
@@ -138,15 +165,30 @@ pub fn restore(args: &RestoreArgs, types: &Types, out: &mut dyn Write) -> Result
         .map_err(|error| CommandFailure::usage(format!("--data-dir {}: {error}", args.data_dir.display())))?;
     let restored = runtime.block_on(async {
         let source = args.source.open(types)?;
-        Ok::<_, CommandFailure>(restore_backup(&RealDisk, source.as_ref(), &data_dir, args.alone).await?)
+        let list = restore_backup(&RealDisk, source.as_ref(), &data_dir, args.alone).await?;
+        // The restore has succeeded, even if a newer backup has replaced this one by now.
+        let contacts = stored_contacts(source.as_ref(), &list).await.unwrap_or_default();
+        Ok::<_, CommandFailure>((list, contacts))
     });
+    let (list, contacts) = restored?;
     let said = if args.alone {
         "was restored; never run it at the same time as the original"
     } else {
         "was restored; it accepts no writes until it has heard from its peers. \
          Never run it at the same time as the original"
     };
-    told(out, &restored?, args.data_dir.display().to_string(), args.json, said)
+    told(out, &list, args.data_dir.display().to_string(), args.json, said)?;
+    if args.alone && !args.json {
+        if !contacts.is_empty() {
+            writeln!(out, "It remembers {}.", Vec::from_iter(contacts).join(", "))?;
+        }
+        writeln!(
+            out,
+            "A normal start contacts the stored and configured peers, sinks, sources and webhooks. For a drill, use \
+             `tidewire serve --isolated`."
+        )?;
+    }
+    Ok(())
 }
 
 fn told(

@@ -4,6 +4,7 @@
 //! changes to keys up to that moment come last. Applying all lines in order gives the tree as it was at that moment.
 //! Only a merged value that changes during the dump can be newer, because its changes have its current value.
 
+mod backup_server;
 mod destination;
 mod stream_lines;
 
@@ -12,12 +13,16 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
+use tidewire_cluster::internal::Types;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 use tidewire_core::tree::ReadPosition;
 
+use self::backup_server::BackupServer;
+pub use self::backup_server::StartApi;
 use self::destination::{Destination, has_contents, is_standard_output};
 use self::stream_lines::{write_collections, write_streams};
+use super::backup::SourceArgs;
 use super::client::{Client, Connection, GapLevel};
 use super::dump_marks::MarkedLines;
 use super::load::is_collection;
@@ -39,13 +44,33 @@ pub struct DumpArgs {
     /// Write the dump even if the site lacks data, for example because it is still catching up with its peers
     #[arg(long)]
     allow_incomplete: bool,
+    /// Read the tree from this backup instead of a server: its directory, or its name if --store is given
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["at", "url"])]
+    backup: Option<PathBuf>,
+    /// Read the backup from this store of the configuration file
+    #[arg(long, value_name = "NAME", requires = "backup")]
+    store: Option<String>,
+    /// With --store: the configuration file of the site that was backed up (default: tidewire.toml)
+    #[arg(short, long, value_name = "FILE", requires = "store")]
+    config: Option<PathBuf>,
     #[command(flatten)]
     connection: Connection,
 }
 
 /// Runs `dump`. `out` receives the lines unescaped.
-pub fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let mut client = Client::new(&args.connection)?;
+pub fn dump(
+    args: &DumpArgs,
+    types: &Types,
+    start_api: StartApi,
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
+    let Some(path) = args.backup.clone() else { return dump_from(Client::new(&args.connection)?, args, out) };
+    let source = SourceArgs { path, store: args.store.clone(), config: args.config.clone() };
+    let (_server, client) = BackupServer::start(&source, &args.tree, types, start_api)?;
+    dump_from(client, args, out)
+}
+
+fn dump_from(mut client: Client, args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let is_printed = args.file.as_os_str() == "-" || is_standard_output(&args.file);
     if !args.allow_incomplete {
         // A doubtful dump is better than none, but must not replace one that may be good.

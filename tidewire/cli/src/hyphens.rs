@@ -138,7 +138,7 @@ fn looks_generated(text: &str) -> bool {
 }
 
 /// Returns whether the command line has this argument before any `--`.
-fn is_before_marker(given: &OsStr) -> bool {
+pub(super) fn is_before_marker(given: &OsStr) -> bool {
     std::env::args_os().take_while(|argument| argument != "--").any(|argument| argument == given)
 }
 

@@ -8,8 +8,10 @@ mod settings;
 mod signals;
 mod standalone;
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::Args;
 use tidewire_cluster::cluster::Cluster;
@@ -18,6 +20,9 @@ use tidewire_cluster::internal::{Types, load_with};
 use tidewire_cluster::local::runtime;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::limits::Limits;
+use tidewire_http::{HttpConfig, HttpServer};
+use tokio::runtime::Runtime;
 
 use self::signals::Signals;
 use crate::log_lines;
@@ -38,6 +43,11 @@ pub(crate) struct ServeArgs {
     /// has received are given up. Use it for a single start, not in scripts
     #[arg(long)]
     pub(crate) rejoin: bool,
+
+    /// Serve the data without links, mailboxes, sinks, sources, webhooks or backups, for example to test a restored
+    /// backup while the real site runs
+    #[arg(long, conflicts_with = "rejoin")]
+    pub(crate) isolated: bool,
 }
 
 /// Runs the server and returns its exit code.
@@ -48,6 +58,11 @@ pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFa
                        fetches the site's data from the store";
         return Err(Error::new(ErrorKind::Invalid, message).into());
     }
+    if args.isolated && config.site.is_some() {
+        let message = "--isolated does not apply to a site with several nodes, because it would use the real site's \
+                       store; restore a backup, and start it with a file that has no [site]";
+        return Err(Error::new(ErrorKind::Invalid, message).into());
+    }
     log_lines::init();
     raise_open_files();
     let runtime = runtime()?;
@@ -56,8 +71,19 @@ pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFa
     Ok(stopped?)
 }
 
+/// Starts the HTTP API through which `dump --backup` reads its copy, on a free loopback port.
+pub(crate) fn start_private_api(
+    runtime: &Runtime,
+    site: &Cluster,
+    token: String,
+) -> Result<SocketAddr, Error> {
+    let mut http = HttpConfig::new(([127, 0, 0, 1], 0).into(), &Limits::default());
+    (http.token, http.metrics_token) = (Some(token), true);
+    Ok(runtime.block_on(HttpServer::start(http, Arc::new(site.clone()), site.tasks()))?.address())
+}
+
 /// Raises the open file limit to the maximum, since every segment, value file and connection uses a file descriptor.
-fn raise_open_files() {
+pub(crate) fn raise_open_files() {
     let mut limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     limit.current = limit.maximum;
     if rustix::process::setrlimit(rustix::process::Resource::Nofile, limit).is_err() {

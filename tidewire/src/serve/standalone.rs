@@ -26,7 +26,7 @@ pub(super) async fn serve(
     mut signals: Signals,
 ) -> Result<ExitCode, Error> {
     let replays = ReplayMonitor::default();
-    let members = Some(MembersFile::next_to(&args.config));
+    let members = (!args.isolated).then(|| MembersFile::next_to(&args.config));
     let opening = StartupListener::bind(http.clone(), replays.metrics().clone(), members.clone()).await?;
     let limits = server_limits(&config);
     let redis = redis_config(&config, &limits, &http)?;
@@ -36,6 +36,7 @@ pub(super) async fn serve(
         None => None,
     };
     let builder = Cluster::builder(config.clone())
+        .isolated(args.isolated)
         .limits(limits)
         .accept_clock(args.accept_clock)
         .rejoin(args.rejoin)
@@ -66,7 +67,9 @@ pub(super) async fn serve(
         "listening"
     );
     tidy_while_full(&cluster, redis_thread);
-    finish_opening(&cluster, &config).await;
+    if !args.isolated {
+        finish_opening(&cluster, &config).await;
+    }
     let mut reloader = Reloader::new(&args.config, types, config, tokens);
     while signals.next().await == SignalRequest::Reload {
         tokio::select! {

@@ -1,6 +1,11 @@
 //! Backups of running servers, and servers that are restored from them.
 #![expect(clippy::disallowed_methods, reason = "moves and damages real files beside real processes")]
 
+#[cfg(feature = "http")]
+mod drills;
+mod dumps;
+mod replacing;
+
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -31,6 +36,58 @@ fn backup(server: &Server) -> Value {
     assert_eq!(code, Some(0), "{said}");
     // A warning follows if the site has not heard from its peer yet.
     serde_json::from_str(said.lines().next().expect("a line")).expect("json")
+}
+
+/// Starts two peers. The first has a place for backups.
+fn pair() -> (Server, Server) {
+    let (mut a, mut b) = (Server::new("a"), Server::new("b"));
+    a.configure(&[("b", b.replication_port())], &section(&a.dir().join("backups")));
+    b.configure(&[("a", a.replication_port())], "");
+    a.start();
+    b.start();
+    share(&a, &b, "first");
+    (a, b)
+}
+
+fn share(from: &Server, to: &Server, key: &str) {
+    eventually("the write is accepted", 60, || from.api().wrote(key, "v").then_some(()));
+    eventually("the peer has it", 60, || to.api().value(key));
+}
+
+fn serve_with(server: &mut Server, option: &str) {
+    let mut command = server.command();
+    command.args(["serve", option, "-c"]).arg(server.config());
+    server.start_with(command);
+}
+
+/// Restores the backup `name` of `from` in place of the data of `to`, and returns the output.
+fn restore(from: &Server, name: &str, to: &Server, options: &[&str]) -> String {
+    let (backup, data_dir) = (from.dir().join("backups").join(name), to.data_dir());
+    let _missing = std::fs::remove_dir_all(&data_dir);
+    let (code, output) =
+        tidewire(&[&["restore", text(&backup), "--data-dir", text(&data_dir)], options].concat());
+    assert_eq!(code, Some(0), "{output}");
+    output
+}
+
+#[track_caller]
+fn assert_fails((code, output): (Option<i32>, String), expected: i32, part: &str) {
+    assert!(code == Some(expected) && output.contains(part), "{code:?}: {output}");
+}
+
+#[test]
+fn a_word_that_looks_like_a_command_names_a_backup_only_after_two_hyphens() {
+    let mut server = Server::new("a");
+    let backups = server.dir().join("backups");
+    server.configure(&[], &section(&backups));
+    server.start();
+    for word in ["list", "status", "verify", "check"] {
+        assert_fails(server.tidewire(&["backup", "--json", word]), 2, &format!("backup -- {word}"));
+    }
+    assert!(!backups.exists());
+    let url = format!("http://127.0.0.1:{}", server.http_port());
+    assert_eq!(tidewire(&["backup", "--url", &url, "--", "list"]).0, Some(0));
+    assert!(backups.join("list/BACKUP").exists());
 }
 
 #[test]
@@ -239,6 +296,8 @@ fn a_backup_in_a_store_is_checked_and_restored_by_name() {
     assert!(code == Some(1) && said.contains("no complete backup"), "{said}");
     let (code, said) = in_store(&["backup", "check", "daily"]);
     assert!(code == Some(0) && said.contains("_backups/a/daily is intact"), "{said}");
+    let (code, said) = in_store(&["dump", TREE, "-", "--backup", "daily"]);
+    assert!(code == Some(0) && said.contains(r#""key":"kept""#), "{said}");
     std::fs::remove_dir_all(server.data_dir()).expect("removed");
     let (code, said) = in_store(&["restore", "daily", "--data-dir", text(&server.data_dir()), "--alone"]);
     assert_eq!(code, Some(0), "{said}");

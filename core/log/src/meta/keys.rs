@@ -51,7 +51,8 @@ key_families! {
     /// The failed backups, as the protobuf message `BackupFailures` in `tidewire/cluster/src/cluster/backup/failures.rs`.
     /// An empty value stands for one failure.
     BACKUP_FAILING = "backup/failing", Never, Omit, Reset;
-    /// 16 random hexadecimal digits, created for the first backup. A backup with another mark is not replaced.
+    /// 16 random hexadecimal digits, created for the first backup. A backup with another mark is replaced only after a
+    /// restore or a rejoin.
     BACKUP_MARK = "backup/mark", Never, AfterLog, Opaque;
     /// Present if the site was restored from a backup and has not caught up yet. A restore writes `1`, and the first start
     /// changes that to `started`. Each tree that rejoins by itself adds a space and `TREE=INCARNATION`, in hexadecimal.
@@ -67,8 +68,9 @@ key_families! {
     /// TOML: the settings of a tree that was created at run time, and whether it is being deleted. A single line break
     /// marks a tree that a program has opened with the defaults, and that each start opens again.
     TREE = "tree/{tree}", Never, WithTree, Refuse;
-    /// Empty. Present from the deletion of a tree until its name is used again, so that it does not pass for a lost one.
-    DELETED = "deleted/{tree}", Never, AfterLog, Opaque;
+    /// When the tree was deleted, in decimal milliseconds since the Unix epoch. Present until its name is used again, so
+    /// that it does not pass for a lost one.
+    DELETED = "deleted/{tree}", Never, AfterLog, Reset;
     /// The name of the tree's [log provider](../connect/plugins.md), if its log is not stored in files. Deleting the tree
     /// removes it together with the log.
     LOG_PROVIDER = "log/{tree}", Never, Omit, Refuse;

@@ -1,7 +1,7 @@
 //! Compares a receiver's watermarks with the local log, to detect that one of the two was restored from an older copy.
 
 use super::older_copy::WriteHistory;
-use crate::causal::{OriginMarks, Watermark};
+use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::contract::Located;
 use crate::error::Error;
 use crate::id::{Hlc, Offset, OriginTag, PartitionId};
@@ -12,6 +12,31 @@ impl WriteHistory<'_> {
     /// Returns the marks of an origin, or `None` if none of its writes has been applied.
     fn marks_of(self, origin: OriginTag) -> Option<OriginMarks> {
         self.applied.shown().claimed.watermarks.origin(origin).cloned()
+    }
+
+    /// Returns whether the tree has all writes of a backup with these watermarks. `is_other_log` says that the backup
+    /// was not made from this log, so that this site's own writes can only have returned in a seed.
+    ///
+    /// # Errors
+    /// Fails if the log cannot be read.
+    pub async fn has_writes(self, backup: &Watermarks, is_other_log: bool) -> Result<bool, Error> {
+        for (origin, marks) in backup.iter().filter(|(_, marks)| marks.covered() > 0) {
+            let here = self.marks_of(origin).filter(|here| here.incarnation() == marks.incarnation());
+            let Some(here) = here else { return Ok(false) };
+            let is_missing = |(partition, mark): (PartitionId, Watermark)| {
+                // New writes take the offsets of lost ones. `differences` notices that only until they are trimmed.
+                let is_unchecked = origin == self.identity.origin()
+                    && mark != here.get(partition)
+                    && mark.next > self.seeds.floor(origin, partition).next
+                    && mark.next <= self.storage.trimmed_end(origin, partition);
+                mark.next > here.get(partition).next
+                    || is_unchecked && (is_other_log || self.is_between_runs(mark.hlc))
+            };
+            if marks.iter().any(is_missing) || !self.differences(origin, Some(marks)).await?.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     pub(super) async fn compare_marks(

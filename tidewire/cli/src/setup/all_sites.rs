@@ -72,7 +72,24 @@ fn status_row(report: &SiteReport) -> [String; 7] {
     ]
 }
 
-pub(super) fn absent_sites(survey: &Survey) -> impl Iterator<Item = Value> {
+/// Prints the `result` of each site in `lines`, followed by the sites that have failed or are retired.
+pub(super) fn print_lines(
+    mut lines: Vec<Value>,
+    survey: &Survey,
+    connection: &Connection,
+    out: &mut dyn Write,
+) -> std::io::Result<()> {
+    lines.extend(absent_sites(survey));
+    if connection.json {
+        return writeln!(out, "{}", Value::from(lines));
+    }
+    lines.iter().try_for_each(|line| {
+        let text = line["result"].as_str().or(line["error"].as_str()).unwrap_or("retired");
+        writeln!(out, "{}: {text}", line["site"].as_str().unwrap_or_default())
+    })
+}
+
+fn absent_sites(survey: &Survey) -> impl Iterator<Item = Value> {
     let failures = survey
         .failures
         .iter()

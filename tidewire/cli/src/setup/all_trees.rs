@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tidewire_cluster::admin::Settings;
 use tidewire_cluster::admin::trees::{CreateTree, DeleteTree, ListTrees, RejoinTree, SetTree};
 use tidewire_cluster::config::TreeConfig;
@@ -11,7 +11,7 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::cursors::SINK;
 use tidewire_core::error::{Error, ErrorKind};
 
-use super::all_sites::{absent_sites, verdict};
+use super::all_sites::{print_lines, verdict};
 use super::member_files::{EntryList, MemberFiles};
 use super::refusal;
 use super::repair_plan::RepairPlan;
@@ -233,15 +233,7 @@ fn print_results(
             Err(failure) => survey.failures.push((report.site.clone(), failure)),
         }
     }
-    lines.extend(absent_sites(&survey));
-    if connection.json {
-        writeln!(out, "{}", Value::from(lines))?;
-    } else {
-        for line in &lines {
-            let text = line["result"].as_str().or(line["error"].as_str()).unwrap_or("retired");
-            writeln!(out, "{}: {text}", line["site"].as_str().unwrap_or_default())?;
-        }
-    }
+    print_lines(lines, &survey, connection, out)?;
     verdict(&survey, &format!("cannot {verb} the tree on"))
         .map_err(|failure| failure.with("fix the cause and repeat the command"))
 }

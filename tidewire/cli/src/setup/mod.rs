@@ -1,6 +1,7 @@
 //! The commands that set up several sites, and that work on all sites of a profile. They use only the admin API.
 
 mod address;
+pub(crate) mod all_backups;
 pub(crate) mod all_sites;
 pub(crate) mod all_trees;
 mod doctor;
@@ -25,6 +26,7 @@ pub use self::doctor::{DoctorArgs, doctor};
 pub use self::init::{InitArgs, init};
 pub use self::invite::{InviteArgs, invite};
 pub use self::playground::{PlaygroundArgs, playground};
+pub(crate) use self::site_folder::create_token;
 
 fn refusal(reason: &str) -> CommandFailure {
     CommandFailure::negative(format!("nothing was changed, because {reason}"))

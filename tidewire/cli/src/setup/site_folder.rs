@@ -61,7 +61,7 @@ pub(super) fn remove(profile: &Profile, site: &ProfileSite) -> Result<(), Comman
 }
 
 /// Writes a random token, unless the file exists.
-pub(super) fn create_token(file: &Path) -> Result<(), CommandFailure> {
+pub(crate) fn create_token(file: &Path) -> Result<(), CommandFailure> {
     if file.exists() {
         return Ok(());
     }

@@ -202,6 +202,10 @@ impl Site for Cluster {
         self.gaps_of(tree)
     }
 
+    fn is_isolated(&self) -> bool {
+        self.0.is_isolated
+    }
+
     fn serve_webhooks(&self, allowed: WebhookAllowList, sender: Arc<dyn WebhookSender>) {
         self.send_webhooks(allowed, sender);
     }

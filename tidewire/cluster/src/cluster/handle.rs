@@ -100,6 +100,8 @@ pub(super) struct Inner {
     pub(super) pending_interests: PendingInterests,
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
     pub(super) started: Instant,
+    /// Whether the site only serves its clients, as `isolation` describes.
+    pub(super) is_isolated: bool,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
 }
@@ -198,6 +200,9 @@ impl Cluster {
             self.retirement().recall_retirements().await?;
             self.0.links.recall_refused_logs().await?;
             self.check_trees_of_last_batches()?;
+            if self.0.is_isolated {
+                return self.open_isolated().await;
+            }
             self.restoration().rejoin().await?;
             self.restoration().find_lost_trees().await?;
             let config = self.0.config();
@@ -250,12 +255,14 @@ impl Cluster {
         })
     }
 
-    async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
+    pub(super) async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
         let Inner { links, limits, random, partners, .. } = &**self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
         self.0.apply_snapshot_triggers(tree);
-        self.eviction().start_evicting(tree);
+        if !self.0.is_isolated {
+            self.eviction().start_evicting(tree);
+        }
         self.retention().keep_readers(tree).await?;
         self.accept_destinations(tree);
         self.repairs().let_compare(tree);

@@ -12,7 +12,7 @@
 //! 2. The process and its files: `directory`, `directory_watch`, `certificates`, `redis_port`, `shutdowns`.
 //! 3. Work inside trees: `consumers`, `sagas`, `cross_tree`, `log_ends`.
 //! 4. Replication and delivery: `peers`, `homes`, `trees`, `sinks`, `sources`.
-//! 5. The site as a whole: `backup`, `retirement`, `reload`, `stopping`, `site`, `health`, `api`.
+//! 5. The site as a whole: `backup`, `retirement`, `isolation`, `reload`, `stopping`, `site`, `health`, `api`.
 //!
 //! `handle` holds the state of them all, and each may name [`Cluster`] and that state. `tests/tidy` checks the order.
 //!
@@ -32,6 +32,7 @@ mod findings;
 mod handle;
 mod health;
 mod homes;
+mod isolation;
 mod log_ends;
 mod log_maintenance;
 mod meta_store;

@@ -52,6 +52,10 @@ impl Cluster {
                 .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
             self.reread_certificates().await;
             let _one = self.0.reloading.lock().await;
+            if self.0.is_isolated {
+                tracing::info!("an isolated site reloads only its limits, tokens and certificates");
+                return Ok(Reloaded { settings: self.reload_limits(&config), ..Reloaded::default() });
+            }
             self.check_source_loops(&config).await?;
             self.reload_node(&config).await?;
             let settings = self.reload_limits(&config);

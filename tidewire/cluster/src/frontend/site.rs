@@ -44,6 +44,12 @@ pub trait Site: Send + Sync + 'static {
         BTreeMap::new()
     }
 
+    /// Returns whether the site was started with `--isolated`, so that admin commands must change nothing.
+    #[doc(hidden)]
+    fn is_isolated(&self) -> bool {
+        false
+    }
+
     /// Returns the names of the reasons why a tree may lack data that other sites have.
     #[doc(hidden)]
     fn gaps(&self, _tree: &Tree) -> Vec<&'static str> {

@@ -68,6 +68,11 @@ impl Api {
         let searches_trees = named.is_some_and(|(_, tree)| tree.is_none());
         let named = named.and_then(|(_, tree)| String::from_utf8(tree.clone()?).ok());
         let action = endpoint.action(arguments)?;
+        if self.site.is_isolated() && endpoint.method != admin::Method::Get {
+            let message = "this site was started with --isolated, and accepts only admin commands that list or show \
+                           something; run the command on the real site";
+            return Err(Error::new(ErrorKind::Conflict, message).into());
+        }
         if let Some(tree) = route.tree() {
             // This error lists the trees that do exist.
             self.tree(tree)?;

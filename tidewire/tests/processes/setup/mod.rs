@@ -1,6 +1,7 @@
 //! `init`, profiles, `invite`, `doctor` and `playground`, used from a shell. The guide to three sites covers the usual
 //! path, and these tests cover mistakes and interruptions.
 
+mod backups;
 mod doctor;
 mod init;
 mod invite;

@@ -37,7 +37,19 @@ pub struct BackupList {
     pub files: Vec<BackupFile>,
 }
 
+impl BackupFile {
+    /// Returns the tree that the file belongs to.
+    pub(super) fn tree(&self) -> Option<&str> {
+        Some(self.place.strip_prefix("trees/")?.split_once('/')?.0)
+    }
+}
+
 impl BackupList {
+    /// Returns the names of the trees.
+    pub(super) fn trees(&self) -> BTreeSet<&str> {
+        self.files.iter().filter_map(BackupFile::tree).collect()
+    }
+
     /// Returns the numbers of the files.
     pub(super) fn numbers(&self) -> BTreeSet<FileNumber> {
         self.files.iter().map(|file| file.number).collect()

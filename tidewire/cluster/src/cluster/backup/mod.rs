@@ -10,6 +10,8 @@
 
 mod catch_up;
 #[cfg(feature = "server")]
+mod coverage;
+#[cfg(feature = "server")]
 mod directory_backup;
 #[cfg(feature = "server")]
 mod failures;
@@ -48,8 +50,12 @@ mod writer;
 pub(super) use catch_up::RestoreState;
 #[cfg(feature = "server")]
 pub use {
-    directory_backup::DirectoryBackup, list::BackupList, reader::check, restore::restore,
-    storage::BackupSource, store_backup::StoreBackup,
+    directory_backup::DirectoryBackup,
+    list::BackupList,
+    reader::check,
+    restore::{open_backup, restore, stored_contacts},
+    storage::BackupSource,
+    store_backup::StoreBackup,
 };
 #[cfg(feature = "server")]
 pub(super) use {history::FailingBackups, jobs::BackupJobs};

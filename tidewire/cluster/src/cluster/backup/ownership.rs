@@ -3,13 +3,18 @@
 //! The site's ID is not enough to tell. Two installations may use the same ID, and a node that has lost its disk starts
 //! empty under its old one. Each data directory therefore gets a random mark, which its backups and their restored
 //! copies share.
+//!
+//! A site that was restored or has rejoined since the backup is judged by its data instead, whatever its mark. It may
+//! replace the backup once it has all of its trees and writes.
 
 use bytes::Bytes;
+use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::meta::{MetaChange, keys};
 
+use super::coverage::TreeCoverage;
 use super::list::BackupList;
-use super::reader::read_meta;
+use super::reader::{read_meta, read_small_file};
 use super::storage::BackupSource;
 use crate::cluster::handle::Cluster;
 use crate::status::causes;
@@ -43,37 +48,78 @@ impl Cluster {
         );
         Err(Error::new(ErrorKind::Unavailable, message))
     }
+
+    /// Checks that this site, whose data directory has `mark`, may replace the backup whose list is `text`.
+    pub(super) async fn check_may_replace(
+        &self,
+        backup: &dyn BackupSource,
+        text: &str,
+        mark: &[u8],
+    ) -> Result<(), Error> {
+        let id = self.id().as_str();
+        let refuse = |what: &str| {
+            let message = format!(
+                "{} holds a backup of {what}, which this backup would replace; use another name or location, or \
+                 move that backup away",
+                backup.location()
+            );
+            Err(Error::new(ErrorKind::Conflict, message))
+        };
+        // Look for the line itself, because a damaged or newer list still says whose it is.
+        if let Some(other) =
+            text.lines().find_map(|line| line.strip_prefix("cluster ")).filter(|other| *other != id)
+        {
+            return refuse(&format!("site {other}"));
+        }
+        // A backup has no mark if it is damaged or was made by an earlier release.
+        let Ok(list) = BackupList::decode(text) else { return Ok(()) };
+        let entries = unless_damaged(read_meta(backup, &list).await)?.unwrap_or_default();
+        let stored = |wanted: &str| entries.iter().find(|(key, _)| key == wanted).map(|(_, value)| value);
+        let is_foreign = stored(MARK).is_some_and(|other| other != mark);
+        let refuse_foreign = || refuse(&format!("another data directory of a site named {id}"));
+        let (meta, restore_end) = (self.0.meta.store(), keys::RESTORE_END.key());
+        if meta.get(restore_end).await?.is_none_or(|end| stored(restore_end) == Some(&end)) {
+            return if is_foreign { refuse_foreign() } else { Ok(()) };
+        }
+        for name in list.trees() {
+            let Some(tree) = self.find_tree(name) else {
+                // An older deletion has come back with a restore, and concerned an earlier tree of this name.
+                let deleted = meta.get(&keys::DELETED.of(name)).await?.unwrap_or_default();
+                if String::from_utf8_lossy(&deleted).parse().is_ok_and(|ms: u64| ms >= list.written_ms) {
+                    continue;
+                }
+                return refuse(&format!("a tree that this site lacks ({name})"));
+            };
+            let has_everything = match read_coverage(backup, &list, name).await? {
+                Some(coverage) => coverage.is_within(&tree, is_foreign).await?,
+                None if is_foreign => return refuse_foreign(),
+                None => true,
+            };
+            if !has_everything {
+                return refuse(&format!(
+                    "writes to tree {name} that this site lacks after its restore or rejoin"
+                ));
+            }
+        }
+        Ok(())
+    }
 }
 
-/// Checks that the backup whose list is `text` was made by the site `id` from the data directory with `mark`.
-pub(super) async fn check_owner(
+/// Returns `None` if the file is damaged, or if an earlier release has made the backup.
+async fn read_coverage(
     backup: &dyn BackupSource,
-    text: &str,
-    id: &str,
-    mark: &[u8],
-) -> Result<(), Error> {
-    let refuse = |whose: &str| {
-        let message = format!(
-            "{} holds a backup of {whose}, which this backup would replace; use another name or location, or \
-             move that backup away",
-            backup.location()
-        );
-        Err(Error::new(ErrorKind::Conflict, message))
-    };
-    // Look for the line itself, because a damaged or newer list still says whose it is.
-    if let Some(other) =
-        text.lines().find_map(|line| line.strip_prefix("cluster ")).filter(|other| *other != id)
-    {
-        return refuse(&format!("site {other}"));
+    list: &BackupList,
+    tree: &str,
+) -> Result<Option<TreeCoverage>, Error> {
+    let place = format!("trees/{tree}/{}", TreeCoverage::FILE);
+    let Some(file) = list.files.iter().find(|file| file.place == place) else { return Ok(None) };
+    let bytes = unless_damaged(read_small_file(backup, file).await)?;
+    Ok(bytes.and_then(|bytes| TreeCoverage::decode(&bytes[..]).ok()))
+}
+
+fn unless_damaged<T>(read: Result<T, Error>) -> Result<Option<T>, Error> {
+    match read {
+        Err(error) if error.kind() == ErrorKind::Corrupt => Ok(None),
+        read => read.map(Some),
     }
-    // A backup has no mark if it is damaged or was made by an earlier release.
-    let Ok(list) = BackupList::decode(text) else { return Ok(()) };
-    let entries = match read_meta(backup, &list).await {
-        Err(error) if error.kind() == ErrorKind::Corrupt => Vec::new(),
-        entries => entries?,
-    };
-    if entries.iter().any(|(key, value)| key == MARK && value != mark) {
-        return refuse(&format!("another data directory of a site named {id}"));
-    }
-    Ok(())
 }

@@ -89,14 +89,19 @@ pub(super) async fn read_meta(
 ) -> Result<Vec<(String, Bytes)>, Error> {
     let file = list.files.iter().find(|file| file.place == "META");
     let file = file.ok_or_else(|| damaged(&backup.location(), "the backup lists no metadata file"))?;
+    decode_meta(&read_small_file(backup, file).await?)
+        .ok_or_else(|| damaged(&backup.file_location(file.number), "the metadata is truncated"))
+}
+
+/// Reads a file of a backup into memory.
+pub(super) async fn read_small_file(backup: &dyn BackupSource, file: &BackupFile) -> Result<Vec<u8>, Error> {
     let mut bytes = Vec::new();
     let collect = |piece: &[u8], _: u64| {
         bytes.extend_from_slice(piece);
         Ok(())
     };
     read_file(backup, file, collect).await?;
-    decode_meta(&bytes)
-        .ok_or_else(|| damaged(&backup.file_location(file.number), "the metadata is truncated"))
+    Ok(bytes)
 }
 
 fn decode_meta(mut bytes: &[u8]) -> Option<Vec<(String, Bytes)>> {

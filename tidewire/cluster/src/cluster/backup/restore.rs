@@ -6,18 +6,22 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tidewire_core::clock::{SystemClock, WallClock};
+use tidewire_core::cursors::{PEER, SINK};
 use tidewire_core::disk::{Disk, OpenMode, RealDisk};
-use tidewire_core::error::{Error, StorageError, StorageErrorKind};
+use tidewire_core::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use tidewire_core::id::{Lsn, SeedNumber, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore, RedbMeta, keys};
 use tidewire_core::sink::restored_sinks;
-use tidewire_core::tree::{RestoredTree, settle_restored};
+use tidewire_core::tree::{RestoredTree, VALUES_DIR, settle_restored};
 use tidewire_core::wal::file::LogFiles;
 
+use super::coverage::TreeCoverage;
 use super::list::BackupList;
 use super::reader::{read_file, read_meta, unless_replaced};
 use super::storage::BackupSource;
 use super::target::{RestoreTarget, unwritable};
+use crate::cluster::handle::Cluster;
+use crate::config::{ClusterConfig, TreeConfig, ValueStorage};
 
 /// Creates a data directory from a backup. No node starts on the directory until it is complete.
 ///
@@ -42,6 +46,60 @@ pub async fn restore(
     Ok(list)
 }
 
+/// Restores one tree into the empty directory `dir`, and opens it as an isolated site that accepts no writes.
+///
+/// # Errors
+/// Returns `NotFound` if the backup lacks the tree. Otherwise fails like [`restore`].
+pub async fn open_backup(
+    disk: Arc<dyn Disk>,
+    backup: &dyn BackupSource,
+    tree: &str,
+    dir: &Path,
+) -> Result<Cluster, Error> {
+    let whole = BackupList::read(backup).await?;
+    if !whole.trees().contains(tree) {
+        let message = format!(
+            "{} has no tree {tree:?}; its trees are {:?}",
+            backup.location(),
+            Vec::from_iter(whole.trees())
+        );
+        return Err(Error::new(ErrorKind::NotFound, message));
+    }
+    let mut list = whole.clone();
+    list.files.retain(|file| file.tree().is_none_or(|name| name == tree));
+    if let Err(error) = copy_files(disk.as_ref(), backup, &list, dir, false).await {
+        return Err(unless_replaced(backup, Some(&whole), error).await);
+    }
+    // A backup has no configuration file, so the files supply the settings that matter for reading.
+    let (mut config, files) = (ClusterConfig::new(list.cluster, dir), dir.join("trees").join(tree));
+    config.trees = vec![TreeConfig {
+        partitions: LogFiles::open(disk.clone(), &files.join("wal"))?.manifest().partitions,
+        values: files.join(VALUES_DIR).exists().then_some(ValueStorage::Disk),
+        ..TreeConfig::new(tree)
+    }];
+    Cluster::builder(config).disk(disk).isolated(true).accept_clock(true).open().await
+}
+
+/// Names the peers, sinks and sources that the metadata of a backup knows, as in `peer us-east`.
+///
+/// # Errors
+/// Fails if the metadata cannot be read.
+pub async fn stored_contacts(
+    backup: &dyn BackupSource,
+    list: &BackupList,
+) -> Result<BTreeSet<String>, Error> {
+    let families = [(&keys::PEER, PEER), (&keys::SINK_SETTINGS, SINK), (&keys::SOURCE_PAUSED, "source ")];
+    let contact = |key: &str| {
+        let name = key.rsplit('/').next()?;
+        // The peers and sinks of the configuration file leave only their positions.
+        if keys::CURSOR.contains(key) && (name.starts_with(PEER) || name.starts_with(SINK)) {
+            return Some(name.to_owned());
+        }
+        families.iter().find(|(family, _)| family.contains(key)).map(|(_, kind)| format!("{kind}{name}"))
+    };
+    Ok(read_meta(backup, list).await?.iter().filter_map(|(key, _)| contact(key)).collect())
+}
+
 /// Writes the files of a backup into the directory `made`.
 async fn copy_files(
     disk: &dyn Disk,
@@ -51,7 +109,9 @@ async fn copy_files(
     alone: bool,
 ) -> Result<(), Error> {
     let failed = |error| unwritable(made, error);
-    for file in list.files.iter().filter(|file| file.place != "META") {
+    for file in
+        list.files.iter().filter(|file| file.place != "META" && !file.place.ends_with(TreeCoverage::FILE))
+    {
         let path = made.join(&file.place);
         let folder = path.parent().unwrap_or(made);
         disk.create_dir_all(folder).map_err(failed)?;
@@ -67,9 +127,7 @@ async fn copy_files(
 /// Finds the end of each tree's log. Sinks and readers may have positions past it, in records that the backup lacks.
 fn settle_trees(made: &Path, list: &BackupList) -> Result<Vec<(TreeName, RestoredTree)>, Error> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    let tree_of = |place: &str| Some(place.strip_prefix("trees/")?.split_once('/')?.0.to_owned());
-    let trees: BTreeSet<String> = list.files.iter().filter_map(|file| tree_of(&file.place)).collect();
-    let settled = trees.iter().map(|tree| {
+    let settled = list.trees().into_iter().map(|tree| {
         let restored = match settle_tree(&disk, &made.join("trees").join(tree)) {
             // The server reports the damage when it starts. Until then, no position is valid.
             Err(error) if error.kind() == StorageErrorKind::Corrupt => {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::keys;
@@ -16,6 +17,7 @@ use tidewire_core::tree::{Tree, ValueFileCheck};
 use tidewire_core::wal::file::CopiedFile;
 use tokio::sync::OwnedMutexGuard;
 
+use super::coverage::TreeCoverage;
 use super::writer::BackupWriter;
 use crate::cluster::handle::Cluster;
 
@@ -31,6 +33,7 @@ type TreeRecords = BTreeMap<String, Bytes>;
 struct CapturedTree {
     tree: Tree,
     files: Vec<CopiedFile>,
+    coverage: TreeCoverage,
     /// The tree's metadata entry about its partners, which says whether it was partially seeded at that moment.
     partners: Option<Bytes>,
     /// Blocks trimming until the files are copied, because the files of trimmed segments are reused.
@@ -55,8 +58,9 @@ impl Cluster {
 
     async fn capture_alone(&self, tree: &Tree) -> Result<CapturedTree, Error> {
         let no_trimming = self.block_trimming(tree).await?;
-        let files = tree.files().await?;
-        Ok(CapturedTree { tree: tree.clone(), files, partners: None, _no_trimming: no_trimming })
+        let backup = tree.begin_backup().await?;
+        let (coverage, files) = (TreeCoverage::of(tree), backup.files().await?);
+        Ok(CapturedTree { tree: tree.clone(), files, coverage, partners: None, _no_trimming: no_trimming })
     }
 
     /// Captures all trees that take part in batches across trees.
@@ -92,20 +96,26 @@ impl Cluster {
             return Ok(None);
         }
         let (partners, mut listed) = (self.partner_records(trees).await?, Vec::new());
-        for (_, backup) in &prepared {
-            listed.push(backup.files().await?);
+        for (tree, (_, backup)) in trees.iter().zip(&prepared) {
+            listed.push((TreeCoverage::of(tree), backup.files().await?));
         }
         if self.partner_records(trees).await? != partners {
             return Ok(None);
         }
         drop(paused);
         let mut captured = Vec::new();
-        for (((tree, files), partners), (no_trimming, backup)) in
+        for (((tree, (coverage, files)), partners), (no_trimming, backup)) in
             trees.iter().zip(listed).zip(partners).zip(prepared)
         {
             // A seed of a tree that was listed early may have released a part in one that was listed later.
             backup.check_not_seeded()?;
-            captured.push(CapturedTree { tree: tree.clone(), files, partners, _no_trimming: no_trimming });
+            captured.push(CapturedTree {
+                tree: tree.clone(),
+                files,
+                coverage,
+                partners,
+                _no_trimming: no_trimming,
+            });
         }
         Ok(Some(captured))
     }
@@ -148,6 +158,8 @@ impl Cluster {
             remove_files(writing, name);
             return self.skip_unless_served(tree, error);
         }
+        let place = format!("trees/{name}/{}", TreeCoverage::FILE);
+        writing.write(&place, captured.coverage.encode_to_vec().into()).await?;
         records.extend(record.map(|record| (key, record)));
         records
             .extend(captured.partners.clone().map(|partners| (keys::PARTNERS.of(name.as_str()), partners)));

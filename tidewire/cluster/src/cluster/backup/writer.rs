@@ -20,7 +20,6 @@ use xxhash_rust::xxh3::Xxh3;
 use super::directory_backup::io_error;
 use super::jobs::Assignment;
 use super::list::{BackupFile, BackupList};
-use super::ownership::check_owner;
 use super::reader::{check_file, unless_replaced};
 use super::storage::{BackupDestination, Piece, pieces};
 use super::{DirectoryBackup, StoreBackup};
@@ -42,7 +41,8 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
-    /// of another site, `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
+    /// of another site or by one with data that a restore or a rejoin has not brought back,
+    /// `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
     /// written, for example because the disk is full, or would replace one while this site knows that it has lost
     /// data. Returns `Corrupt` if a value file is damaged. The previous backup stays intact.
     #[doc(hidden)]
@@ -120,7 +120,7 @@ impl Cluster {
         self.check_lease().await?;
         let mark = self.backup_mark().await?;
         if let Some(text) = &previous {
-            check_owner(destination.as_ref(), text, self.id().as_str(), &mark).await?;
+            self.check_may_replace(destination.as_ref(), text, &mark).await?;
         }
         let is_replacing = previous.is_some();
         let check_losses = || if is_replacing { self.check_nothing_is_lost(&path) } else { Ok(()) };
@@ -248,7 +248,7 @@ impl BackupWriter {
         self.add(place, from.bytes, &Contents::File(from)).await
     }
 
-    async fn write(&mut self, place: &str, bytes: Bytes) -> Result<(), Error> {
+    pub(super) async fn write(&mut self, place: &str, bytes: Bytes) -> Result<(), Error> {
         self.add(place.to_owned(), bytes.len() as u64, &Contents::Memory(bytes)).await
     }
 

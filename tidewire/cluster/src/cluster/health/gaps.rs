@@ -11,7 +11,7 @@ impl Cluster {
         let (name, links) = (&tree.identity().tree, &self.0.links);
         let (is_restoring, first_catch_up) = (LogView::is_catching_up(tree), self.first_catch_up_gap(tree));
         let gaps = [
-            ("restoring", is_restoring),
+            ("restoring", is_restoring && !self.0.is_isolated),
             ("log_went_back", !is_restoring && links.has_lost_writes(name)),
             ("log_shortened", self.0.log_ends.is_shortened(name)),
             ("reseeding", tree.seed_wish().is_some() || links.seed_of(name).is_some()),

@@ -214,7 +214,9 @@ impl Cluster {
             problems.extend(self.0.links.doubtful());
             problems.extend(self.0.links.unknown_callers());
             problems.extend(self.0.links.unstored_site_names());
-            problems.extend(self.stalls(links, sinks));
+            if !self.0.is_isolated {
+                problems.extend(self.stalls(links, sinks));
+            }
             problems.extend(self.dead_letter_problems(sinks));
             problems.extend(self.0.sinks.troubles());
             problems.extend(sources.iter().filter_map(source_problem));
@@ -242,7 +244,9 @@ impl Cluster {
         problems.extend(culprit(self.id().as_str(), links));
         problems.extend(node_warnings);
         problems.extend(self.0.links.transports.listen_problems());
-        problems.extend(self.restoration().restore_problems());
+        if !self.0.is_isolated {
+            problems.extend(self.restoration().restore_problems());
+        }
         problems.extend(self.refused_log_problems());
         problems.extend(self.repairs().seeding());
         problems.extend(self.incomplete_batches());

@@ -103,6 +103,7 @@ pub struct ClusterBuilder {
     pub(super) has_unused_store: bool,
     pub(super) node_tuner: Option<NodeTuner>,
     replay_monitor: Option<ReplayMonitor>,
+    is_isolated: bool,
 }
 
 impl ClusterBuilder {
@@ -124,6 +125,7 @@ impl ClusterBuilder {
             has_unused_store: false,
             node_tuner: None,
             replay_monitor: None,
+            is_isolated: false,
         }
     }
 
@@ -317,6 +319,15 @@ impl ClusterBuilder {
         self
     }
 
+    /// Opens the site as `serve --isolated` does. It must have no `[site]`, and the caller must add no peers or
+    /// connectors.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn isolated(mut self, is_isolated: bool) -> Self {
+        self.is_isolated = is_isolated;
+        self
+    }
+
     /// Opens the site: replays its trees, then starts receiving from peers, and then starts sending.
     ///
     /// With `[site]`, this first stands by until the process [owns the site](crate::site), and can also fail like
@@ -419,6 +430,7 @@ impl ClusterBuilder {
             pending_interests: Default::default(),
             webhooks: Mutex::default(),
             started: Instant::now(),
+            is_isolated: self.is_isolated,
             tenure,
         })
         .await

@@ -76,6 +76,12 @@ impl Inner {
         let source = self.types.log_source(name, &config.log).map_err(|error| {
             Error::new(ErrorKind::Invalid, format!("cannot use the log provider {name:?}: {error}"))
         })?;
+        if source.is_some() && self.is_isolated {
+            let message = format!(
+                "--isolated cannot use the log provider {name:?}, because the real site may use the same logs"
+            );
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
         started.extend(source.clone().map(|source| (name.to_owned(), source)));
         Ok(source)
     }

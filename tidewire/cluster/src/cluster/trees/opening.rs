@@ -199,7 +199,10 @@ impl<'a> TreeCatalog<'a> {
         config: &mut TreeConfig,
         source: InterestSource,
     ) -> Result<Option<Interest>, Error> {
-        if source == InterestSource::Files || self.postpones_narrowing(config).await? {
+        if source == InterestSource::Files
+            || self.cluster.0.is_isolated
+            || self.postpones_narrowing(config).await?
+        {
             config.interest = config.stored_interest().await?;
             return Ok(None);
         }

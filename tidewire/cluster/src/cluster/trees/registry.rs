@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::disk::FencedDisk;
@@ -198,6 +199,9 @@ impl TreeCatalog<'_> {
 
     /// Deletes a tree's stored settings, because the configuration lists it.
     pub(in crate::cluster) async fn forget_kept_tree(self, name: &str) -> Result<(), Error> {
+        if self.cluster.0.is_isolated {
+            return Ok(());
+        }
         tracing::info!(
             tree = name,
             "the configuration lists this tree, which replaces the settings given at run time"
@@ -235,6 +239,14 @@ impl Inner {
 
     /// The bounds of a tree's log.
     pub(in crate::cluster) fn log_bounds_of(&self, tree: &str) -> LogBounds {
+        if self.is_isolated {
+            // Nothing is collected, because no peer or sink can advance.
+            return LogBounds {
+                wal_retention: Duration::ZERO,
+                wal_max_bytes: 0,
+                gc_interval: Some(Duration::ZERO),
+            };
+        }
         let (config, all) = (self.config(), LogBounds::new(&self.limits));
         let own = config.trees.iter().find(|settings| settings.name == tree);
         LogBounds {
@@ -270,8 +282,6 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use tidewire_core::disk::MemDisk;
     use tidewire_core::id::ClusterId;
     use tidewire_core::meta::MemMeta;

@@ -119,7 +119,8 @@ impl TreeCatalog<'_> {
         let record = async {
             let paused = self.cluster.pause_batches_to_delete(name).await?;
             let record = change_to(name, &StoredTree { deleting: true, kept: None })?;
-            self.meta.store().commit(vec![record, MetaChange::put(keys::DELETED.of(name), "")]).await?;
+            let now = self.cluster.0.clock.wall_millis().to_string();
+            self.meta.store().commit(vec![record, MetaChange::put(keys::DELETED.of(name), now)]).await?;
             Ok::<_, Error>(paused)
         };
         let recorded = record.await;

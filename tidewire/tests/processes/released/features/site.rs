@@ -248,6 +248,9 @@ impl Site {
         let mut restored = Self::new(workspace, self.id(), "restored", "");
         let backup = self.folder.join("backups/whole").display().to_string();
         restored.run_offline(&["restore", &backup, "--data-dir", "data", "--alone"]);
+        for tree in std::fs::read_dir(restored.folder.join("data/trees")).expect("restored").flatten() {
+            restored.run_offline(&["dump", &tree.file_name().to_string_lossy(), "-", "--backup", &backup]);
+        }
         restored.start();
         restored
     }

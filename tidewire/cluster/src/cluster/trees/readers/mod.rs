@@ -70,7 +70,8 @@ impl<'a> LogRetention<'a> {
         let name = tree.identity().tree.clone();
         let cursors = self.links.cursors(&name)?;
         let readers = Arc::new(Readers::open(self.cluster.0.meta.store(), &name, cursors.clone()).await?);
-        if !tree.know_readers(&readers) {
+        // The readers of the real site cannot reach an isolated one, so they must not expire there.
+        if !tree.know_readers(&readers) || self.cluster.0.is_isolated {
             return Ok(());
         }
         let ended = TreeSeries::new(&self.cluster.0.metrics, [name.as_str()]).readers_fell_off;

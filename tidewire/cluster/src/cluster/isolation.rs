@@ -1,0 +1,71 @@
+//! Starts a site that serves its data to clients, and contacts nothing else.
+//!
+//! This start lists what an isolated site does, so background work that is added to the ordinary start stays off here.
+//! The trees never learn who their peers are, and therefore assume that everything in them is still needed. The HTTP API
+//! refuses the admin commands that change anything.
+
+use futures::future::BoxFuture;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tree::{Tree, TreeHome};
+
+use super::handle::Cluster;
+use super::peers::registry::PeerRegistry;
+use crate::config::BackupSettings;
+
+impl Cluster {
+    /// Opens the trees. Call it once the stored trees, retirements and restore mark have been read.
+    #[inline(never)]
+    pub(super) fn open_isolated(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let links = &self.0.links;
+            let stored_peers = PeerRegistry::read(links.meta.as_ref()).await?;
+            let has_peers = !self.0.config().peers.is_empty() || stored_peers.active().next().is_some();
+            let (stored, is_restored) = (self.0.stored_trees(), self.restoration().catching_up().is_some());
+            let is_new = stored.is_empty() && !is_restored;
+            self.0.change_config(|config| {
+                (config.peers, config.sinks, config.sources) = Default::default();
+                config.backup = BackupSettings::default();
+                // Only the peers can say which log a missing tree had, so it must not get a new one.
+                config.trees.retain(|tree| is_new || stored.contains(&tree.name));
+            });
+            self.0.clock.declare_peers(Some(&[]));
+            self.catalog().open_trees(&self.0.config()).await?;
+            self.catalog().open_remembered_trees().await?;
+            self.complete_last_batches().await?;
+            for tree in self.trees() {
+                self.enroll(&tree).await?;
+            }
+            // The file of a drill may leave out peers, but their positions in the logs still reveal them.
+            let is_alone = !has_peers && links.unlisted_holders().is_empty();
+            for tree in self.trees() {
+                tree.declare_alone(is_alone);
+                serve_locally(&tree, is_restored, is_alone);
+            }
+            self.watch_directory();
+            self.watch_log_ends();
+            tracing::info!("isolated: no links, mailboxes, sinks, sources, webhooks or backups will run");
+            Ok(())
+        })
+    }
+}
+
+/// Makes a tree answer reads here, and refuse the writes that would need the consent of other sites.
+fn serve_locally(tree: &Tree, is_restored: bool, is_alone: bool) {
+    let name = &tree.identity().tree;
+    let obstacle = match tree.home() {
+        _ if is_restored => {
+            Some("it was restored without --alone, so peers may have newer writes".to_owned())
+        }
+        TreeHome::Elsewhere(home) => Some(format!("the home of the tree is {home}")),
+        TreeHome::Waiting(_) if !is_alone => Some("its peers cannot confirm that it is the home".to_owned()),
+        _ => None,
+    };
+    if let Some(obstacle) = obstacle {
+        let message = format!("tree {name} is read-only on this isolated site, because {obstacle}");
+        tree.refuse_writes(Some(Error::new(ErrorKind::Unavailable, message).needing_operator()));
+    }
+    if !tree.home().accepts_writes() {
+        // The Redis port would otherwise pass its clients on, even for reads. This is not stored.
+        tree.set_home(TreeHome::Here);
+    }
+}
