@@ -18,6 +18,7 @@ struct Storage {
     disk: MemDisk,
     meta: MemMeta,
     memory: MemSource,
+    is_isolated: bool,
 }
 
 fn tree(name: &str, provider: &str) -> TreeConfig {
@@ -32,7 +33,7 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T, Error>, parts: &[&str]) 
 
 impl Storage {
     fn new() -> Self {
-        Self { disk: MemDisk::new(), meta: MemMeta::new(), memory: MemSource::new(4) }
+        Self { disk: MemDisk::new(), meta: MemMeta::new(), memory: MemSource::new(4), is_isolated: false }
     }
 
     async fn open(&self, trees: &[TreeConfig]) -> Result<Cluster, Error> {
@@ -43,7 +44,7 @@ impl Storage {
             Cluster::builder(config).disk(Arc::new(self.disk.clone())).transport(Arc::new(transport));
         let builder =
             builder.meta(Arc::new(self.meta.clone())).named_log_provider(Arc::new(self.memory.clone()));
-        builder.simulated(Duration::from_millis(3)).open().await
+        builder.isolated(self.is_isolated).simulated(Duration::from_millis(3)).open().await
     }
 
     async fn is_in_memory(&self, tree: &str) -> bool {
@@ -186,5 +187,14 @@ fn a_backup_neither_omits_an_open_tree_nor_claims_the_log_of_a_closed_one() {
         cluster.delete_tree("remote", true).await.expect("a closed tree is deleted from its provider");
         assert!(!storage.is_in_memory("remote").await);
         cluster.shutdown().await.expect("a clean stop");
+    });
+}
+
+#[test]
+fn an_isolated_site_does_not_touch_a_log_provider() {
+    virtual_time(async {
+        let storage = Storage { is_isolated: true, ..Storage::new() };
+        let error = storage.open(&[tree("remote", "memory")]).await.expect_err("it is refused");
+        assert!(error.to_string().contains("--isolated") && !storage.is_in_memory("remote").await, "{error}");
     });
 }

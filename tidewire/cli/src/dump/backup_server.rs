@@ -3,6 +3,7 @@
 use std::fs::{self, Permissions};
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -66,7 +67,8 @@ impl BackupServer {
             CommandFailure::usage(format!("cannot create a temporary directory: {error}; set TMPDIR"))
         })?;
         let path = dir.path().to_owned();
-        let disk = Arc::new(RevocableDisk::new(Arc::new(RealDisk), path.join("LOCK")));
+        // The site takes its lock itself, so none is held for it.
+        let disk = Arc::new(RevocableDisk::new(Arc::new(RealDisk), PathBuf::new()));
         // Other users of this machine can reach the port.
         let token_file = path.join("token");
         create_token(&token_file)?;

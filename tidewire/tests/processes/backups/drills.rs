@@ -28,8 +28,13 @@ fn an_isolated_copy_contacts_nothing_that_is_stored_configured_added_or_reloaded
     let port = outside.local_addr().expect("bound").port();
     let (url, mut real, mut copy) = (format!("http://127.0.0.1:{port}"), Server::new("a"), Server::new("a"));
     let sink = |name: &str| format!("[[sinks]]\nname = '{name}'\ntree = 't'\ntype = 'http'\nurl = '{url}'\n");
-    let settings =
-        format!("{}\n[streams]\nwebhook_allow = ['{url}']\n", section(&real.dir().join("backups")));
+    let (key_file, key) =
+        (real.dir().join("webhook.pem"), rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519));
+    std::fs::write(&key_file, key.expect("a key").serialize_pem()).expect("written");
+    let settings = format!(
+        "{}\n[streams]\nwebhook_allow = ['{url}']\nwebhook_key_files = [{key_file:?}]\n",
+        section(&real.dir().join("backups"))
+    );
     real.configure(&[], &settings);
     real.start();
     let webhook = json!({"type": "webhook", "pattern": "mail", "webhook": {"url": url}}).to_string();
@@ -96,13 +101,13 @@ fn an_unfinished_restore_is_read_only_in_isolation_and_catches_up_later() {
 fn the_settings_of_a_drill_take_no_keys_and_no_log_from_the_site() {
     let (mut a, b) = pair();
     stop(&mut a);
-    a.configure(&[], "[log]\nwal_retention = '1s'\ngc_interval = '1s'");
+    a.configure(&[], "[log]\nwal_retention = '1m'");
     a.hold(&["other"]);
     serve_with(&mut a, "--isolated");
     assert!(a.api().wrote("unsent", "1"));
-    pause(3_000);
     let log = &a.api().json("/v1/status").expect("a status")["trees"][0]["log"];
     assert_eq!(log["pinned_by"]["consumer"], "peer b", "{log}");
+    assert_eq!(log["collector_off"], true);
     stop(&mut a);
     a.configure(&[("b", b.replication_port())], "");
     a.start();

@@ -42,7 +42,7 @@ fn the_dump_of_a_backup_equals_that_of_the_server_for_every_kind_of_data() {
     for command in [
         "trees create part interest=eu/",
         "put part eu/1 v",
-        "put t session v --ttl 3600",
+        "put t session v --ttl 1h",
         "increment t counter 5",
         "elements add t set one",
         "fields set t map field v",

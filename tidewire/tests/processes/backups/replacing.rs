@@ -15,7 +15,7 @@ fn rejoin(site: &mut Server, peer: &Server) {
 #[test]
 fn a_rejoined_site_replaces_its_backup_unless_it_lacks_a_tree() {
     let (mut a, b) = pair();
-    share(&b, &a, "of the peer");
+    share(&b, &a, "theirs");
     backup(&a);
     run(&a, &["trees", "create", "local"]);
     run(&a, &["put", "local", "k", "v"]);
@@ -43,6 +43,13 @@ fn a_backup_with_a_write_that_no_peer_got_outlasts_a_rejoin_and_newer_writes() {
         assert_fails(a.tidewire(&["backup", "daily"]), 1, "writes to tree t");
         assert!(a.api().wrote("unsent", "new"));
     }
+    eventually("the write at the lost offset is trimmed", 120, || {
+        assert!(a.api().wrote("unsent", &"v".repeat(512 << 10)));
+        a.api().admin("POST", "/v1/admin/trees/t/snapshot");
+        run(&a, &["gc", "t"]);
+        a.data_dir().join("trees/t/wal/TRIM").exists().then_some(())
+    });
+    assert_fails(a.tidewire(&["backup", "daily"]), 1, "writes to tree t");
 }
 
 #[test]
