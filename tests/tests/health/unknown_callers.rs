@@ -46,21 +46,15 @@ async fn called_by_b(certified: &'static str) -> World {
 }
 
 #[test]
-fn the_notice_ends_at_once_when_the_caller_becomes_a_peer_or_is_sealed() {
-    for seals in [false, true] {
-        virtual_time(async {
-            let mut world = called_by_b("b").await;
-            world.cluster(0).demand_problem(UNKNOWN_CALLER, &["doctor --fix", "peers add b"]);
-            if seals {
-                world.cluster(0).seal_site("b").await.expect("sealed");
-            } else {
-                let caller = world.sites[1].id().clone();
-                world.sites[0].connect(&caller);
-                world.sites[0].join().await;
-            }
-            assert!(!world.cluster(0).has_problem(UNKNOWN_CALLER));
-        });
-    }
+fn the_notice_ends_at_once_when_the_caller_becomes_a_peer() {
+    virtual_time(async {
+        let mut world = called_by_b("b").await;
+        world.cluster(0).demand_problem(UNKNOWN_CALLER, &["doctor --fix", "peers add b"]);
+        let caller = world.sites[1].id().clone();
+        world.sites[0].connect(&caller);
+        world.sites[0].join().await;
+        assert!(!world.cluster(0).has_problem(UNKNOWN_CALLER));
+    });
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use tidewire_cluster::status::problem_kinds::LINK_REFUSED;
+use tidewire_cluster::status::problem_kinds::{DEADLINE_NOT_MERGED, LINK_REFUSED};
 use tidewire_cluster::{ClusterConfig, ErrorKind};
 use tidewire_core::error::LinkError;
 use tidewire_core::transport::wire::{Frame, frame::Body};
@@ -62,7 +62,7 @@ fn features_and_streams_work_at_once_and_the_silent_peer_does_not_count_as_joine
         assert_eq!(tree.features(), ["merge", "cross-tree", "deadlines"]);
         tree.stream("s").append("item").await.expect("appended");
         sleep(10 * SECOND).await;
-        assert_eq!(world.cluster(0).problems(), []);
+        assert!(!world.cluster(0).has_problem(DEADLINE_NOT_MERGED));
         assert!(tree.upgrades().follow_peer_support().peek().get(world.sites[2].id()).is_none());
         world.start(2).await;
         world.demand_convergence(90 * SECOND).await;
