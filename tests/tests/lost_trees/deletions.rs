@@ -5,6 +5,7 @@ use tidewire_cluster::ErrorKind;
 use tidewire_cluster::config::TreeConfig;
 use tidewire_cluster::frontend::admin_command::AdminCommand;
 use tidewire_cluster::frontend::site::Site;
+use tidewire_cluster::status::problem_kinds::LINK_REFUSED;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::{sleep, timeout};
 
@@ -16,31 +17,38 @@ async fn deleted(world: &World) -> Value {
     Site::carry_out(&world.cluster(0), AdminCommand::ListTrees).await.expect("listed")["deleted"].take()
 }
 
-async fn stay_calm(world: &World, quarters: u32) {
-    for _ in 0..quarters {
+/// While only some sites have a tree, the others refuse its links. Nothing else may be reported.
+async fn pause_between_sites(world: &World) {
+    sleep(SECOND / 2).await;
+    let mut problems = (0..3).flat_map(|at| world.cluster(at).problems());
+    assert!(problems.all(|problem| problem.is(LINK_REFUSED)), "{}", account(world));
+}
+
+async fn stay_calm(world: &World) {
+    for _ in 0..40 {
+        sleep(SECOND).await;
         assert!((0..3).all(|at| world.cluster(at).problems().is_empty()), "{}", account(world));
-        sleep(SECOND / 4).await;
     }
 }
 
 #[test]
-fn creating_and_deleting_a_tree_on_one_site_after_another_raises_no_problem() {
+fn creating_and_deleting_a_tree_on_one_site_after_another_leaves_no_problem() {
     virtual_time(async {
         let world = start(3, |_| {}).await;
         for key in ["first", "second"] {
             for at in 0..3 {
                 let tree = world.cluster(at).rejoin_tree(settings(LOST)).await.expect("created");
                 tree.put(format!("{key}/{at}"), "v").await.expect("no write is blocked");
-                stay_calm(&world, 2).await;
+                pause_between_sites(&world).await;
             }
-            stay_calm(&world, 160).await;
+            stay_calm(&world).await;
             demand_agreement(&world, LOST).await;
             assert_eq!(world.tree_named(0, LOST).size().entries, 3);
             for at in 0..3 {
                 world.cluster(at).delete_tree(LOST, false).await.expect("deleted");
-                stay_calm(&world, 2).await;
+                pause_between_sites(&world).await;
             }
-            stay_calm(&world, 160).await;
+            stay_calm(&world).await;
         }
     });
 }

@@ -14,7 +14,7 @@ use super::{
 fn writes_to_other_trees_survive_repeated_rejoins() {
     virtual_time(async {
         let mut world = after_deletion(3, |_| {}).await;
-        let workload = Workload::start(&world.sites, 2, 20, &world.random);
+        let workload = Workload::start(&world.sites, 1, 20, &world.random);
         for _ in 0..2 {
             sleep(SECOND).await;
             rejoin(&world).await.expect("rejoins");

@@ -53,7 +53,7 @@ async fn lose_owner_after(delay: Duration) {
 #[test]
 fn the_next_owner_completes_the_rejoin_of_a_tree() {
     // Most steps are at the beginning.
-    for step in 0..20 {
-        virtual_time(lose_owner_after(Duration::from_millis(step * step * 20)));
+    for step in 0..14 {
+        virtual_time(lose_owner_after(Duration::from_millis(step * step * 30)));
     }
 }

@@ -157,7 +157,8 @@ causes! {
         explains: &[kinds::COMPARISONS_FAILING],
         message: "tree {tree} accepts no writes, because {peer} knows an earlier incarnation of its log and refuses this one",
         remedy: "if the tree was deleted on purpose, delete it on every site and only then create it again; if its files were \
-            lost, restore them, or restart this site with `tidewire serve --rejoin --config FILE`",
+            lost, restore them, or restart this site with `tidewire serve --rejoin --config FILE`; if a command has created the \
+            tree, you can instead delete it here and repeat `tidewire trees create {tree}` with `--all`",
     }
     /// The tree was created again on this site, and accepted writes before a peer refused it. No other site has them.
     LOG_RECREATED_WITH_WRITES = "log.recreated_with_writes", LOG_RECREATED {
