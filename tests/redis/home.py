@@ -215,7 +215,10 @@ def a_restored_site_asks_for_a_retry_and_a_retired_one_does_not(new_node):
     a.start()
     eventually("the site to catch up", lambda: not client.call("INCR", "k").is_error)
     equal(client("GET", "k"), b"1")
-    a.admin("peers", "retire", "b", "--force")
+    b.child.terminate()
+    b.child.wait()
+    a.admin("peers", "retire", "b")
+    client = b.start().connect(database=1)
     eventually("the site to learn of its retirement", lambda: client.call("SET", "k", 2).is_error)
     fails(client.call("SET", "k", 2), "ERR", "retired")
 
