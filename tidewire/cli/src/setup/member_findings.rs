@@ -1,6 +1,7 @@
 //! The findings of `doctor` about missing peers and trees, and its notes about the operator's folder. Does no I/O.
 
 use tidewire_cluster::config::{Peer, TreeConfig};
+use tidewire_cluster::status::Direction;
 
 use super::findings::{Finding, arguments};
 use super::member_files::{EntryList, members_file};
@@ -52,6 +53,12 @@ fn missing_peers(plan: &RepairPlan<'_>, steps: &[RepairStep<'_>], report: &SiteR
             findings.push(Finding::new("missing_peer", &report.site, &format!("has sealed {id}"), fix));
             continue;
         }
+        if answer.is_some() && !plan.is_retired(id) && is_ignored(report, id) {
+            let problem =
+                format!("has no links to {id}; an outdated members.toml may list that site as retired");
+            let fix = format!("tidewire peers resume {id} --at {name}");
+            findings.push(Finding::new("missing_peer", &report.site, &problem, fix));
+        }
         let is_expected = plan.is_mesh() || answer.is_some_and(|other| other.peer(name).is_some());
         // A silent site that has never connected may be a cancelled invitation in an old profile.
         let exists = answer.is_some() || survey.has_linked(id) && !plan.is_retired(id);
@@ -59,14 +66,13 @@ fn missing_peers(plan: &RepairPlan<'_>, steps: &[RepairStep<'_>], report: &SiteR
             continue;
         }
         let is_planned = |step: &RepairStep<'_>| matches!(step, RepairStep::AddPeer(to, peer) if to.site.name == *name && peer.id == *id);
-        let fix = if steps.iter().any(is_planned) {
-            FIX.to_owned()
-        } else if plan.is_retired(id) {
+        let fix = if plan.is_retired(id) {
             format!(
                 "the profile marks it as retired; stop it, or: tidewire peers resume {id} --complete --at {name}"
             )
         } else if let Some(peer) = plan.files.sites[name].members.peers.named(id) {
-            add_peer_command(peer, name)
+            let alternative = steps.iter().any(is_planned).then(|| format!("    # or: {FIX}"));
+            add_peer_command(peer, name) + &alternative.unwrap_or_default()
         } else {
             let limits = if plan.is_mesh() { "" } else { "    # add the limits that it should have" };
             add_peer_command(&survey.peer_to_copy(other), name) + limits
@@ -74,6 +80,15 @@ fn missing_peers(plan: &RepairPlan<'_>, steps: &[RepairStep<'_>], report: &SiteR
         findings.push(Finding::new("missing_peer", &report.site, &format!("lacks the peer {id}"), fix));
     }
     findings
+}
+
+/// Whether a site does not even try to connect to a peer that should get all its trees.
+fn is_ignored(report: &SiteReport, id: &str) -> bool {
+    let status = &report.detailed.status;
+    report.peer(id).is_some_and(|peer| restriction(peer).is_none())
+        && report.member(id).is_some_and(|member| !member.paused)
+        && !status.trees.is_empty()
+        && !status.peers.iter().any(|link| link.id == id && link.direction == Direction::Send)
 }
 
 /// Returns the command that adds a peer with all its limits.

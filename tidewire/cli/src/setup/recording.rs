@@ -35,12 +35,14 @@ impl MemberChange<'_> {
             Self::Peer(_) | Self::Tree(_) => failure.is_conflict(),
             Self::RemovedPeer(_) | Self::DeletedTree(_) => failure.is_missing(),
         });
+        let mut is_changed = false;
         if let Some(site) = site.filter(|_| result.is_ok() || is_repeated) {
             MemberFiles::record(|files| {
                 if !files.sites.get(&site).is_some_and(|site| site.has_folder) {
                     return Ok(());
                 }
                 let (members, client) = (files.members_mut(&site), Client::new(connection)?);
+                let before = members.clone();
                 match self {
                     Self::Peer(id) if !is_repeated || members.peers.named(id).is_none() => {
                         let peers = client.call(&ListPeers {})?.parse()?.members;
@@ -54,10 +56,14 @@ impl MemberChange<'_> {
                     Self::RemovedPeer(id) => members.peers.set_named(id, None),
                     Self::DeletedTree(name) => members.trees.set_named(name, None),
                 }
-                Ok(())
+                let differs = *members != before;
+                files.save().map(|()| is_changed = differs)
             });
         }
-        result.and_then(|()| Ok(out.write_all(&output)?))
+        result.map_err(|failure| {
+            if is_changed { failure.with("members.toml was updated to match") } else { failure }
+        })?;
+        Ok(out.write_all(&output)?)
     }
 }
 

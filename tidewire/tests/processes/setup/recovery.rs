@@ -117,14 +117,33 @@ fn fix_completes_an_old_folder_for_a_site_that_waits_to_rejoin() {
 }
 
 #[test]
+fn doctor_repairs_an_ignored_peer_and_an_earlier_tree_of_the_same_name() {
+    let mut operator = Operator::with_two_sites();
+    operator.run("tidewire trees create u --all");
+    operator.share("u", "b", "a");
+    operator.run("tidewire backup daily; tidewire trees delete u --all; tidewire trees create u --all");
+    operator.share("u", "a", "b");
+    operator.run(r#"echo 'retired = ["b"]' > machines/a/members.toml; restore a"#);
+    for command in ["tidewire peers resume b --at a", "tidewire trees delete u --force --at a"] {
+        operator.until("tidewire doctor || true", command);
+        operator.run(command);
+    }
+    operator.until("obey; tidewire doctor", "no problems");
+    operator.until("tidewire get u a", "shared");
+}
+
+#[test]
 fn commands_record_limits_and_keep_mailboxes_private() {
     let mut operator = Operator::new();
-    operator.run("tidewire init shop a=$a --tree t; cp -rp shop/a machines; start a");
+    operator.run(r#"tidewire init shop a=$a --tree t; mkdir shop/a/{secrets,shelf}; cp -p shop/app.token shop/a/secrets/ship
+        sed -i '/^data_dir/a secrets_dir = "secrets"' shop/a/tidewire.toml
+        printf '[stores.shelf]\ntype = "dir"\npath = "shelf"\n' >> shop/a/tidewire.toml
+        cp -rp shop/a machines; start a"#);
     operator.until("tidewire trees create u interest=eu/", "created");
     operator.run(
         r#"tidewire trees set u wal_retention=3d
         tidewire peers add partner https://$b --right t=read --read-prefix t=eu/; tidewire peers set partner rate_limit=1MiB
-        mkdir out; tidewire peers add ship --mailbox "{ type = 'dir', send = '$PWD/out', secret_file = '$PWD/shop/app.token' }""#,
+        tidewire peers add ship --mailbox "{ type = 'store', store = 'shelf', send = 'out', secret_file = 'ship' }""#,
     );
     assert_eq!(operator.run("find shop/a/members.toml ! -perm 600"), "");
     assert!(!operator.run("tidewire doctor || true").contains("members.toml"));
