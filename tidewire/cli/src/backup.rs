@@ -24,9 +24,9 @@ use super::symlinks::link_target;
 use super::table::{bytes_for_people, counted};
 
 /// Words that people try as subcommands when they do not want a new backup. They are names only after `--`.
-const COMMAND_WORDS: [&str; 16] = [
-    "check", "delete", "describe", "help", "history", "info", "inspect", "list", "ls", "prune", "remove",
-    "restore", "rm", "show", "status", "verify",
+const COMMAND_WORDS: [&str; 15] = [
+    "check", "delete", "describe", "help", "info", "inspect", "list", "ls", "prune", "remove", "restore",
+    "rm", "show", "status", "verify",
 ];
 
 /// The arguments of `backup`.

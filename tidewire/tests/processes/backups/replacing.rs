@@ -106,3 +106,18 @@ fn a_restored_deletion_does_not_excuse_a_lost_tree_and_its_rejoin_does() {
     share(&a, &b, "rejoined");
     backup(&a);
 }
+
+#[test]
+fn a_tree_that_the_peers_have_deleted_does_not_block_backups_after_a_rejoin() {
+    let (mut a, b) = pair();
+    for server in [&b, &a] {
+        run(server, &["trees", "create", "carts"]);
+    }
+    run(&a, &["put", "carts", "k", "v"]);
+    eventually("the peer has it", 60, || b.api().on("carts").value("k"));
+    backup(&a);
+    rejoin(&mut a, &b);
+    assert_fails(a.tidewire(&["backup", "daily"]), 1, "lacks (carts)");
+    run(&b, &["trees", "delete", "carts", "--force"]);
+    backup(&a);
+}

@@ -88,6 +88,12 @@ impl Cluster {
                 if String::from_utf8_lossy(&deleted).parse().is_ok_and(|ms: u64| ms >= list.written_ms) {
                     continue;
                 }
+                // The record of a deletion is lost with the disk. It is the only reason for all peers to lose a tree too.
+                let of_peers = keys::REPORTING_SITE.of(name);
+                let was_replicated = entries.iter().any(|(key, _)| key.starts_with(&of_peers));
+                if was_replicated && self.restoration().do_all_peers_lack(name).await? {
+                    continue;
+                }
                 return refuse(&format!("a tree that this site lacks ({name})"));
             };
             let has_everything = match read_coverage(backup, &list, name).await? {

@@ -280,6 +280,14 @@ impl Restoration<'_> {
         Ok((joint.unwrap_or(Answer::NoLog), reasons))
     }
 
+    /// Returns whether there are peers that would get a tree, and each of them says that it has no such tree.
+    #[cfg(feature = "server")]
+    pub(super) async fn do_all_peers_lack(self, tree: &str) -> Result<bool, Error> {
+        let peers = self.active_peers(&Members::default()).await?;
+        let answer = self.ask_all(&TreeConfig::new(tree), &peers, None).await;
+        Ok(matches!(answer, Ok((Answer::NoTree, silent)) if silent.is_empty()))
+    }
+
     /// Returns the incarnation that a peer knows, or why it does not say.
     pub(super) async fn ask_peer(
         self,
