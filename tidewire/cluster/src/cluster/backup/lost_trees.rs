@@ -31,7 +31,7 @@ const BRIEF_WAIT: Duration = Duration::from_secs(2);
 /// The trees that are rejoining.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LostTrees {
-    incarnations: SmallMap<String, Incarnation>,
+    pub(super) incarnations: SmallMap<String, Incarnation>,
     /// The settings of those that have failed to open.
     failed: SmallMap<String, TreeConfig>,
     /// Whether the other trees are known to have all of this site's writes, so that they wait for no peer.
@@ -133,7 +133,6 @@ impl Restoration<'_> {
         self.cluster.0.stored_trees().contains(tree)
             || self.cluster.0.is_damaged(tree)
             || self.state.lost.lock().incarnations.contains_key(tree)
-            || self.cluster.0.rejoin.incarnations.lock().contains_key(tree)
     }
 
     /// Returns the incarnation that the peers know. With `needs_answer`, fails if none of them can say so right now.
@@ -254,9 +253,9 @@ impl Restoration<'_> {
         Ok(true)
     }
 
-    /// Like [`incarnation_source`](Self::incarnation_source), but also knows the trees that rejoin one by one.
+    /// Returns the generator from which a tree takes the incarnation of a new log.
     pub(in crate::cluster) fn random_for_log(self, tree: &str) -> Random {
-        let random = self.incarnation_source(tree);
+        let random = self.cluster.0.random.fork();
         match self.state.lost.lock().incarnations.get(tree) {
             Some(incarnation) => random.with_id(incarnation.get()),
             None => random,

@@ -8,14 +8,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use parking_lot::Mutex;
 use tidewire_applier::{RefusalCause, parse_known_incarnation};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
 use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::random::Random;
-use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
@@ -30,12 +27,10 @@ use crate::config::{Peer, TreeConfig};
 const RETRY: Duration = Duration::from_secs(1);
 
 /// The state of a start that may rejoin.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(in crate::cluster) struct Rejoin {
     is_confirmed: bool,
     pub(super) file: Option<MembersFile>,
-    /// The incarnation for each tree whose log has yet to be created.
-    pub(super) incarnations: Mutex<SmallMap<String, Incarnation>>,
 }
 
 /// Why a peer does not say which incarnation it knows.
@@ -64,7 +59,7 @@ struct Inquiry {
 
 impl Rejoin {
     pub(in crate::cluster) fn new(is_confirmed: bool, file: Option<MembersFile>) -> Self {
-        Self { is_confirmed, file, ..Self::default() }
+        Self { is_confirmed, file }
     }
 
     fn show_wait(&self, wait: Option<String>) {
@@ -97,7 +92,11 @@ impl Restoration<'_> {
             return Ok(());
         };
         if !lost.is_empty() {
-            self.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), "1")]).await?;
+            for (settings, incarnation) in &lost {
+                self.state.lost.lock().incarnations.insert(settings.name.clone(), *incarnation);
+            }
+            let mark = self.state.lost.lock().mark("1");
+            self.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), mark)]).await?;
             self.look_if_restored().await?;
         } else if self.cluster.0.rejoin.is_confirmed {
             tracing::info!("no tree needs to rejoin");
@@ -109,7 +108,6 @@ impl Restoration<'_> {
                 tree = settings.name, %incarnation,
                 "rejoining; writes that no peer has received are lost"
             );
-            self.cluster.0.rejoin.incarnations.lock().insert(settings.name, incarnation);
         }
         Ok(())
     }
@@ -195,16 +193,6 @@ impl Restoration<'_> {
             missing.trees.retain(|other| *other != tree);
         }
         Ok(inquiry)
-    }
-
-    /// Returns the generator from which a tree takes the incarnation of a new log.
-    pub(in crate::cluster) fn incarnation_source(self, tree: &str) -> Random {
-        let (random, known) =
-            (self.cluster.0.random.fork(), self.cluster.0.rejoin.incarnations.lock().remove(tree));
-        match known {
-            Some(incarnation) => random.with_id(incarnation.get()),
-            None => random,
-        }
     }
 
     /// Removes what is left of a tree, including positions in its log. It keeps the settings that a command has stored.
