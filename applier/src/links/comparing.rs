@@ -68,7 +68,10 @@ pub(super) async fn answer(mut link: Link, request: wire::DigestRequest, server:
     let question = match understand(&request, &link, server) {
         Ok(question) => question,
         Err(refusal) => {
-            server.log_refusal("comparison refused", &link.remote, &refusal);
+            // The ordinary answer to this question has the form of a refusal, and the caller reports any other.
+            if request.bits != ASK_INCARNATION {
+                server.log_refusal("comparison refused", &link.remote, &refusal);
+            }
             return farewell(link.sender, link.receiver, vec![refused(&refusal)]).await;
         }
     };
