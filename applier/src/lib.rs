@@ -69,8 +69,9 @@ pub use settings::Settings;
 pub use {
     apply::levelling::LevellingRequest,
     links::clients::{ClientHandler, ClientPermit, REDIS_CONNECTION},
-    links::comparing::{ASK_INCARNATION, ReadableTree, parse_known_incarnation},
+    links::comparing::{ASK_INCARNATION, ReadableTree},
     observe::explanation::LongWait,
     partners::board::PartnerTrees,
+    protocol::known_log::KnownLog,
     protocol::refusal_cause::RefusalCause,
 };

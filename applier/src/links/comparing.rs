@@ -17,6 +17,7 @@ use tokio::time::sleep;
 use super::link::farewell;
 use super::server::{Server, ServerInner};
 use crate::protocol::hello::{Caller, identify};
+use crate::protocol::known_log::KnownLog;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// The interval between keep-alive frames during a long scan.
@@ -30,15 +31,8 @@ const VALUE_PIECE_BYTES: usize = 128 * 1024;
 /// The maximum encoded size of an entry, excluding its keys.
 const ENTRY_BYTES: usize = 64;
 /// The `bits` of a request that only asks which incarnation of the caller's log is known here. The answer is a refusal,
-/// which [`parse_known_incarnation`] reads. Older versions refuse such a request as malformed.
+/// which [`KnownLog::parse`] reads. Older versions refuse such a request as malformed.
 pub const ASK_INCARNATION: u32 = u32::MAX;
-/// The end of that answer, before the number.
-const KNOWN_AS: &str = " as incarnation ";
-
-/// Reads the answer to [`ASK_INCARNATION`]. Zero means that the peer knows no log of the caller.
-pub fn parse_known_incarnation(detail: &str) -> Option<Incarnation> {
-    detail.rsplit_once(KNOWN_AS)?.1.parse().ok().map(Incarnation::new)
-}
 
 /// Looks up a tree on behalf of a peer. Returns an error if the tree does not exist or the peer may not read all of
 /// the given keys.
@@ -157,11 +151,10 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
 fn known_incarnation(caller: &Caller, server: &ServerInner) -> Refusal {
     let Caller { peer, tree, interest, .. } = caller;
     let readable = server.readable.lock().clone();
-    let origins = match readable.map(|readable| readable(peer, tree, interest)) {
-        Some(Ok(tree)) => tree.origins(),
+    let copy = match readable.map(|readable| readable(peer, tree, interest)) {
+        Some(Ok(tree)) => tree,
         Some(Err(error)) if error.kind() == ErrorKind::NotFound => {
-            let detail = format!("{error}, so the log of {peer} is known{KNOWN_AS}{}", Incarnation::ZERO);
-            return Refusal::new(RefusalKind::Incarnation, detail);
+            return Refusal::new(RefusalKind::Incarnation, KnownLog::describe_absence(&error));
         }
         Some(Err(error)) if error.kind() == ErrorKind::Refused => {
             return Refusal::new(RefusalKind::UnknownTree, error.to_string());
@@ -169,12 +162,9 @@ fn known_incarnation(caller: &Caller, server: &ServerInner) -> Refusal {
         Some(Err(error)) => return unable(&error),
         None => return Refusal::new(RefusalKind::Unavailable, "the site has no open tree yet"),
     };
-    let known = origins.into_iter().find(|(origin, _)| origin == peer);
+    let known = copy.origins().into_iter().find(|(origin, _)| origin == peer);
     let incarnation = known.map_or(Incarnation::ZERO, |(_, incarnation)| incarnation);
-    Refusal::new(
-        RefusalKind::Incarnation,
-        format!("the log of {tree} on {peer} is known{KNOWN_AS}{incarnation}"),
-    )
+    Refusal::new(RefusalKind::Incarnation, KnownLog::describe(tree, copy.identity().partitions, incarnation))
 }
 
 /// Builds the response. Returns `None` if the caller has disconnected.

@@ -7,6 +7,7 @@ pub(crate) mod frontier_pace;
 pub(crate) mod heartbeat;
 pub(crate) mod hello;
 pub(crate) mod holdings;
+pub(crate) mod known_log;
 pub(crate) mod pause;
 pub(crate) mod refusal;
 pub(crate) mod refusal_cause;

@@ -53,6 +53,15 @@ fn a_silent_peer_prevents_a_rejoin_until_it_returns_the_last_write() {
 }
 
 #[test]
+fn a_tree_gets_no_new_log_while_all_peers_are_silent() {
+    virtual_time(async {
+        let world = after_deletion(3, |_| {}).await;
+        world.isolate(0);
+        demand_refusal(&world, settings(LOST), "b does not answer").await;
+    });
+}
+
+#[test]
 fn a_pause_or_a_wrong_setting_prevents_a_rejoin_instead_of_blocking_the_site() {
     virtual_time(async {
         let world = after_deletion(3, |_| {}).await;

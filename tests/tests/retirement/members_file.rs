@@ -124,7 +124,7 @@ fn a_waiting_rejoin_names_its_silent_peers_and_reads_the_file_again() {
             sleep(20 * SECOND).await;
             let wait = file.rejoin_wait().expect("it waits");
             assert!(wait.contains("replaced does not answer") && wait.contains("cannot read"), "{wait}");
-            write_file(&folder, &["replaced"], &["replaced", "b", "c"], "");
+            write_file(&folder, &["replaced"], &["b", "c"], "");
         };
         tokio::join!(world.start(0), operator);
         until(&world, "the site has rejoined", || cluster(&world, 0).problems().is_empty()).await;
@@ -169,8 +169,8 @@ fn a_readmission_overrides_an_outdated_file() {
         until(&world, "c is back", || (0..3).all(|at| stage(&world, at, "c").is_none())).await;
         sleep(10 * SECOND).await;
         let after = world.sites[0].take_backup().await.expect("a backup");
-        for (backup, key) in [(after, "one"), (before, "two")] {
-            recover(&mut world, Some(backup)).await;
+        for (backup, key) in [(Some(after), "one"), (Some(before), "two"), (None, "three")] {
+            recover(&mut world, backup).await;
             put(&world, 0, key).await;
             until(&world, "c gets the write", || count(&world, 2, key) == 1).await;
         }
@@ -194,5 +194,27 @@ fn an_invalid_entry_is_refused_before_anything_is_stored() {
         world.sites[0].rejoins = true;
         world.start(0).await;
         assert_eq!(cluster(&world, 0).peers().len(), 2);
+    });
+}
+
+#[test]
+fn an_outdated_entry_brings_back_no_tree_even_if_its_name_is_used_again() {
+    virtual_time(async {
+        let (mut world, folder) = deployment(8).await;
+        create_carts(&world).await;
+        write_file(&folder, &[], &["b", "c"], &format!("{CARTS}partitions = 2"));
+        lose_disk(&mut world, None).await;
+        world.start(0).await;
+        sleep(30 * SECOND).await;
+        put(&world, 0, "accepted").await;
+        assert!(cluster(&world, 0).find_tree("carts").is_none(), "the peers would refuse its partitions");
+        for at in 1..3 {
+            cluster(&world, at).delete_tree("carts", true).await.expect("deleted");
+            world.kill_and_start(at).await;
+        }
+        lose_disk(&mut world, None).await;
+        world.sites[0].rejoins = false;
+        world.start(0).await;
+        assert!(cluster(&world, 0).find_tree("carts").is_none(), "a new directory asks too");
     });
 }

@@ -205,7 +205,10 @@ async fn a_source_disconnects_and_waits_while_the_site_refuses_writes() {
     let (mut rig, upstream) = (SourceRig::new().await, MemoryUpstream::new());
     rig.start(upstream.clone()).await;
     wait_for_state(&rig, SourceState::Running).await;
-    rig.tree().refuse_writes(Some("restored".to_owned()));
+    rig.tree().refuse_writes(Some(tidewire_core::error::Error::new(
+        tidewire_core::error::ErrorKind::Unavailable,
+        "restored",
+    )));
     produce(&upstream, 3);
     rig.wait_until("the run ends", |rig| rig.report().lag.entries.is_none()).await;
     assert_eq!(

@@ -53,13 +53,15 @@ pub(crate) fn create(
     for report in &survey.reports {
         let (site, existing) = (&report.site.name, report.tree_settings(name));
         let tree = existing.cloned().unwrap_or_else(|| settings_for(&files, site));
+        // The sites that have the tree may all be silent.
+        let is_known = model.is_some() || files.sites[site].members.trees.named(name).is_some();
         let result = if existing.is_some() {
             Ok("exists".to_owned())
         } else if let Some(peer) = survey.forgotten_peers(report, name).next() {
             Err(CommandFailure::negative(format!(
                 "it must get its peer {peer} back first; run `tidewire doctor`"
             )))
-        } else if model.is_some() && report.trees.iter().all(|tree| tree.name != *name) {
+        } else if is_known && report.trees.iter().all(|tree| tree.name != *name) {
             rejoin_or_create(report, &tree)
         } else {
             create_or_adopt(report, &tree)
@@ -158,7 +160,10 @@ pub(crate) fn delete(
     let delete = |report: &SiteReport| {
         let result = report.client.call(request).or_else(|failure| {
             // The peers delete the tree too, so they do not need the rest of its log.
-            if reaches_all_peers && failure.is_conflict() && !failure.to_string().contains(SINK) {
+            if reaches_all_peers
+                && failure.is_conflict()
+                && !failure.to_string().contains(&format!(" {SINK}"))
+            {
                 return report.client.call(&DeleteTree { tree: name.clone(), force: true });
             }
             Err(failure)

@@ -331,14 +331,7 @@ fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
         .into_iter()
         .filter(|problem| kinds.insert((&problem.kind, &problem.subject.component)))
         .map(|problem| {
-let mut fix = health_fix(problem, &site.name);
-// Both ends of the link report this problem, and only the operator knows which of them was restored.
-let recreated = problem.subject.tree.as_ref().filter(|_| problem.is(problem_kinds::LOG_RECREATED));
-if let Some(tree) = recreated.filter(|tree| !report.lists_tree(tree)) {
-    fix = format!(
-                    "if {0} was restored from a backup of an earlier tree of this name, run `tidewire trees delete \
-                     {tree} --force --at {0}` and `tidewire doctor`. Otherwise: {fix}", site.name);
-}
+            let fix = health_fix(problem, &site.name);
             Finding::new("health", site, &format!("reports: {}", problem.description), fix)
         });
     expiry.into_iter().chain(health).collect()

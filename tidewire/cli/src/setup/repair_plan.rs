@@ -162,7 +162,11 @@ impl<'a> RepairPlan<'a> {
                 let exists = active()
                     .filter_map(|other| other.tree(name))
                     .any(|copy| copy.partitions == tree.partitions);
+                // The whole site would refuse writes until a receipt arrives, which can take days.
+                let is_mailed =
+                    report.active_peers().any(|peer| peer.mailbox.is_some() && report.shares(name, &peer.id));
                 if exists
+                    && !is_mailed
                     && report.tree(name).is_none()
                     && survey.deleting_site(name).is_none()
                     && survey.forgotten_peers(report, name).all(gets_peer)

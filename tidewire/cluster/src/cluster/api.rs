@@ -55,7 +55,7 @@ impl Cluster {
                 self.left_out_items(&tree, &path, append).await.map(respond)
             }
             AdminCommand::ListTrees => {
-                let deleted = self.catalog().deleted_trees().await?;
+                let deleted = self.catalog().deleted_trees();
                 Ok(trees::ListTrees::respond(TreeList { trees: self.tree_members(), deleted }))
             }
             AdminCommand::CreateTree(settings) => {

@@ -121,3 +121,22 @@ fn a_tree_that_the_peers_have_deleted_does_not_block_backups_after_a_rejoin() {
     run(&b, &["trees", "delete", "carts", "--force"]);
     backup(&a);
 }
+
+#[test]
+fn a_backup_keeps_a_tree_that_all_sites_have_lost() {
+    let (mut a, mut b) = pair();
+    for server in [&b, &a] {
+        run(server, &["backup", "weekly"]);
+        run(server, &["trees", "create", "carts"]);
+    }
+    run(&a, &["put", "carts", "k", "v"]);
+    eventually("the peer has it", 60, || b.api().on("carts").value("k"));
+    backup(&a);
+    for server in [&mut a, &mut b] {
+        server.kill();
+        restore(server, "weekly", server, &[]);
+        server.start();
+    }
+    share(&a, &b, "restored");
+    assert_fails(a.tidewire(&["backup", "daily"]), 1, "lacks (carts)");
+}

@@ -124,7 +124,7 @@ fn doctor_repairs_an_ignored_peer_and_an_earlier_tree_of_the_same_name() {
     operator.run("tidewire backup daily; tidewire trees delete u --all; tidewire trees create u --all");
     operator.share("u", "a", "b");
     operator.run(r#"echo 'retired = ["b"]' > machines/a/members.toml; restore a"#);
-    for command in ["tidewire peers resume b --at a", "tidewire trees delete u --force --at a"] {
+    for command in ["tidewire peers resume b --at a", "tidewire trees delete u --force"] {
         operator.until("tidewire doctor || true", command);
         operator.run(command);
     }

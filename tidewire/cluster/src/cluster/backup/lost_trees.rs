@@ -35,7 +35,7 @@ pub(super) struct LostTrees {
     /// The settings of those that have failed to open.
     failed: SmallMap<String, TreeConfig>,
     /// Whether the other trees are known to have all of this site's writes, so that they wait for no peer.
-    are_others_intact: bool,
+    pub(super) are_others_intact: bool,
     /// How many trees have been added.
     pub(super) additions: u64,
 }
@@ -88,7 +88,7 @@ impl Restoration<'_> {
         peers: &[Member],
     ) -> Result<(), Error> {
         if self.needs_log(&settings.name).await?
-            && !self.cluster.catalog().was_deleted(&settings.name).await?
+            && self.cluster.catalog().deleted_at(&settings.name).is_none()
             && let Ok(Some(incarnation)) = self.ask_once(settings, peers, false).await
         {
             self.begin_rejoin(settings, incarnation, false).await?;
@@ -104,12 +104,12 @@ impl Restoration<'_> {
         settings: &TreeConfig,
         is_requested: bool,
     ) -> Result<bool, Error> {
-        let may_be_lost = self.was_restored() && !self.cluster.catalog().was_deleted(&settings.name).await?;
+        let may_be_lost = self.was_restored() && self.cluster.catalog().deleted_at(&settings.name).is_none();
         if !(is_requested || may_be_lost) || !self.needs_log(&settings.name).await? {
             return Ok(false);
         }
         let peers = self.cluster.peers();
-        let known = self.ask_once(settings, &peers, is_requested && may_be_lost).await?;
+        let known = self.ask_once(settings, &peers, is_requested).await?;
         let Some(incarnation) = known else { return Ok(false) };
         // A restored site is waiting for all of its peers anyway.
         if self.catching_up().is_none() || self.state.lost.lock().are_others_intact {
@@ -147,11 +147,12 @@ impl Restoration<'_> {
         let calls: Vec<_> =
             linked(peers, &tree).map(|(peer, _)| timeout(limit, self.ask_peer(settings, peer))).collect();
         let (mut answers, mut failures) = (BTreeSet::new(), Vec::new());
-        for answer in join_all(calls).await.into_iter().flatten() {
+        for (answer, (peer, _)) in join_all(calls).await.into_iter().zip(linked(peers, &tree)) {
             match answer {
-                Ok(known) => _ = answers.insert(known),
-                Err(failure) if failure.is_permanent => {}
-                Err(failure) => failures.push(failure.reason),
+                Ok(Ok(answer)) => _ = answers.insert(answer.log),
+                Ok(Err(failure)) if failure.is_permanent => {}
+                Ok(Err(failure)) => failures.push(failure.reason),
+                Err(_) => failures.push(format!("{} does not answer", peer.id)),
             }
         }
         if needs_answer && answers.is_empty() {

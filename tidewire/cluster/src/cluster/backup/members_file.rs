@@ -60,10 +60,7 @@ impl Restoration<'_> {
         }
         for peer in file.peers {
             let is_listed = config.peers.iter().chain(&missing.peers).any(|listed| listed.id == peer.id);
-            if !is_listed
-                && !missing.retired.contains(&peer.id)
-                && meta.get(&keys::PEER.of(&peer.id)).await?.is_none()
-            {
+            if !is_listed && meta.get(&keys::PEER.of(&peer.id)).await?.is_none() {
                 self.links.check_peer(&peer).map_err(invalid)?;
                 missing.peers.push(peer);
             }
@@ -72,7 +69,7 @@ impl Restoration<'_> {
             let is_listed = config.trees.iter().chain(&missing.trees).any(|listed| listed.name == tree.name);
             if !is_listed
                 && meta.get(&keys::TREE.of(&tree.name)).await?.is_none()
-                && !catalog.was_deleted(&tree.name).await?
+                && catalog.deleted_at(&tree.name).is_none()
             {
                 catalog.check_tree(&tree).map_err(invalid)?;
                 missing.trees.push(tree);
@@ -93,17 +90,18 @@ impl Restoration<'_> {
 
     /// Stores the missing peers and trees. A retirement is not stored, because only its notice names the heir.
     pub(super) async fn adopt_members(self, missing: Members) -> Result<(), Error> {
-        for peer in self.active_peers(&Members::default()).await? {
-            if missing.retired.contains(&peer.id) {
-                tracing::info!(peer = peer.id, "ignoring a peer that {} lists as retired", Members::FILE);
-                self.links.state.lock().roll.set_ignored(&ClusterId::new(&peer.id)?, true);
-            }
-        }
         for peer in missing.peers {
             let (id, mut note) = (ClusterId::new(&peer.id)?, StoredPeer::default());
             note.kept = Some(peer);
             registry::store(&self.meta.store(), &id, &note).await?;
             tracing::info!(peer = %id, "added a peer from {}", Members::FILE);
+        }
+        // They stay on the list, so that the site waits for one that turns out to have been readmitted.
+        for peer in self.active_peers(&Members::default()).await? {
+            if missing.retired.contains(&peer.id) {
+                tracing::info!(peer = peer.id, "ignoring a peer that {} lists as retired", Members::FILE);
+                self.links.state.lock().roll.set_ignored(&ClusterId::new(&peer.id)?, true);
+            }
         }
         for tree in missing.trees {
             self.cluster.catalog().keep_closed(&tree).await?;

@@ -92,6 +92,8 @@ impl OldSeals {
             let after = self.readmissions.get(site).copied().unwrap_or(0);
             match answer {
                 SealAnswer::NoLaterWrites => {}
+                // Only a tree is rejoining, so the seal does not come from a backup.
+                SealAnswer::Unknown if cluster.0.restored.lost.lock().are_others_intact => {}
                 SealAnswer::Unknown if cluster.retirement().is_confirmed_by_all(site, after) => {}
                 SealAnswer::Unknown => {
                     tracing::warn!(

@@ -17,6 +17,8 @@ use super::list::BackupList;
 use super::reader::{read_meta, read_small_file};
 use super::storage::BackupSource;
 use crate::cluster::handle::Cluster;
+use crate::config::TreeConfig;
+use crate::config::members::Members;
 use crate::status::causes;
 
 /// The key of the mark in the metadata.
@@ -47,6 +49,14 @@ impl Cluster {
             loss.id, loss.kind
         );
         Err(Error::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Also asks the peers, because this site may have lost its own record. An earlier deletion has come back with a
+    /// restore, and concerned another tree of this name.
+    async fn was_deleted_since(&self, tree: &str, since_ms: u64) -> Result<bool, Error> {
+        let peers = self.restoration().active_peers(&Members::default()).await?;
+        Ok(self.catalog().deleted_at(tree) >= Some(since_ms)
+            || self.restoration().deleted_by(&peers, &TreeConfig::new(tree)).await >= Some(since_ms))
     }
 
     /// Checks that this site, whose data directory has `mark`, may replace the backup whose list is `text`.
@@ -83,15 +93,7 @@ impl Cluster {
         }
         for name in list.trees() {
             let Some(tree) = self.find_tree(name) else {
-                // An older deletion has come back with a restore, and concerned an earlier tree of this name.
-                let deleted = meta.get(&keys::DELETED.of(name)).await?.unwrap_or_default();
-                if String::from_utf8_lossy(&deleted).parse().is_ok_and(|ms: u64| ms >= list.written_ms) {
-                    continue;
-                }
-                // The record of a deletion is lost with the disk. It is the only reason for all peers to lose a tree too.
-                let of_peers = keys::REPORTING_SITE.of(name);
-                let was_replicated = entries.iter().any(|(key, _)| key.starts_with(&of_peers));
-                if was_replicated && self.restoration().do_all_peers_lack(name).await? {
+                if self.was_deleted_since(name, list.written_ms).await? {
                     continue;
                 }
                 return refuse(&format!("a tree that this site lacks ({name})"));

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tidewire_applier::{RefusalCause, parse_known_incarnation};
+use tidewire_applier::KnownLog;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
 use tidewire_core::logging::{RetryLog, log_at};
@@ -40,12 +40,22 @@ pub(super) struct NoAnswer {
     pub(super) is_permanent: bool,
 }
 
-/// What a peer says about the log of one tree on this site.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Answer {
-    Log(Incarnation),
-    NoLog,
-    NoTree,
+/// What the peers say about one tree.
+struct Answers {
+    /// The log that this site had.
+    log: Option<Incarnation>,
+    heard: Vec<KnownLog>,
+    /// Why the other peers have not answered.
+    waits: Vec<String>,
+}
+
+impl Answers {
+    /// Returns whether the peers lack this tree, or have a later one of its name.
+    fn is_gone(&self, tree: &TreeConfig) -> bool {
+        let is_other =
+            |answer: &KnownLog| answer.partitions.is_some_and(|count| count != u64::from(tree.partitions));
+        !self.heard.is_empty() && self.heard.iter().all(|answer| answer.lacks_tree || is_other(answer))
+    }
 }
 
 /// The result of asking the peers about all trees that lack their files.
@@ -87,7 +97,13 @@ impl Restoration<'_> {
             }
             (missing, lost)
         } else if self.is_directory_new().await? {
-            (self.missing_members().await?, Vec::new())
+            // The site may have lost its disk and been restarted with its old files.
+            let mut missing = self.missing_members().await?;
+            let peers = self.active_peers(&missing).await?;
+            let calls: Vec<_> = missing.trees.iter().map(|tree| self.deleted_by(&peers, tree)).collect();
+            let mut deletions = join_all(calls).await.into_iter();
+            missing.trees.retain(|_| deletions.next().flatten().is_none());
+            (missing, Vec::new())
         } else {
             return Ok(());
         };
@@ -172,11 +188,7 @@ impl Restoration<'_> {
         for ((tree, _), answer) in trees.into_iter().zip(answers) {
             let is_added = missing.trees.contains(&tree);
             let waits = match answer {
-                Ok((Answer::Log(incarnation), _)) => {
-                    inquiry.lost.push((tree, incarnation));
-                    continue;
-                }
-                Ok((Answer::NoTree, _)) if is_added => {
+                Ok(answers) if is_added && answers.is_gone(&tree) => {
                     tracing::info!(
                         tree = tree.name,
                         "leaving out a tree of {} that no peer has",
@@ -184,8 +196,12 @@ impl Restoration<'_> {
                     );
                     Vec::new()
                 }
-                Ok((_, waits)) if waits.is_empty() => continue,
-                Ok((_, waits)) => waits,
+                Ok(Answers { log: Some(incarnation), .. }) => {
+                    inquiry.lost.push((tree, incarnation));
+                    continue;
+                }
+                Ok(answers) if answers.waits.is_empty() => continue,
+                Ok(answers) => answers.waits,
                 Err(error) if self.cluster.0.rejoin.is_confirmed => return Err(error),
                 Err(error) => vec![error.to_string()],
             };
@@ -221,13 +237,13 @@ impl Restoration<'_> {
         Err(Error::new(ErrorKind::Refused, message))
     }
 
-    /// Returns the peers' joint answer, which is never the log `refused`, and why the other peers have not answered.
+    /// Asks each peer once which log this site had, other than `refused`.
     async fn ask_all(
         self,
         settings: &TreeConfig,
         peers: &[Peer],
         refused: Option<Incarnation>,
-    ) -> Result<(Answer, Vec<String>), Error> {
+    ) -> Result<Answers, Error> {
         let tree = &TreeName::new(&settings.name)?;
         let peers: Vec<&Peer> = peers.iter().filter(|peer| peer.gets(tree)).collect();
         if !peers.is_empty() && peers.iter().all(|peer| peer.mailbox.is_some()) {
@@ -238,26 +254,26 @@ impl Restoration<'_> {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         let linked = peers.iter().filter(|peer| peer.mailbox.is_none());
-        let calls: Vec<_> = linked.map(|peer| self.ask(settings, peer)).collect();
-        let (mut joint, mut failures) = (None, Vec::<NoAnswer>::new());
+        let calls: Vec<_> = linked.map(|peer| self.ask_peer(settings, peer)).collect();
+        let (mut heard, mut failures) = (Vec::new(), Vec::new());
         for answer in join_all(calls).await {
-            match (joint, answer) {
-                (_, Err(failure)) => failures.push(failure),
-                (_, Ok(Answer::Log(known))) if Some(known) == refused => {}
-                (Some(Answer::Log(one)), Ok(Answer::Log(other))) if one != other => {
-                    let message = format!(
-                        "cannot rejoin, because the peers know different logs of tree {tree} on this site; retire \
-                         this site and start it under a new ID"
-                    );
-                    return Err(Error::new(ErrorKind::Conflict, message));
-                }
-                (Some(Answer::Log(_)), _) | (Some(_), Ok(Answer::NoTree)) => {}
-                (_, Ok(answer)) => joint = Some(answer),
+            match answer {
+                Ok(answer) => heard.push(answer),
+                Err(failure) => failures.push(failure),
             }
+        }
+        let logs = heard.iter().filter_map(|answer| answer.log);
+        let mut known: BTreeSet<Incarnation> = logs.filter(|log| Some(*log) != refused).collect();
+        if known.len() > 1 {
+            let message = format!(
+                "cannot rejoin, because the peers know different logs of tree {tree} on this site; retire this site \
+                 and start it under a new ID"
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
         }
         let is_hopeless = !failures.is_empty() && failures.iter().all(|failure| failure.is_permanent);
         let reasons: Vec<String> = failures.into_iter().map(|failure| failure.reason).collect();
-        if is_hopeless && !matches!(joint, Some(Answer::Log(_))) {
+        if is_hopeless && known.is_empty() {
             let message = format!(
                 "cannot rejoin, because no peer can say which log tree {tree} had: {}; fix that, or retire this site \
                  and start it under a new ID",
@@ -265,42 +281,31 @@ impl Restoration<'_> {
             );
             return Err(Error::new(ErrorKind::Refused, message));
         }
-        Ok((joint.unwrap_or(Answer::NoLog), reasons))
+        Ok(Answers { log: known.pop_first(), heard, waits: reasons })
     }
 
-    /// Returns whether there are peers that would get a tree, and each of them says that it has no such tree.
-    #[cfg(feature = "server")]
-    pub(super) async fn do_all_peers_lack(self, tree: &str) -> Result<bool, Error> {
-        let peers = self.active_peers(&Members::default()).await?;
-        let answer = self.ask_all(&TreeConfig::new(tree), &peers, None).await;
-        Ok(matches!(answer, Ok((Answer::NoTree, silent)) if silent.is_empty()))
+    /// Returns when the last of the peers has deleted a tree, unless one of those that answer still has it.
+    pub(super) async fn deleted_by(self, peers: &[Peer], tree: &TreeConfig) -> Option<u64> {
+        let heard = self.ask_all(tree, peers, None).await.ok()?.heard;
+        heard
+            .iter()
+            .filter_map(|answer| answer.deleted_ms)
+            .max()
+            .filter(|_| heard.iter().all(|it| it.lacks_tree))
     }
 
-    /// Returns the incarnation that a peer knows, or why it does not say.
-    pub(super) async fn ask_peer(
-        self,
-        settings: &TreeConfig,
-        peer: &Peer,
-    ) -> Result<Option<Incarnation>, NoAnswer> {
-        Ok(match self.ask(settings, peer).await? {
-            Answer::Log(incarnation) => Some(incarnation),
-            Answer::NoLog | Answer::NoTree => None,
-        })
-    }
-
-    async fn ask(self, settings: &TreeConfig, peer: &Peer) -> Result<Answer, NoAnswer> {
+    /// Returns what a peer knows, or why it does not say.
+    pub(super) async fn ask_peer(self, settings: &TreeConfig, peer: &Peer) -> Result<KnownLog, NoAnswer> {
         let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
         let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };
-        let Some(probe) = self.cluster.retirement().probe_with(peer, hello) else { return Ok(Answer::NoLog) };
+        let Some(probe) = self.cluster.retirement().probe_with(peer, hello) else {
+            return Ok(KnownLog::default());
+        };
         let Some(refusal) = probe.ask_incarnation().await else {
             return Err(NoAnswer { reason: format!("{} does not answer", peer.id), is_permanent: false });
         };
-        if let Some(incarnation) = parse_known_incarnation(&refusal.detail) {
-            return Ok(match RefusalCause::find(&refusal.detail) {
-                _ if incarnation != Incarnation::ZERO => Answer::Log(incarnation),
-                Some(RefusalCause::NoSuchTree(_)) => Answer::NoTree,
-                _ => Answer::NoLog,
-            });
+        if let Some(answer) = KnownLog::parse(&refusal.detail) {
+            return Ok(answer);
         }
         Err(match refusal.kind.as_str() {
             "malformed" | "protocol" => {

@@ -58,8 +58,8 @@ impl Cluster {
     /// Otherwise this is the same as [`create_tree`](Self::create_tree). Repeating it with the same settings changes nothing.
     ///
     /// # Errors
-    /// Fails like `create_tree`. Also returns `Conflict` if the peers know different logs, and `Unavailable` if there was
-    /// a log and a peer is unreachable, is paused or refuses the tree.
+    /// Fails like `create_tree`. Also returns `Conflict` if the peers know different logs, and `Unavailable` if no peer
+    /// answers, or if there was a log and a peer is unreachable, is paused or refuses the tree.
     pub async fn rejoin_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
         self.catalog().create_tree_boxed(settings, true).await
     }

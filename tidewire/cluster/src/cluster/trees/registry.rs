@@ -50,6 +50,8 @@ pub(in crate::cluster) struct TreeRegistry {
     pub(in crate::cluster) remembered: BTreeSet<String>,
     /// Trees that were removed from the configuration since the start.
     pub(in crate::cluster) unlisted: BTreeSet<String>,
+    /// When each tree whose name is unused was deleted, in milliseconds since 1970.
+    pub(super) deleted: SmallMap<String, u64>,
     /// The trees whose stored settings could not be decoded at the start.
     unreadable: BTreeSet<String>,
     /// The trees whose files are damaged, each with the error for its requests.
@@ -152,6 +154,15 @@ impl TreeCatalog<'_> {
 
     /// Completes interrupted deletions, and adds the trees created at run time to the configuration.
     pub(in crate::cluster) async fn recall_trees(self) -> Result<(), Error> {
+        for (key, time) in self.meta.store().list(keys::DELETED.prefix()).await? {
+            let time = String::from_utf8_lossy(&time).parse().unwrap_or(0);
+            self.cluster
+                .0
+                .tree_roll
+                .lock()
+                .deleted
+                .insert(key[keys::DELETED.prefix().len()..].to_owned(), time);
+        }
         let listed = self.cluster.0.config();
         for (key, value) in self.meta.store().list(keys::TREE.prefix()).await? {
             let name = &key[keys::TREE.prefix().len()..];

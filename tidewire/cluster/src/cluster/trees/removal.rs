@@ -119,8 +119,12 @@ impl TreeCatalog<'_> {
         let record = async {
             let paused = self.cluster.pause_batches_to_delete(name).await?;
             let record = change_to(name, &StoredTree { deleting: true, kept: None })?;
-            let now = self.cluster.0.clock.wall_millis().to_string();
-            self.meta.store().commit(vec![record, MetaChange::put(keys::DELETED.of(name), now)]).await?;
+            let now = self.cluster.0.clock.wall_millis();
+            self.meta
+                .store()
+                .commit(vec![record, MetaChange::put(keys::DELETED.of(name), now.to_string())])
+                .await?;
+            self.cluster.0.tree_roll.lock().deleted.insert(name.to_owned(), now);
             Ok::<_, Error>(paused)
         };
         let recorded = record.await;
@@ -132,26 +136,20 @@ impl TreeCatalog<'_> {
 
     /// Returns the names of the deleted trees that have not been used again.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn deleted_trees(self) -> Result<Vec<String>, Error> {
-        let prefix = keys::DELETED.prefix();
-        Ok(self
-            .meta
-            .store()
-            .list(prefix)
-            .await?
-            .iter()
-            .map(|(key, _)| key[prefix.len()..].to_owned())
-            .collect())
+    pub(in crate::cluster) fn deleted_trees(self) -> Vec<String> {
+        self.cluster.0.tree_roll.lock().deleted.keys().cloned().collect()
     }
 
-    pub(in crate::cluster) async fn was_deleted(self, tree: &str) -> Result<bool, Error> {
-        Ok(self.meta.store().get(&keys::DELETED.of(tree)).await?.is_some())
+    /// Returns when a tree was deleted, unless its name has been used again.
+    pub(in crate::cluster) fn deleted_at(self, tree: &str) -> Option<u64> {
+        self.cluster.0.tree_roll.lock().deleted.get(tree).copied()
     }
 
     /// Stores that the name of a deleted tree is in use again.
     pub(super) async fn forget_deletion(self, tree: &str) -> Result<(), Error> {
-        if self.was_deleted(tree).await? {
+        if self.deleted_at(tree).is_some() {
             self.meta.store().commit(vec![MetaChange::delete(keys::DELETED.of(tree))]).await?;
+            self.cluster.0.tree_roll.lock().deleted.remove(tree);
         }
         Ok(())
     }

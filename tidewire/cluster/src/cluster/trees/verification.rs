@@ -8,6 +8,7 @@ mod schedule;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
+use tidewire_applier::KnownLog;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::opaque::Opaque;
@@ -49,7 +50,10 @@ impl Repairs<'_> {
             cluster.links.check_read_prefixes(peer, name, keys)?;
             cluster.check_intact(name.as_str())?;
             let tree = cluster.trees.get(name.as_str()).map(|tree| tree.value().clone());
-            tree.ok_or_else(|| Error::new(ErrorKind::NotFound, format!("{} has no tree {name}", cluster.id)))
+            tree.ok_or_else(|| {
+                let deleted_ms = cluster.tree_roll.lock().deleted.get(name.as_str()).copied();
+                KnownLog::no_tree(&cluster.id, name, deleted_ms)
+            })
         }));
     }
 }

@@ -156,8 +156,8 @@ causes! {
         protects_backup: true,
         explains: &[kinds::COMPARISONS_FAILING],
         message: "tree {tree} accepts no writes, because {peer} knows an earlier incarnation of its log and refuses this one",
-        remedy: "if a restore or a return has brought back a deleted tree of this name, delete it on that site alone; \
-            if the tree was deleted on purpose, delete it on every site and only then create it again; if its files were \
+        remedy: "if a restore or a return has brought back a deleted tree of this name, run `tidewire trees delete {tree} --force` \
+            on that site alone; if the tree was deleted on purpose, delete it on every site and only then create it again; if its files were \
             lost, restore them, or restart this site with `tidewire serve --rejoin --config FILE`; if a command has created the \
             tree, you can instead delete it here and repeat `tidewire trees create {tree}` with `--all`",
     }
@@ -167,8 +167,9 @@ causes! {
         explains: &[kinds::COMPARISONS_FAILING],
         message: "tree {tree} accepts no writes, because {peer} knows an earlier incarnation of its log and refuses this one; \
             writes that exist only here: {count}",
-        remedy: "if a restore or a return has brought back a deleted tree of this name, delete it on that site alone; \
-            otherwise first save these writes with `tidewire watch {tree} --from beginning`; then, if the tree was deleted on \
+        remedy: "first save these writes with `tidewire watch {tree} --from beginning`; then, \
+            if a restore or a return has brought back a deleted tree of this name, run `tidewire trees delete {tree} --force` \
+            on that site alone; if the tree was deleted on \
             purpose, delete it on every site and only then create it again; if its files were lost, restore them, or restart \
             this site with `tidewire serve --rejoin --config FILE`",
     }
