@@ -23,6 +23,7 @@ use super::peer_settings::{ResendArgs, SetPeerArgs, parse_toml, resend, set};
 use super::resume::complete;
 use super::retire::{RetireArgs, retire};
 use super::setup::recording::{MemberChange, set_retired};
+use super::setup::repair::check_no_deleted_tree;
 use super::status::{fetch, peers_table};
 use super::table::{Table, bytes_for_people};
 use super::warning::warn;
@@ -171,9 +172,11 @@ pub fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFai
             })
         }
         PeersCommand::Resume(ResumeArgs { id, complete: true, dry_run, connection }) => {
+            check_no_deleted_tree(id, connection)?;
             complete(id, *dry_run, connection, out)
         }
         PeersCommand::Resume(ResumeArgs { id, connection, .. }) => {
+            check_no_deleted_tree(id, connection)?;
             act(connection, &ResumePeer { id: id.clone() }, out, |_| format!("resumed {id}"))?;
             set_retired(connection, std::slice::from_ref(id), false);
             Ok(())

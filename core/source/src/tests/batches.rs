@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::limits::{Limits, MemoryBound};
 use tidewire_core::random::Random;
 use tidewire_core::testing::Seeds;
@@ -205,10 +206,7 @@ async fn a_source_disconnects_and_waits_while_the_site_refuses_writes() {
     let (mut rig, upstream) = (SourceRig::new().await, MemoryUpstream::new());
     rig.start(upstream.clone()).await;
     wait_for_state(&rig, SourceState::Running).await;
-    rig.tree().refuse_writes(Some(tidewire_core::error::Error::new(
-        tidewire_core::error::ErrorKind::Unavailable,
-        "restored",
-    )));
+    rig.tree().refuse_writes(Some(Error::new(ErrorKind::Unavailable, "restored")));
     produce(&upstream, 3);
     rig.wait_until("the run ends", |rig| rig.report().lag.entries.is_none()).await;
     assert_eq!(

@@ -10,6 +10,7 @@ use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 use super::survey::{SiteReport, Survey, SurveyDepth};
 use crate::client::{Connection, Profile};
 use crate::table::{Table, counted};
+use crate::warning::warn;
 
 /// Prints one line for each site, followed by the problems and notices.
 pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
@@ -79,6 +80,11 @@ pub(super) fn print_lines(
     connection: &Connection,
     out: &mut dyn Write,
 ) -> std::io::Result<()> {
+    if let Some(site) = survey.missing_site() {
+        warn(&format!(
+            "{site} was left out, because the profile does not list it; the profile may be outdated"
+        ));
+    }
     lines.extend(absent_sites(survey));
     if connection.json {
         return writeln!(out, "{}", Value::from(lines));

@@ -12,7 +12,7 @@ use tidewire_core::cursors::SINK;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::all_sites::{print_lines, verdict};
-use super::member_files::{EntryList, MemberFiles};
+use super::member_files::{EntryList, MemberFiles, SiteFiles};
 use super::refusal;
 use super::repair_plan::RepairPlan;
 use super::site_config::changed_settings;
@@ -155,7 +155,12 @@ pub(crate) fn delete(
     check_deletion(&plan, request)?;
     let reaches_all_peers = plan.unlisted_site().is_none();
     // The files come first, so that no recovery brings back a tree that some sites have already deleted.
-    files.sites.values_mut().for_each(|site| site.members.trees.set_named(name, None));
+    for (site, SiteFiles { members, .. }) in &mut files.sites {
+        members.trees.set_named(name, None);
+        if survey.report(site).is_none() && !members.missed_deletions.contains(name) {
+            members.missed_deletions.push(name.clone());
+        }
+    }
     files.save()?;
     let delete = |report: &SiteReport| {
         let result = report.client.call(request).or_else(|failure| {
@@ -186,6 +191,11 @@ fn check_deletion(
     if let Some(site) = plan.silent_site() {
         return Err(refusal(&format!(
             "{site} cannot be read, and would keep the tree; run `tidewire doctor`"
+        )));
+    }
+    if let Some(site) = plan.survey.missing_site().filter(|_| !force) {
+        return Err(refusal(&format!(
+            "the profile does not list {site}, which would keep the tree; use the current profile, or add --force"
         )));
     }
     check_unlisted(plan.survey, name, "remove it there and send SIGHUP")?;

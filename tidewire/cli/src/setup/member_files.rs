@@ -144,6 +144,7 @@ impl MemberFiles {
             members.retired.retain(|retired| retired != name);
             members.retired.extend((is_retired && site != name).then(|| name.to_owned()));
             members.retired.sort();
+            members.missed_deletions.retain(|_| is_retired || site != name);
         }
     }
 
@@ -185,6 +186,9 @@ pub(super) fn members_file(profile: &Profile, site: &str) -> PathBuf {
 
 pub(super) fn write(profile: &Profile, site: &str, members: &Members) -> Result<(), CommandFailure> {
     let mut text = format!("{HEADER}retired = {}\n", toml::Value::from(members.retired.clone()));
+    if !members.missed_deletions.is_empty() {
+        text += &format!("missed_deletions = {}\n", toml::Value::from(members.missed_deletions.clone()));
+    }
     for peer in &members.peers {
         text += "\n[[peers]]\n";
         // Each value is printed by itself, so that tables such as `mailbox` stay inline.

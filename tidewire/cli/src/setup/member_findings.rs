@@ -1,5 +1,7 @@
 //! The findings of `doctor` about missing peers and trees, and its notes about the operator's folder. Does no I/O.
 
+use std::collections::BTreeSet;
+
 use tidewire_cluster::config::{Peer, TreeConfig};
 use tidewire_cluster::status::Direction;
 
@@ -35,7 +37,7 @@ fn unwanted_peers(plan: &RepairPlan<'_>, report: &SiteReport) -> Vec<Finding> {
         let fix = if plan.may_be_cancelled(peer) {
             format!("{remove}    # or {add}")
         } else {
-            format!("{add}, or: {remove}")
+            format!("use the current profile if this is an old copy, or {add}, or: {remove}")
         };
         Finding::new("unknown_peer", &report.site, &problem, fix)
     };
@@ -169,15 +171,19 @@ pub(super) fn notes(plan: &RepairPlan<'_>) -> Vec<String> {
         let name = &report.site.name;
         let (members, file) = (&plan.files.sites[name].members, members_file(&plan.files.profile, name));
         let mut note = |text: String| notes.push(format!("{} {text}", file.display()));
-        let differs = |noun: &str, entry: &str| {
+        let differs = |noun: &str, entry: &str, recorded: toml::Table, own: toml::Table| {
+            let keys: BTreeSet<&str> = recorded.keys().chain(own.keys()).map(String::as_str).collect();
             format!(
-                "has other settings for the {noun} {entry} than the site; set the right ones with \
-                 `tidewire {noun}s set {entry} KEY=VALUE --at {name}`"
+                "and the site disagree about {} of the {noun} {entry}; set the right values with \
+                 `tidewire {noun}s set {entry} KEY=VALUE --at {name}`",
+                Vec::from_iter(keys).join(", ")
             )
         };
         for peer @ Peer { id, .. } in members.peers.iter().filter(|peer| !plan.is_retired(&peer.id)) {
-            if added_peers(&report.detailed.status.members).any(|own| own.id == *id && own != peer) {
-                note(differs("peer", id));
+            if let Some(own) =
+                added_peers(&report.detailed.status.members).find(|own| own.id == *id && *own != peer)
+            {
+                note(differs("peer", id, changed_settings(peer, own), changed_settings(own, peer)));
             } else if report.member(id).is_none() && plan.files.profile.site(id).is_err() {
                 let add = add_peer_command(peer, name);
                 note(format!(
@@ -186,8 +192,9 @@ pub(super) fn notes(plan: &RepairPlan<'_>) -> Vec<String> {
             }
         }
         for tree in &members.trees {
-            if created_trees(&report.trees).any(|own| own.name == tree.name && own != tree) {
-                note(differs("tree", &tree.name));
+            if let Some(own) = created_trees(&report.trees).find(|own| own.name == tree.name && *own != tree)
+            {
+                note(differs("tree", &tree.name, changed_settings(tree, own), changed_settings(own, tree)));
             } else if plan.silent_site().is_none() && plan.survey.holders(&tree.name).next().is_none() {
                 let (create, delete) = tree_commands(tree);
                 note(format!("has the tree {}, which no site has; run `{create}` or `{delete}`", tree.name));

@@ -54,7 +54,10 @@ impl MemberChange<'_> {
                     }
                     Self::Peer(_) | Self::Tree(_) => {}
                     Self::RemovedPeer(id) => members.peers.set_named(id, None),
-                    Self::DeletedTree(name) => members.trees.set_named(name, None),
+                    Self::DeletedTree(name) => {
+                        members.trees.set_named(name, None);
+                        members.missed_deletions.retain(|missed| missed != name);
+                    }
                 }
                 let differs = *members != before;
                 files.save().map(|()| is_changed = differs)

@@ -3,13 +3,15 @@
 use serde_json::json;
 use tidewire_cluster::admin::JsonText;
 use tidewire_cluster::admin::peers::AddPeer;
+use tidewire_cluster::internal::Members;
 use tidewire_cluster::terminal::CommandFailure;
 
 use super::all_trees::{rejoin, rejoin_or_create};
-use super::member_files::{EntryList, MemberFiles};
+use super::member_files::{EntryList, MemberFiles, members_file};
+use super::refusal;
 use super::repair_plan::{RepairPlan, RepairStep};
 use super::survey::{Survey, SurveyDepth};
-use crate::client::{Connection, wait};
+use crate::client::{Connection, Profile, wait};
 
 /// How often a step is tried, a second apart. A tree cannot rejoin while its site waits for a retired peer, and the notice
 /// of that retirement may only now arrive through an added peer.
@@ -34,6 +36,32 @@ impl RepairStep<'_> {
         }
         result.map_err(|failure| CommandFailure::negative(format!("cannot add {self}: {failure}")))
     }
+}
+
+/// Refuses to readmit a site that still has a deleted tree whose name is in use again. Its old writes would enter the new tree.
+pub(crate) fn check_no_deleted_tree(id: &str, connection: &Connection) -> Result<(), CommandFailure> {
+    if connection.resolve()?.site.is_none() {
+        return Ok(());
+    }
+    let mut profile = Profile::required_by("peers resume")?;
+    let missed = Members::read(&members_file(&profile, id)).unwrap_or_default().missed_deletions;
+    if missed.is_empty() {
+        return Ok(());
+    }
+    profile.sites.iter_mut().for_each(|site| site.retired &= site.name != id);
+    let survey = Survey::ask(&profile, connection, SurveyDepth::Trees);
+    let is_empty = (survey.failures.iter())
+        .any(|(site, failure)| site.name == id && failure.to_string().contains(Members::WAITING));
+    for tree in &missed {
+        let may_have_it = survey.report(id).map_or(!is_empty, |own| own.tree(tree).is_some());
+        if may_have_it && survey.holders(tree).any(|holder| holder.site.name != id) {
+            return Err(refusal(&format!(
+                "{tree} was deleted and created again while {id} was retired, and its old data would return; with \
+                 {id} running, first run `tidewire trees delete {tree} --force --at {id}`"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Gives a returning site the peers and trees that were added in its absence, and makes it a peer of the newer sites.

@@ -111,6 +111,20 @@ impl Survey {
         self.reports.iter().any(|report| report.has_retired(site))
     }
 
+    /// Names a full member of the deployment that the profile lacks, as an old copy of the profile would.
+    pub(super) fn missing_site(&self) -> Option<&str> {
+        let is_listed = |name: &String| {
+            self.report(name).is_some()
+                || self.retired.contains(name)
+                || self.failures.iter().any(|(site, _)| site.name == *name)
+        };
+        let peers = self.reports.iter().flat_map(SiteReport::active_peers);
+        let mut names = peers.filter(|peer| restriction(peer).is_none()).map(|peer| &peer.id);
+        names
+            .find(|name| !is_listed(name) && !self.is_retired(name) && self.has_linked(name))
+            .map(String::as_str)
+    }
+
     pub(super) fn is_sealed(&self, site: &str) -> bool {
         self.reports.iter().any(|report| report.member(site).is_some_and(|member| member.sealed))
     }

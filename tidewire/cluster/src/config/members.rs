@@ -13,6 +13,8 @@ use super::{Peer, TreeConfig};
 pub struct Members {
     /// The sites that were retired.
     pub retired: Vec<String>,
+    /// The trees that were deleted on all other sites while this one was retired. Only commands use it.
+    pub missed_deletions: Vec<String>,
     /// The peers that were added by command.
     pub peers: Vec<Peer>,
     /// The trees that were created by command.

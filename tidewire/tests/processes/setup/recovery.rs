@@ -101,6 +101,36 @@ fn a_return_after_new_trees_and_sites_takes_one_command() {
 }
 
 #[test]
+fn a_returning_site_brings_no_deleted_data_into_a_new_tree_of_the_same_name() {
+    let mut operator = Operator::with_two_sites();
+    operator.run("tidewire trees create u --all");
+    operator.share("u", "b", "a");
+    operator.run("crash b");
+    operator.until("tidewire peers retire b", "retired b");
+    operator.run("tidewire trees delete u --all; tidewire trees create u --all");
+    let remedy = "tidewire trees delete u --force --at b";
+    operator.fails("tidewire peers resume b", 1, remedy);
+    operator.run("start b");
+    operator.until("tidewire trees list --at b", "u");
+    operator.fails("tidewire peers resume b --complete", 1, remedy);
+    operator.run(remedy);
+    operator.run("tidewire peers resume b --complete");
+    operator.share("u", "a", "b");
+    operator.fails("tidewire get u b --at a", 1, "");
+    operator.assert_nothing_to_fix();
+}
+
+#[test]
+fn an_old_profile_does_not_leave_out_a_site_silently() {
+    let mut operator = Operator::with_two_sites();
+    operator.run("tidewire trees create u --all; cp -rp shop stale; tidewire invite c=$c; copy c; start c");
+    operator.share("u", "c", "a");
+    operator.run("export TIDEWIRE_PROFILE=stale/profile.toml");
+    operator.fails("tidewire trees delete u --all", 1, "does not list c");
+    assert!(operator.run("tidewire backup daily --all 2>&1").contains("c was left out"));
+}
+
+#[test]
 fn fix_completes_an_old_folder_for_a_site_that_waits_to_rejoin() {
     let mut operator = Operator::with_two_sites();
     operator.run("crash b");

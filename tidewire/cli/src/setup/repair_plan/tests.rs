@@ -46,7 +46,7 @@ fn members(text: &str) -> Members {
 }
 
 fn report(site: ProfileSite, text: &str) -> SiteReport {
-    let Members { retired, peers, trees } = members(text);
+    let Members { retired, peers, trees, .. } = members(text);
     let names = |wanted: &str| -> Vec<String> {
         words(text).filter(|(kind, _)| *kind == wanted).map(|(_, name)| name.to_owned()).collect()
     };
