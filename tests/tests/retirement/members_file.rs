@@ -11,6 +11,7 @@ use super::*;
 
 const CARTS: &str = "[[trees]]\nname = 'carts'\n";
 
+#[expect(clippy::disallowed_methods, reason = "a site reads this file from the real file system")]
 fn write_file(folder: &TempDir, retired: &[&str], peers: &[&str], trees: &str) {
     let peers: Vec<_> =
         peers.iter().map(|id| format!("[[peers]]\nid = '{id}'\nurl = 'mem://{id}'\n")).collect();
@@ -216,5 +217,20 @@ fn an_outdated_entry_brings_back_no_tree_even_if_its_name_is_used_again() {
         world.sites[0].rejoins = false;
         world.start(0).await;
         assert!(cluster(&world, 0).find_tree("carts").is_none(), "a new directory asks too");
+    });
+}
+
+#[test]
+fn a_deleted_tree_in_a_backup_does_not_hold_up_a_later_retirement() {
+    virtual_time(async {
+        let (mut world, _folder) = deployment(9).await;
+        create_carts(&world).await;
+        let backup = world.sites[0].take_backup().await.expect("a backup");
+        world.sites[2].stop().await;
+        retire_completely(&world, 1, &["c"], &RetireOptions::default()).await;
+        cluster(&world, 1).delete_tree("carts", true).await.expect("deleted");
+        lose_disk(&mut world, Some(backup)).await;
+        world.start(0).await;
+        until(&world, "c is sealed", || stage(&world, 0, "c") == Some(RetirementStage::Complete)).await;
     });
 }

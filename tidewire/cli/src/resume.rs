@@ -41,6 +41,8 @@ pub(super) fn complete(
             report.planned.extend(steps);
         } else if !steps.is_empty() {
             report.done.extend(steps);
+            // The next response repeats these if the steps have not resolved them.
+            report.warnings.retain(|warning| !warning.contains(" has no tree "));
             report.state = RetirementState::InProgress;
         }
         if !connection.json {

@@ -31,6 +31,10 @@ impl Members {
     ///
     /// # Errors
     /// Returns `Invalid` if the file cannot be read or parsed.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the file lies next to the configuration, not on the site's disk"
+    )]
     pub fn read(path: &Path) -> Result<Self, Error> {
         let read = match std::fs::read_to_string(path) {
             Ok(text) => toml::from_str(&text).map_err(|error| error.message().to_owned()),

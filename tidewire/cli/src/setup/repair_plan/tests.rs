@@ -145,6 +145,7 @@ fn a_tree_is_added_only_if_another_site_has_it_and_none_has_deleted_it() {
         ("a: limited=b / tree=t; b: a tree=t", "the tree t to a"),
         ("a: / limited=b tree=t; b: a tree=t", ""),
         ("a: b; b: a tree=t", ""),
+        ("a: mailbox=b / tree=t; b: a tree=t", ""),
         ("a: b / tree=t; b: a / tree=t", ""),
         ("a: b / split=t; b: a tree=t", ""),
         ("a: b tree=t / narrow=t; b: a tree=t", ""),

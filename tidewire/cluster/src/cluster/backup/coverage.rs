@@ -28,8 +28,8 @@ impl TreeCoverage {
 
     /// Returns whether `tree` has everything that the backup has. `is_other_log` says that the backup was made from
     /// another data directory.
-    pub(super) async fn is_within(self, tree: &Tree, is_other_log: bool) -> Result<bool, Error> {
-        let has_keys = Interest::new(self.interest).is_ok_and(|keys| tree.interest().includes(&keys));
+    pub(super) async fn is_within(&self, tree: &Tree, is_other_log: bool) -> Result<bool, Error> {
+        let has_keys = Interest::new(self.interest.clone()).is_ok_and(|keys| tree.interest().includes(&keys));
         match decode_watermarks(&self.watermarks, tree.identity().partitions) {
             Ok(marks) if has_keys => tree.history().has_writes(&marks, is_other_log).await,
             _ => Ok(false),

@@ -52,7 +52,7 @@ impl Restoration<'_> {
         let (file, mut missing) = (Members::read(path)?, Members::default());
         let (config, meta, catalog) = (self.cluster.0.config(), self.meta.store(), self.cluster.catalog());
         for site in &file.retired {
-            let id = ClusterId::new(site).map_err(|error| invalid(error.into()))?;
+            let id = ClusterId::new(site).map_err(invalid)?;
             // A stored notice may be a later readmission.
             if meta.get(&keys::RETIREMENT.of(&id)).await?.is_none() {
                 missing.retired.push(site.clone());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidewire_applier::RefusalCause;
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
@@ -19,6 +20,7 @@ use super::table::{HeardNotices, NoticeTable};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::ReplicatedTree;
 use crate::config::Peer;
+use crate::retirement::RetirementStage;
 use crate::status::Member;
 
 /// The bulletins that one tree has received.
@@ -63,6 +65,14 @@ impl Inbox {
         let peer = self.member(site).and_then(|member| member.peer.as_ref());
         peer.is_some_and(|peer| peer.brings(name) || peer.gets(name))
             || tree.origins().iter().any(|(origin, _)| origin == site)
+    }
+
+    /// Returns whether `site` reports, in any tree, that the retirements of all these sites are complete.
+    fn has_completed(&self, site: &ClusterId, lost: &BTreeSet<&ClusterId>) -> bool {
+        self.trees.iter().filter_map(|tree| tree.received.get(site)).any(|(bulletin, _)| {
+            let stage = |lost: &ClusterId| bulletin.standings.get(lost).map(|standing| standing.stage);
+            lost.iter().all(|lost| stage(lost) == Some(RetirementStage::Complete))
+        })
     }
 
     /// Returns whether `site` is known here in any way.
@@ -245,6 +255,9 @@ impl RetirementDriver<'_> {
             answered: inquiries.iter().map(|inquiry| inquiry.id).collect(),
         };
         let views = tree.reports().sites().into_iter().filter(|view| !table.is_retired(&view.site));
+        // A restored or returning site may have a tree that the others have deleted, about which they can never report.
+        let views =
+            views.filter(|view| !(inbox.has_completed(&view.site, &lost) && self.lacks(&view.site, tree)));
         let others = views.map(|view| Survivor {
             interest: view.copy.map_or_else(Interest::all, |copy| copy.interest),
             bulletin: bulletins
@@ -304,6 +317,14 @@ impl RetirementDriver<'_> {
             refuses_forwarded: !inbox.peers().filter(survives).any(|peer| may_seed(peer, tree)),
             problem: problem.unwrap_or_default(),
         }
+    }
+
+    /// Returns whether a peer refuses the link of a tree because it has no such tree.
+    fn lacks(self, peer: &ClusterId, tree: &Tree) -> bool {
+        let link = (peer.clone(), tree.identity().tree.clone());
+        let failure = self.links.state.lock().shippers.get(&link).and_then(ShipperHandle::failure);
+        let Some(ShipError::Refused { detail, .. }) = failure else { return false };
+        matches!(RefusalCause::find(&detail), Some(RefusalCause::NoSuchTree(_)))
     }
 
     /// Returns the shipper to a peer if that peer's version sends no reports.
