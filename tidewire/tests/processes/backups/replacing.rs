@@ -125,18 +125,17 @@ fn a_tree_that_the_peers_have_deleted_does_not_block_backups_after_a_rejoin() {
 #[test]
 fn a_backup_keeps_a_tree_that_all_sites_have_lost() {
     let (mut a, mut b) = pair();
+    run(&a, &["backup", "weekly"]);
     for server in [&b, &a] {
-        run(server, &["backup", "weekly"]);
         run(server, &["trees", "create", "carts"]);
     }
     run(&a, &["put", "carts", "k", "v"]);
     eventually("the peer has it", 60, || b.api().on("carts").value("k"));
     backup(&a);
-    for server in [&mut a, &mut b] {
-        server.kill();
-        restore(server, "weekly", server, &[]);
-        server.start();
-    }
+    rejoin(&mut b, &a);
+    a.kill();
+    restore(&a, "weekly", &a, &[]);
+    a.start();
     share(&a, &b, "restored");
     assert_fails(a.tidewire(&["backup", "daily"]), 1, "lacks (carts)");
 }

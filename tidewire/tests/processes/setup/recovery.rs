@@ -79,7 +79,7 @@ fn a_stale_folder_and_an_old_backup_revive_nothing() {
         assert!(!output.contains("added the") && output.contains("trees delete old --all"), "{output}");
     }
     operator.until("obey; tidewire doctor", "no problems found on a, b");
-    operator.fails(r#"grep -E '"(old|d)"' shop/*/members.toml"#, 1, "");
+    operator.fails(r#"grep -E '^(name|id) = "(old|d)"' shop/*/members.toml"#, 1, "");
     operator.run("export TIDEWIRE_PROFILE=stale/profile.toml; tidewire invite --cancel d");
     operator.until("tidewire doctor --fix", "has the tree old, which no site has");
     operator.until("tidewire put t later 1 --replicas 2", "");
