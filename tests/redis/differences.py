@@ -184,7 +184,9 @@ def explains_negative_zero(command, expected, actual):
             return len(left.value) == len(right.value) and all(map(same, left.value, right.value))
         return left == right or (left.value, right.value) == (b"-0", b"0")
 
-    return command[0].upper().startswith((b"Z", b"BZ")) and same(expected, actual)
+    # The generated scripts call the command that is in their arguments.
+    names = command[3:] if command[0].upper().startswith(b"EVAL") else command[:1]
+    return any(name.upper().startswith((b"Z", b"BZ")) for name in names) and same(expected, actual)
 
 
 def explains_unknown_command(command, expected, actual):

@@ -53,6 +53,9 @@ pub(super) fn write(workspace: &Workspace) -> Value {
     eu.run(&["sinks", "pause", "export"]);
     us.put("orders", "pending", "for the sink");
     converge(&[&eu, &us]);
+    eventually("the other survivor hears of the handover", 60, || {
+        (us.get("/v1/status")["retirements"][0]["stage"] == "complete").then_some(())
+    });
     let facts = json!({"eu": facts_with_roles(&eu), "us": facts_with_roles(&us)});
     eu.stop();
     us.stop();
