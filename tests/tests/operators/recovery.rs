@@ -155,7 +155,14 @@ impl Run {
             let (cluster, lost) = (self.cluster(at), ProblemSubject::site().origin(retired.id.as_str()));
             let kind = problem_kinds::RETIRED_WRITES_UNAVAILABLE;
             let is_advised = cluster.problems().iter().any(|problem| problem.is_about(kind, &lost));
-            if is_advised && self.index(&retired.id) != Some(self.round.victim) {
+            // The heir attends to the retirement of the victim, until that is complete there.
+            let is_earlier = || {
+                self.index(&retired.id) != Some(self.round.victim)
+                    || self.round.fate == Fate::Destroyed
+                        && (self.cluster(self.round.heir).retirements().iter())
+                            .any(|known| known.id == retired.id && known.stage == RetirementStage::Complete)
+            };
+            if is_advised && is_earlier() {
                 let arguments = format!("{} again, with accept_loss", retired.id);
                 let options = RetireOptions { heir: Some(retired.heir), dry_run: false, accept_loss: true };
                 let id = retired.id;
@@ -232,10 +239,17 @@ impl Run {
             if tree.replay_letter(letter.dot()).await.is_ok() {
                 continue;
             }
+            // A return that runs on another site may have settled it. Its write then still has to survive.
+            let is_any_busy = self.members.iter().any(|other| !self.states[*other].commands.is_empty());
+            match tree.drop_letter(letter.dot()).await {
+                Err(error) if is_any_busy && error.kind() == tidewire_cluster::ErrorKind::NotFound => {
+                    continue;
+                }
+                dropped => dropped.expect("dropped"),
+            }
             let is_dropped = |key: &str| letter.parsed().any(|record| record.key == key.as_bytes());
             self.ledger.lock().writes.retain(|write| !is_dropped(&write.key));
             self.round.dropped_keys.extend(letter.parsed().map(|record| record.key.to_vec()));
-            tree.drop_letter(letter.dot()).await.expect("dropped");
         }
         if at != PARTIAL {
             self.round.unshared_drops.insert(at);
