@@ -11,7 +11,7 @@ const DELETED_AT: &str = " (deleted at ";
 const PARTITIONS: &str = " (partitions: ";
 const KNOWN_AS: &str = " as incarnation ";
 
-/// What a peer says about one tree of the site that asks.
+/// A peer's answer about one tree of the asking site.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KnownLog {
     /// The log of the asking site, if the peer knows one.
@@ -20,7 +20,7 @@ pub struct KnownLog {
     pub partitions: Option<u64>,
     /// Whether the peer has no such tree.
     pub lacks_tree: bool,
-    /// When the peer has deleted the tree, in milliseconds since 1970.
+    /// The time of the tree's deletion on the peer, in milliseconds since 1970.
     pub deleted_ms: Option<u64>,
 }
 

@@ -20,7 +20,7 @@ const MEASURING_TIME: Duration = Duration::from_millis(500);
 /// The time after which a read gives no result.
 const READ_LIMIT: Duration = Duration::from_secs(2);
 
-/// What a node knows about its own distance from the store and that of its standbys.
+/// The distances of a node and its standbys from the store.
 #[derive(Debug, Default)]
 pub(super) struct Distances {
     /// The node's latest measurements in milliseconds, newest first.

@@ -17,7 +17,7 @@ use crate::whole_file::{self, PUBLIC, SECRET};
 const HEADER: &str = "# The peers and trees that commands have added to this site. Those commands rewrite the file.\n\
                       # The site reads it only at its first start, with --rejoin, or after a restore.\n";
 
-/// What the operator's folder records. Changes stay in memory until they are [saved](Self::save).
+/// The contents of the operator's folder. Changes stay in memory until they are [saved](Self::save).
 #[derive(Clone)]
 pub(super) struct MemberFiles {
     pub(super) profile: Profile,

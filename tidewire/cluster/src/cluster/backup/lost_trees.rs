@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use tidewire_applier::RefusalCause;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, Hlc, Incarnation, TreeName};
+use tidewire_core::id::{Hlc, Incarnation, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::random::Random;
 use tidewire_core::small_map::SmallMap;
@@ -19,7 +19,6 @@ use tidewire_core::tree::MergeMode;
 use tokio::time::timeout;
 
 use super::catch_up::Restoration;
-use crate::cluster::peers::registry::PeerRegistry;
 use crate::cluster::trees::registry::{StoredTree, change_to};
 use crate::config::{Merge, Peer, TreeConfig};
 use crate::status::Member;
@@ -36,7 +35,7 @@ pub(super) struct LostTrees {
     failed: SmallMap<String, TreeConfig>,
     /// Whether the other trees are known to have all of this site's writes, so that they wait for no peer.
     pub(super) are_others_intact: bool,
-    /// How many trees have been added.
+    /// The number of trees that have been added.
     pub(super) additions: u64,
 }
 
@@ -70,13 +69,7 @@ impl Restoration<'_> {
         if self.catching_up().is_none() {
             return Ok(());
         }
-        // The links have not loaded their peers yet.
-        let (config, mut roll) =
-            (self.cluster.0.config(), PeerRegistry::read(self.meta.store().as_ref()).await?);
-        for peer in &config.peers {
-            roll.list(&ClusterId::new(&peer.id)?, Some(peer.clone()));
-        }
-        let peers = roll.show();
+        let (config, peers) = (self.cluster.0.config(), self.read_peers(&[]).await?.show());
         let calls: Vec<_> = config.trees.iter().map(|tree| self.prepare_opening(tree, &peers)).collect();
         join_all(calls).await.into_iter().collect()
     }

@@ -78,12 +78,18 @@ impl Restoration<'_> {
         Ok(missing)
     }
 
-    /// Returns the peers that this site has together with the `missing` ones, except those that are sealed or retired.
-    pub(super) async fn active_peers(self, missing: &Members) -> Result<Vec<Peer>, Error> {
+    /// Returns the stored, configured and `added` peers. This works before the links have loaded theirs.
+    pub(super) async fn read_peers(self, added: &[Peer]) -> Result<PeerRegistry, Error> {
         let mut roll = PeerRegistry::read(self.meta.store().as_ref()).await?;
-        for peer in self.cluster.0.config().peers.iter().chain(&missing.peers) {
+        for peer in self.cluster.0.config().peers.iter().chain(added) {
             roll.list(&ClusterId::new(&peer.id)?, Some(peer.clone()));
         }
+        Ok(roll)
+    }
+
+    /// Returns the peers that this site has together with the `missing` ones, except those that are sealed or retired.
+    pub(super) async fn active_peers(self, missing: &Members) -> Result<Vec<Peer>, Error> {
+        let roll = self.read_peers(&missing.peers).await?;
         let peers = roll.active().map(|(_, peer, _)| peer);
         Ok(peers.filter(|peer| !missing.retired.contains(&peer.id)).cloned().collect())
     }
@@ -96,7 +102,7 @@ impl Restoration<'_> {
             registry::store(&self.meta.store(), &id, &note).await?;
             tracing::info!(peer = %id, "added a peer from {}", Members::FILE);
         }
-        // They stay on the list, so that the site waits for one that turns out to have been readmitted.
+        // Retired peers stay on the list, so that the site waits for one that turns out to have been readmitted.
         for peer in self.active_peers(&Members::default()).await? {
             if missing.retired.contains(&peer.id) {
                 tracing::info!(peer = peer.id, "ignoring a peer that {} lists as retired", Members::FILE);

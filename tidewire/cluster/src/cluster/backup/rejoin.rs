@@ -40,7 +40,7 @@ pub(super) struct NoAnswer {
     pub(super) is_permanent: bool,
 }
 
-/// What the peers say about one tree.
+/// The peers' answers about one tree.
 struct Answers {
     /// The log that this site had.
     log: Option<Incarnation>,
@@ -173,7 +173,7 @@ impl Restoration<'_> {
 
     /// Asks once about the `missing` trees and the `listed` ones, which come with the log that the peers have refused.
     ///
-    /// A tree is removed from `missing` if it has no answer yet, or if the peers lack it, which means that it was deleted.
+    /// A tree is removed from `missing` if it has no answer yet, or if the peers no longer have it.
     async fn inquire(
         self,
         listed: &[(TreeConfig, Option<Incarnation>)],
@@ -294,7 +294,7 @@ impl Restoration<'_> {
             .filter(|_| heard.iter().all(|it| it.lacks_tree))
     }
 
-    /// Returns what a peer knows, or why it does not say.
+    /// Returns a peer's answer, or the reason that it gives none.
     pub(super) async fn ask_peer(self, settings: &TreeConfig, peer: &Peer) -> Result<KnownLog, NoAnswer> {
         let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
         let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };

@@ -50,7 +50,7 @@ pub(in crate::cluster) struct TreeRegistry {
     pub(in crate::cluster) remembered: BTreeSet<String>,
     /// Trees that were removed from the configuration since the start.
     pub(in crate::cluster) unlisted: BTreeSet<String>,
-    /// When each tree whose name is unused was deleted, in milliseconds since 1970.
+    /// The deletion time of each tree whose name is unused, in milliseconds since 1970.
     pub(super) deleted: SmallMap<String, u64>,
     /// The trees whose stored settings could not be decoded at the start.
     unreadable: BTreeSet<String>,
