@@ -1,11 +1,13 @@
 //! What a database source tells sinks about its tables and its position.
 
 mod description;
+mod events;
 mod position;
 mod renames;
 
 pub use description::{
     ColumnDefinition, ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription, TypeKind,
 };
+pub use events::{Datum, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent};
 pub use position::{POSITION_FORMAT_2, is_consistent};
 pub use renames::RenameGuard;
