@@ -53,12 +53,22 @@ class Pipeline:
         self.site = self.stack.enter_context(closing(Server(self.binary, self.folder / "site", free_port(), text)))
         wait_for("the site", lambda: self.site.request("GET", "/v1/status"))
 
+    def event_sections(self, shared: dict[str, object], **sink: object) -> str:
+        """Returns a tree with a source and a sink of change events. Both get the settings in `shared`."""
+        shared = {"tree": "shop", "mode": "changes", **shared}
+        login = {"url": self.url("postgres"), "password_file": str(self.postgres.password_file)}
+        sink |= {"topic": "shop.{schema}.{table}", "format": "debezium", "schemas_enable": False, "delivery": "exactly_once"}
+        return (
+            section("[[trees]]", name="shop")
+            + section("[[sources]]", name="db", type="postgres", publication="everything", slot="shop", **login, **shared)
+            + section("[[sinks]]", name="topics", type="kafka", source="db", brokers=self.broker.address, **sink, **shared)
+        )
+
     def problems(self) -> list[dict[str, Any]]:
         return list(json.loads(self.site.request("GET", "/v1/status"))["problems"])
 
     def command(self, *words: str) -> None:
-        command = [str(self.binary), *words, "--url", f"http://127.0.0.1:{self.site.port}"]
-        subprocess.run(command, check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, timeout=120)
+        command(self.site, *words)
 
     def new_messages(self) -> Iterator[tuple[str, bytes, dict[str, Any] | None]]:
         """Yields the table, the key and the row of each message that has arrived since the last call."""
@@ -66,6 +76,11 @@ class Pipeline:
             for batch in batches.values():
                 for message in batch:
                     yield message.topic.removeprefix("shop."), message.key, json.loads(message.value or "null")
+
+
+def command(site: Server, *words: str) -> None:
+    line = [str(site.binary), *words, "--url", f"http://127.0.0.1:{site.port}"]
+    subprocess.run(line, check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, timeout=120)
 
 
 def digest(session: Session, table: str) -> object:

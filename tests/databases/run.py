@@ -1,11 +1,14 @@
 """The command line of scripts/databases."""
 
 import argparse
+import random
 import signal
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
+from event_faults import survive_faults
+from large_events import send_large_table
 from large_table import copy_large_table
 from migrations import apply_migrations
 from pipeline import Pipeline
@@ -22,6 +25,8 @@ def main() -> None:
     migrations.add_argument("--limit", type=int)
     scenarios.add_parser("large").add_argument("--limit-mib", type=int, default=256)
     scenarios.add_parser("steps").add_argument("--order", choices=ORDERS, default="source")
+    scenarios.add_parser("event-faults").add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    scenarios.add_parser("large-events").add_argument("--gib", type=float, default=10)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix="tidewire-databases-") as folder, ExitStack() as stack:
@@ -31,11 +36,15 @@ def main() -> None:
                 copy_large_table(pipeline, options.limit_mib)
             elif options.scenario == "steps":
                 apply_steps(pipeline, options.order)
+            elif options.scenario == "event-faults":
+                survive_faults(pipeline, options.seed)
+            elif options.scenario == "large-events":
+                send_large_table(pipeline, options.gib)
             else:
                 apply_migrations(pipeline, options.on_migration, options.skip, options.limit)
         except Exception:
-            for log in Path(folder).glob("site/log"):
-                print(f"The end of the log:\n{log.read_text()[-4000:]}", flush=True)
+            for site in sorted(config.parent for config in Path(folder).glob("*/site.toml")):
+                print(f"The end of the log of {site.name}:\n{(site / 'log').read_text()[-4000:]}", flush=True)
             raise
     print("passed")
 
