@@ -8,5 +8,5 @@ pub use tidewire_connectors_postgres::causes;
 pub use tidewire_connectors_postgres::files_in_url;
 pub use tidewire_connectors_postgres::{
     OnLargeRow, OnMigration, OnTransientRow, PostgresSink, PostgresSinkConfig, PostgresSource,
-    PostgresSourceConfig,
+    PostgresSourceConfig, PostgresSourceMode,
 };

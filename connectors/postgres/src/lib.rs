@@ -23,7 +23,9 @@ use connection::{Connection, Connector};
 use error::{PostgresError, PostgresErrorKind};
 use names::TableName;
 pub use sink::{PostgresSink, PostgresSinkConfig};
-pub use source::{OnLargeRow, OnMigration, OnTransientRow, PostgresSource, PostgresSourceConfig};
+pub use source::{
+    OnLargeRow, OnMigration, OnTransientRow, PostgresSource, PostgresSourceConfig, PostgresSourceMode,
+};
 // Public only so that `tidewire-connectors` can validate and open a store, and the server can check files.
 #[doc(hidden)]
 pub use {connection::ConnectionSettings, store::PostgresStore, tls::files_in_url};

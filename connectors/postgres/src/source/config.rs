@@ -11,6 +11,18 @@ use tidewire_core::units::HumanDuration;
 use crate::ConnectionSettings;
 use crate::names::check_identifier;
 
+/// The form in which a source passes its tables on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum PostgresSourceMode {
+    /// Store each row as a key of the tree.
+    #[default]
+    Rows,
+    /// Send each change to one Kafka sink with the same mode, and store no rows.
+    Changes,
+}
+
 /// What a source does with a row that one transaction inserts and deletes, as in an outbox table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -72,6 +84,10 @@ settings! {
         pub password_file: Option<PathBuf> = None,
         /// The certificates to trust instead of the system's authorities.
         pub ca_file: Option<PathBuf> = None,
+        /// "rows" (default) stores each row in the tree. "changes" only passes change events to one Kafka sink.
+        pub mode: PostgresSourceMode = PostgresSourceMode::default(),
+        /// With mode = "changes", false continues from an existing slot without copying the tables. True by default.
+        pub first_copy: bool = true,
         /// Text to put in front of every key. Empty by default.
         pub key_prefix: String = String::new(),
         /// For rows that one transaction inserts and deletes: "report" (default), "deliver" or "skip".
@@ -112,6 +128,24 @@ impl PostgresSourceConfig {
         }
         if !(Duration::from_secs(3)..=Duration::from_mins(10)).contains(&self.timeout.get()) {
             problems.push(("timeout", format!("{} is out of range; allowed: 3s to 10m", self.timeout)));
+        }
+        if self.mode == PostgresSourceMode::Changes {
+            let for_rows = [
+                ("key_prefix", !self.key_prefix.is_empty(), "stores no keys"),
+                (
+                    "on_transient_row",
+                    self.on_transient_row != OnTransientRow::default(),
+                    "sends every change",
+                ),
+                ("on_migration", self.on_migration != OnMigration::default(), "compares no tables"),
+                ("on_large_row", self.on_large_row != OnLargeRow::default(), "skips no change"),
+            ];
+            for (key, _, reason) in for_rows.into_iter().filter(|(_, is_set, _)| *is_set) {
+                problems
+                    .push((key, format!("does not apply to mode = \"changes\", which {reason}; remove it")));
+            }
+        } else if !self.first_copy {
+            problems.push(("first_copy", "can be false only with mode = \"changes\"".to_owned()));
         }
         InvalidSettings::unless_empty(
             problems.into_iter().map(|(key, text)| (key.to_owned(), text)).collect(),

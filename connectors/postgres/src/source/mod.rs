@@ -41,7 +41,7 @@ use tidewire_core::error::Error;
 use tidewire_source::{Source, SourceContext, SourceError, SourceFinding, SourceReporter, SourceTable};
 
 use self::catalog::Catalog;
-pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig};
+pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig, PostgresSourceMode};
 use self::fingerprints::Fingerprint;
 use self::ledger::{Ledger, StoredTables};
 use self::position::Position;
