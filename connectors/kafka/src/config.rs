@@ -64,6 +64,22 @@ pub enum KafkaDelivery {
     ExactlyOnce,
 }
 
+/// The kind of data that a Kafka sink delivers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum KafkaMode {
+    /// The keys or stream items that the tree stores.
+    #[default]
+    Rows,
+    /// The change events of a source with the same mode, as Debezium would send them.
+    Changes,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 /// How the connection to the brokers is protected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -119,6 +135,13 @@ settings! {
         /// docs/connect/kafka-tables.md.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub source: Option<String> = None,
+        /// "rows" (default), or "changes" for the events of a `source` with that mode, which also needs `owner`,
+        /// `exactly_once` and the format "debezium". See docs/reference/change-events.md.
+        #[serde(skip_serializing_if = "is_default")]
+        pub mode: KafkaMode = KafkaMode::default(),
+        /// Whether the mode "changes" sends an event for `TRUNCATE`. Off by default, as in Debezium.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        pub send_truncates: bool = false,
         /// Selects the format "value" (default) or "json" if `format` is not set.
         pub value: ValueFormat = ValueFormat::default(),
         /// The message format: "value" (the bytes as written, default), "json", "flat", "debezium", "avro" or
@@ -128,7 +151,8 @@ settings! {
         pub schemas_enable: Option<bool> = None,
         #[doc = format_option!(columns)]
         pub columns: BTreeMap<String, ColumnType> = BTreeMap::new(),
-        /// The registry for `avro` and `json_schema`: `url`, `username`, `password_file`, `ca_file`.
+        /// The registry for `avro` and `json_schema`: `url`, `username`, `password_file`, `ca_file`. In the mode
+        /// "changes", it selects Avro.
         pub schema_registry: Option<SchemaRegistryConfig> = None,
         /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
         pub schema_file: Option<PathBuf> = None,
@@ -248,6 +272,11 @@ impl KafkaConfig {
         self.delivery == KafkaDelivery::ExactlyOnce
     }
 
+    /// Whether the sink delivers the change events of a source.
+    pub(super) fn has_events(&self) -> bool {
+        self.mode == KafkaMode::Changes
+    }
+
     /// Validates the settings and returns them unchanged. This does not read files or contact the brokers.
     ///
     /// # Errors
@@ -255,6 +284,7 @@ impl KafkaConfig {
     pub fn validate(self) -> Result<Self, InvalidSettings> {
         let mut problems = Vec::new();
         self.check_destination(&mut problems);
+        self.check_mode(&mut problems);
         self.check_ranges(&mut problems);
         self.check_security(&mut problems);
         problems.extend(self.format().problems_with_registry());
@@ -287,6 +317,25 @@ impl KafkaConfig {
             let said = format!("{key:?} is managed by the sink or has a dedicated setting; remove it here");
             ("librdkafka", said)
         }));
+    }
+
+    fn check_mode(&self, problems: &mut Vec<(&str, String)>) {
+        if !self.has_events() {
+            let message = "applies only to mode = \"changes\"; remove it";
+            return problems.extend(self.send_truncates.then(|| ("send_truncates", message.to_owned())));
+        }
+        let has_two_schemas = self.schemas_enable.is_some() && self.schema_registry.is_some();
+        for (key, is_wrong, rule) in [
+            ("source", self.source.is_none(), "must name a PostgreSQL source"),
+            ("delivery", !self.is_exactly_once(), "must be \"exactly_once\""),
+            ("format", self.format != Some(FormatName::Debezium), "must be \"debezium\", even for Avro,"),
+            ("schemas_enable", has_two_schemas, "conflicts with schema_registry, which selects Avro"),
+            ("set_op", self.set_op.is_some(), "must not be set"),
+            ("message_headers", self.message_headers.is_some(), "must not be set"),
+            ("resolved", self.resolved, "must not be set"),
+        ] {
+            problems.extend(is_wrong.then(|| (key, format!("{rule} with mode = \"changes\""))));
+        }
     }
 
     fn check_topic_config(&self, problems: &mut Vec<(&str, String)>) {

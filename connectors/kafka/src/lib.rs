@@ -60,7 +60,9 @@ mod tests;
 mod topic;
 mod transactions;
 
-pub use config::{Compression, KafkaConfig, KafkaDelivery, KafkaSecurity, SecurityProtocol, ValueFormat};
+pub use config::{
+    Compression, KafkaConfig, KafkaDelivery, KafkaMode, KafkaSecurity, SecurityProtocol, ValueFormat,
+};
 pub use mailbox::{KafkaMailbox, KafkaMailboxConfig};
 pub use oauth::KafkaOAuth;
 /// The Kafka client library, re-exported with the version and features that the sink uses.

@@ -63,7 +63,8 @@ pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
         problems
             .push(("strict_schema", "applies only to the format \"json_schema\" with schema_file".into()));
     }
-    if !format.needs_registry() {
+    let has_avro_events = config.has_events() && config.schema_registry.is_some();
+    if !format.needs_registry() && !has_avro_events {
         let given = [
             ("schema_registry", config.schema_registry.is_some()),
             ("schema_file", config.schema_file.is_some()),
