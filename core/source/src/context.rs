@@ -56,6 +56,10 @@ impl SourceContext {
         Self { name, position, timeline, reporter, queue }
     }
 
+    pub(crate) fn queue(&self) -> &Arc<BatchQueue> {
+        &self.queue
+    }
+
     /// Returns the name of the source.
     pub fn name(&self) -> &str {
         &self.name

@@ -187,6 +187,12 @@ impl SourceHost {
         })
     }
 
+    /// Returns the writes that delete each site's last block of change events, which holds unmasked rows.
+    pub(crate) fn block_deletes(&self, name: &str) -> Vec<Mutation> {
+        let blocks = self.tree().scan(&SourceKeys::new(name).blocks(), None, usize::MAX);
+        blocks.into_iter().map(|row| Mutation::delete(row.key)).collect()
+    }
+
     /// Replaces this site's record, provided that it is still `expected`, and writes some other keys of the source.
     pub(crate) async fn replace_record(
         &self,

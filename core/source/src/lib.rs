@@ -5,6 +5,7 @@
 //! source resumes from the position of the last batch that the tree contains.
 
 mod batch;
+mod blocks;
 #[doc(hidden)]
 pub mod causes;
 mod context;
@@ -27,6 +28,8 @@ pub mod testing;
 mod tests;
 
 pub use batch::{BatchLimits, SourceBatch};
+#[doc(hidden)]
+pub use blocks::{BlockLimits, BlockWriter};
 pub use context::{SourceContext, StoredValue};
 pub use error::{SourceError, SourceErrorKind};
 #[doc(hidden)]

@@ -88,6 +88,14 @@ impl Keeper {
             let needed = join(shortages.changed(), sleep(floor));
             // And so does a log that has outgrown one of its limits.
             let exceeded = join(excesses.changed(), sleep(floor));
+            // Change events can fill a disk within the shortest interval, also on sites that only receive them.
+            let carried = async {
+                snapshots.changed().await;
+                if !self.tree.carries_blocks() {
+                    std::future::pending::<()>().await;
+                }
+            };
+            let mut is_requested = false;
             let repaced = async {
                 while self.pace() == Some(pace) {
                     reloads.changed().await;
@@ -97,6 +105,8 @@ impl Keeper {
             tokio::select! {
                 biased;
                 () = repaced => return,
+                () = self.tree.collector().requested.notified() => is_requested = true,
+                () = carried => {}
                 () = sleep(wait) => {}
                 () = bounds.changed() => bounds.mark_seen(),
                 ((), ()) = freed => {}
@@ -110,15 +120,15 @@ impl Keeper {
             snapshots.mark_seen();
             shortages.mark_seen();
             excesses.mark_seen();
-            wait = schedule.after(self.pass(&retries, &alarms).await);
+            wait = schedule.after(self.pass(is_requested, &retries, &alarms).await);
         }
     }
 
-    async fn pass(&self, retries: &RetryLog, alarms: &RetryLog) -> PassOutcome {
+    async fn pass(&self, is_requested: bool, retries: &RetryLog, alarms: &RetryLog) -> PassOutcome {
         let _one = self.turn.lock().await;
         let bounds = self.bounds.get();
         let bound = bounds.wal_max_bytes;
-        let urgent = self.pressure.look(self.tree.bounds().retained_bytes, bound);
+        let urgent = self.pressure.look(self.tree.bounds().retained_bytes, bound) || is_requested;
         // Snapshots are expensive, so a pass takes them only to bring the log back within a limit.
         let may_snapshot = urgent
             || bounds.age().is_some_and(|age| self.tree.has_aged_segments_after(self.tree.checkpoint(), age));
@@ -133,6 +143,7 @@ impl Keeper {
             }
         };
         retries.succeeded();
+        *self.tree.collector().holder.lock() = Some(report.held_by().to_owned());
         let urgent = self.pressure.look(report.after.retained_bytes, bound);
         if urgent {
             alarm(&report, bound, alarms);

@@ -22,6 +22,7 @@ use super::replication::seed::{RecoveredRows, SeedBook};
 use super::replication::sink_host::SinkReports;
 use super::replication::verify::ComparisonState;
 use super::snapshot::Snapshots;
+use super::sources::CollectorLink;
 use super::store::Graves;
 use super::streams::Streams;
 use super::values::ValueUpkeep;
@@ -79,6 +80,7 @@ pub(super) struct TreeInner {
     pub(super) dropping: AtomicBool,
     pub(super) gauges: TreeGauges,
     pub(super) gc_metrics: GcMetrics,
+    pub(super) collector: CollectorLink,
     pub(super) limits: Limits,
     pub(super) clock: Arc<HybridClock>,
     pub(super) writer: Writer,

@@ -7,6 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use foldhash::{HashSet, HashSetExt};
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use super::handle::Tree;
 use super::merged::{KeysRead, Pipeline, Transaction};
@@ -16,6 +18,7 @@ use crate::id::{ClusterId, Version};
 use crate::record::Mutation;
 
 pub(super) const RECORD: u8 = b'p';
+const BLOCK: u8 = b'b';
 const MARK: u8 = b'm';
 const TIMELINE: u8 = b't';
 
@@ -39,6 +42,16 @@ impl SourceKeys {
     /// Returns the key in which `site` stores the timeline that its position belongs to.
     pub fn timeline(&self, site: &ClusterId) -> Bytes {
         self.key(TIMELINE, site.as_str().as_bytes())
+    }
+
+    /// Returns the key to which `site` writes each block of change events.
+    pub fn block(&self, site: &ClusterId) -> Bytes {
+        self.key(BLOCK, site.as_str().as_bytes())
+    }
+
+    /// Returns the prefix of those keys.
+    pub fn blocks(&self) -> Bytes {
+        self.key(BLOCK, b"")
     }
 
     /// Returns the key of the description of the table whose keys start with `prefix`. All sites share it.
@@ -70,6 +83,7 @@ pub(super) fn describe_source_key(key: &[u8]) -> Option<String> {
         RECORD => Some(format!("position of source {name:?} on {suffix}")),
         TIMELINE => Some(format!("timeline of source {name:?} on {suffix}")),
         DESCRIPTION => Some(format!("description of table \"{suffix}\" of source {name:?}")),
+        BLOCK => Some(format!("last change events of source {name:?} on {suffix}")),
         MARK => Some(format!("mark of source {name:?} for \"{suffix}\"")),
         _ => None,
     }
@@ -163,6 +177,14 @@ impl Pipeline for SourcePipeline {
     }
 }
 
+/// Connects the sources of a tree to the task that collects its log.
+#[derive(Default)]
+pub(crate) struct CollectorLink {
+    pub(crate) requested: Notify,
+    /// The reason why the last pass could not trim more.
+    pub(crate) holder: Mutex<Option<String>>,
+}
+
 /// The part of a tree that serves the runtime of a source.
 #[derive(Clone, Copy)]
 pub struct SourceAccess<'a> {
@@ -173,6 +195,15 @@ impl Tree {
     #[doc(hidden)]
     pub fn source_access(&self) -> SourceAccess<'_> {
         SourceAccess { tree: self }
+    }
+
+    pub(crate) fn collector(&self) -> &CollectorLink {
+        &self.0.collector
+    }
+
+    /// Returns whether a source on any site is sending change events through the log.
+    pub(crate) fn carries_blocks(&self) -> bool {
+        !self.scan(&[&SOURCE_KEYS[..], &[BLOCK]].concat(), None, 1).is_empty()
     }
 }
 
@@ -236,6 +267,16 @@ impl SourceAccess<'_> {
             return unavailable(format!("tree {tree} is still catching up with its peers"));
         }
         Ok(())
+    }
+
+    /// Makes the collector run now, with snapshots if they free a part of the log, unless it is turned off.
+    pub fn request_collection(self) {
+        self.tree.0.collector.requested.notify_one();
+    }
+
+    /// Returns the reason why the collector's last pass could not trim more, if it has run.
+    pub fn log_holder(self) -> Option<String> {
+        self.tree.0.collector.holder.lock().clone()
     }
 
     /// Returns the free space on the tree's disk, if it is known.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::clean_stops::{self, CleanStops};
+use super::deliveries::without_deliveries;
 use super::home_check::HomeCheck;
 use super::narrowing::{self, Narrowing};
 use super::neighbors::{self, Neighbors};
@@ -32,6 +33,8 @@ struct BoardState {
     announcements: u64,
     /// The peers that have acknowledged nothing since [`ReportBoard::suspect`] named them.
     suspected: BTreeSet<ClusterId>,
+    /// The peers that may read only some keys.
+    limited: BTreeSet<ClusterId>,
     sessions: u64,
 }
 
@@ -75,6 +78,7 @@ impl ReportBoard {
             stops: CleanStops::default(),
             announcements: 0,
             suspected: BTreeSet::new(),
+            limited: BTreeSet::new(),
             sessions: 0,
         };
         Self {
@@ -125,6 +129,12 @@ impl ReportBoard {
     pub fn declare(&self, policy: ReportPolicy) {
         let changed = self.state.lock().table.declare(policy);
         self.notify(changed);
+    }
+
+    /// Sets the peers that may read only some keys. Their reports lack the positions of change events.
+    #[doc(hidden)]
+    pub fn declare_limited(&self, peers: BTreeSet<ClusterId>) {
+        self.state.lock().limited = peers;
     }
 
     /// Returns the peers that have no way to answer. See [`ReportPolicy::unheard`].
@@ -258,6 +268,14 @@ impl ReportBoard {
         let report = self.received().into_iter().find(|received| received.report.site == *site)?.report;
         let (text, start) = (String::from_utf8_lossy(report.attachments.get(name)?), format!("{key}\t"));
         text.lines().find_map(|line| line.strip_prefix(start.as_str())).map(str::to_owned)
+    }
+
+    /// Returns one attachment of every site that has it, including the one for this site's next report.
+    pub(super) fn attachment_of_each_site(&self, name: &str) -> Vec<(ClusterId, Bytes)> {
+        let state = self.state.lock();
+        let others = state.table.reports().map(|report| (&report.site, &report.attachments));
+        let all = others.chain([(&self.site, &state.own.attachments)]);
+        all.filter_map(|(site, attachments)| Some((site.clone(), attachments.get(name)?.clone()))).collect()
     }
 
     /// Tells the other sites which links this site has, so that they can leave out the reports that it does not need.
@@ -420,6 +438,7 @@ impl ReportBoard {
         if !state.table.admits(peer) {
             return Vec::new();
         }
-        state.own.last.iter().chain(state.table.reports()).cloned().collect()
+        let prepare = if state.limited.contains(peer) { without_deliveries } else { Arc::clone };
+        state.own.last.iter().chain(state.table.reports()).map(prepare).collect()
     }
 }

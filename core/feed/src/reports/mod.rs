@@ -12,6 +12,7 @@
 pub mod attachments;
 mod board;
 mod clean_stops;
+mod deliveries;
 mod home_check;
 mod narrowing;
 mod neighbors;
@@ -27,6 +28,8 @@ mod tests;
 pub use board::ReportBoard;
 #[doc(hidden)]
 pub use clean_stops::CleanStops;
+#[doc(hidden)]
+pub use deliveries::DeliveryReport;
 #[doc(hidden)]
 pub use home_check::{HomeCheck, HomeJudge};
 pub use neighbors::Neighbors;

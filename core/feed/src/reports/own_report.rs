@@ -29,7 +29,7 @@ pub struct LocalProgress {
 #[derive(Debug, Default)]
 pub(super) struct OwnReport {
     pub(super) last: Option<Arc<SiteReport>>,
-    attachments: BTreeMap<String, Bytes>,
+    pub(super) attachments: BTreeMap<String, Bytes>,
     /// The highest `as_of` among the reports of earlier runs that peers have sent back.
     earlier: Hlc,
 }

@@ -7,6 +7,7 @@
 //! run `exactly_once`.
 
 mod backlog;
+mod blocks;
 #[doc(hidden)]
 pub mod causes;
 mod closed_times;
@@ -76,6 +77,7 @@ pub use testing::conformance::DeliveredChange as Held;
 #[doc(hidden)]
 pub use {
     backlog::Backlog,
+    blocks::{BlockFollower, BlockProgress, EventBlock, block_source},
     contract::SinkRestart,
     delay_cause::DelayCause,
     findings::{Findings, stored_promise_key},

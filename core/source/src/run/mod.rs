@@ -46,6 +46,7 @@ pub(crate) async fn run_once<T>(
         cause = interrupt => RunEnd::Interrupted(cause),
         result = &mut storing => return RunEnd::Finished(result),
         () = queue.confirmations.follow_replicas() => RunEnd::Finished(Ok(())),
+        () = queue.delivery.follow(&queue) => RunEnd::Finished(Ok(())),
         result = reading => RunEnd::Finished(result),
     };
     queue.close();

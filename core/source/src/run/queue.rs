@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::confirmation::Confirmations;
 use crate::batch::{BatchLimits, SourceBatch};
+use crate::blocks::delivery::Delivery;
 use crate::context::StoredValue;
 use crate::error::SourceError;
 use crate::host::SourceHost;
@@ -71,6 +72,7 @@ pub(crate) struct BatchQueue {
     record_key: Bytes,
     pub(crate) limits: BatchLimits,
     pub(crate) confirmations: Confirmations,
+    pub(crate) delivery: Delivery,
     state: Mutex<QueueState>,
     filled: Notify,
     drained: Notify,
@@ -97,7 +99,8 @@ impl BatchQueue {
         };
         let (filled, drained, closed) = (Notify::new(), Notify::new(), Notify::new());
         let (limits, state) = (BatchLimits::of(host.limits()), Mutex::new(state));
-        Self { shared, keys, record_key, limits, confirmations, state, filled, drained, closed }
+        let delivery = Delivery::new(shared.clone());
+        Self { shared, keys, record_key, limits, confirmations, delivery, state, filled, drained, closed }
     }
 
     pub(crate) fn host(&self) -> &SourceHost {
@@ -177,6 +180,13 @@ impl BatchQueue {
         self.push([], vec![Mutation::set(self.timeline_key(), timeline)], None, is_partial);
     }
 
+    /// Stores a position that the sink of change events has committed, so that it is confirmed like any other.
+    pub(crate) fn push_delivered(&self, position: &Bytes) {
+        if !position.is_empty() {
+            self.push([], Vec::new(), Some(position.clone()), false);
+        }
+    }
+
     /// Returns the writes that set the marks of tracked keys, and remove those of deleted keys.
     fn marks_of(&self, batch: &SourceBatch) -> Vec<Mutation> {
         let (mut state, mut marks) = (self.state.lock(), BTreeMap::new());
@@ -211,7 +221,9 @@ impl BatchQueue {
         let changes = SourceChanges::from_iter(changes);
         // All sites share the keys of descriptions, so a former owner's late write of one must be noticed too.
         let is_shared = |write: &Mutation| write.key.starts_with(&self.keys.table(b""));
-        let is_counted = !changes.is_empty() || internal.iter().any(is_shared);
+        // Blocks carry their own descriptions, so such a write does no harm to them.
+        let is_counted =
+            !changes.is_empty() || internal.iter().any(is_shared) && !self.shared.status.lock().writes_blocks;
         let mut state = self.state.lock();
         let (record, encoded) = &mut state.tail;
         record.batches += u64::from(is_counted);

@@ -35,8 +35,12 @@ impl SourceShared {
     /// after a restart until they have reported, and a position must not be confirmed too early in the meantime.
     pub(crate) fn min_replicas(&self) -> usize {
         self.settings.min_replicas.unwrap_or_else(|| {
-            let has_owner = self.status.lock().has_owner;
-            if has_owner { self.host.tree().stability().possible_sites().len().min(2) } else { 1 }
+            // A successor of a source of blocks gets its position from the sink, and needs no replica.
+            let hands_over = {
+                let status = self.status.lock();
+                status.has_owner && !status.writes_blocks
+            };
+            if hands_over { self.host.tree().stability().possible_sites().len().min(2) } else { 1 }
         })
     }
 

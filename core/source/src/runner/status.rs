@@ -14,6 +14,8 @@ use crate::table::SourceTable;
 
 /// How long a source may be unable to work before that is a problem.
 const GRACE: Duration = Duration::from_secs(15);
+/// A shorter [`Delay`] is ordinary backpressure, which the status does not show.
+const SHOWN_DELAY: Duration = Duration::from_secs(3);
 /// A longer [`FailureSeries`] is a problem. An idle source may lose its connection now and then.
 const TOLERATED_FAILURES: u32 = 2;
 /// A run that lasts this long without failing counts as healthy, unless its source has a long timeout.
@@ -32,7 +34,7 @@ pub enum SourceState {
     Snapshot,
     /// It is following changes.
     Running,
-    /// The tree cannot take its writes at the moment.
+    /// The tree cannot take its writes at the moment, or its sink does not deliver its change events.
     Waiting,
     /// A run has failed, and the next one starts after a pause.
     BackingOff,
@@ -121,6 +123,27 @@ struct FailureSeries {
     until: Instant,
 }
 
+/// The reason why a source of blocks waits, if it does, and the time at which that began.
+#[derive(Debug, Default)]
+pub(crate) struct Delay(Option<(String, Instant)>);
+
+impl Delay {
+    /// Begins or continues the wait, and returns how long it has lasted.
+    pub(crate) fn extend(&mut self, reason: String) -> Duration {
+        let since = self.0.take().map_or_else(Instant::now, |(_, since)| since);
+        self.0 = Some((reason, since));
+        since.elapsed()
+    }
+
+    pub(crate) fn end(&mut self) {
+        self.0 = None;
+    }
+
+    fn shown(&self) -> Option<&(String, Instant)> {
+        self.0.as_ref().filter(|(_, since)| since.elapsed() >= SHOWN_DELAY)
+    }
+}
+
 /// The facts from which a [`SourceReport`] is made.
 #[derive(Debug, Default)]
 pub(crate) struct StatusBoard {
@@ -138,6 +161,12 @@ pub(crate) struct StatusBoard {
     pub(super) next_try: Option<Instant>,
     /// Why the tree refuses the writes of the current run, and since when.
     pub(crate) blocked: Option<(String, Instant)>,
+    /// Whether a run has started a [`BlockWriter`](crate::BlockWriter).
+    pub(crate) writes_blocks: bool,
+    /// The wait for the next delivery. It outlasts a run that ends because of it.
+    pub(crate) sink_wait: Delay,
+    /// The wait of a copy for the log to shrink.
+    pub(crate) log_wait: Delay,
     pub(crate) unconfirmed_since: Option<Instant>,
     applied: u64,
     batches: u64,
@@ -151,6 +180,15 @@ impl StatusBoard {
         let since = self.troubled_since.filter(|_| !changes_role).unwrap_or_else(Instant::now);
         self.troubled_since = reason.is_some().then_some(since);
         (self.state, self.reason) = (state, reason);
+        self.sink_wait.end();
+    }
+
+    /// Notes that the sink follows the current run, whose time to connect starts only now.
+    pub(crate) fn note_followed(&mut self) {
+        self.sink_wait.end();
+        if self.failures == 0 {
+            self.troubled_since = Some(Instant::now());
+        }
     }
 
     pub(crate) fn begin_run(&mut self) -> SourceReporter {
@@ -166,6 +204,7 @@ impl StatusBoard {
         let Some(run) = self.run.take() else { return };
         let run = run.0.lock();
         self.skipped_earlier += run.skipped;
+        self.log_wait.end();
         if has_lasted && run.phase != SourcePhase::Connecting {
             (self.failures, self.troubled_since) = (0, None);
         }
@@ -193,9 +232,13 @@ impl StatusBoard {
         (self.failures, self.series) = (0, None);
     }
 
-    pub(crate) fn count_stored(&mut self, changes: u64, batches: u64, has_advanced: bool) {
+    pub(crate) fn count_changes(&mut self, changes: u64, batches: u64) {
         self.applied += changes;
         self.batches += batches;
+    }
+
+    pub(crate) fn count_stored(&mut self, changes: u64, batches: u64, has_advanced: bool) {
+        self.count_changes(changes, batches);
         self.blocked = None;
         if has_advanced {
             self.forget_failures();
@@ -221,7 +264,9 @@ impl StatusBoard {
     /// Returns the state, and the reason why the source cannot work with the time at which that began.
     fn condition(&self, run: Option<&RunReport>) -> (SourceState, Option<String>, Option<Instant>) {
         let Some(run) = run else { return (self.state, self.reason.clone(), self.troubled_since) };
-        if let Some((reason, since)) = &self.blocked {
+        if let Some((reason, since)) =
+            self.blocked.as_ref().or(self.sink_wait.shown()).or(self.log_wait.shown())
+        {
             let reason =
                 run.warning.as_ref().map_or_else(|| reason.clone(), |warning| format!("{reason}; {warning}"));
             return (SourceState::Waiting, Some(reason), Some(*since));

@@ -315,6 +315,7 @@ impl Tree {
             comparisons: ComparisonState::default(),
             reaper: Reaper::default(),
             evictor: Evictor::default(),
+            collector: crate::tree::sources::CollectorLink::default(),
             sink_reports: SinkReports::default(),
             recovered_rows: RecoveredRows::default(),
             streams,

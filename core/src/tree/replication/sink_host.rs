@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::dropped_letters::still_survives;
 use super::sink_items::SelectedStreams;
+use super::sink_items::blocks::SourceBlocks;
 use crate::causal::VersionVector;
 use crate::contract::Change;
 use crate::contract::stream_keys::{SINK_OWNERS, is_stream_key};
@@ -20,7 +21,7 @@ use crate::id::{ClusterId, Hlc, OriginTag, SinkName};
 use crate::record::Mutation;
 use crate::record::merged::{contributions, is_merged_key};
 use crate::reports::{ReportBoard, attachments};
-use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage, StreamItems};
+use crate::sink::{DropListener, Ownership, SinkHost, SinkReport, Stoppage, StreamItems, block_source};
 use crate::small_map::SmallMap;
 use crate::tree::handle::Tree;
 use crate::tree::store::Entry;
@@ -246,7 +247,10 @@ impl SinkHost for Tree {
     }
 
     fn stream_items(&self, patterns: &[String]) -> Arc<dyn StreamItems> {
-        Arc::new(SelectedStreams::new(self, patterns))
+        match block_source(patterns) {
+            Some(source) => Arc::new(SourceBlocks::new(self, source)),
+            None => Arc::new(SelectedStreams::new(self, patterns)),
+        }
     }
 
     fn parked_records(&self) -> Vec<(OriginTag, Stretch)> {

@@ -137,7 +137,11 @@ impl DropListener {
     /// # Errors
     /// Fails if that cannot be stored.
     pub async fn note_reused_offsets(&self) -> Result<(), Error> {
-        let Some(owned) = self.0.upgrade().filter(|owned| owned.items.is_some()) else { return Ok(()) };
+        let Some(owned) =
+            self.0.upgrade().filter(|owned| owned.items.is_some() && owned.block_source().is_none())
+        else {
+            return Ok(());
+        };
         owned.doubt(Doubt::ReusedOffsets).await
     }
 }

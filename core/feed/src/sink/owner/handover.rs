@@ -142,6 +142,7 @@ impl ReportBoard {
     pub fn withdraw_sink_state(&self, sink: &SinkName) {
         self.attach_line(ATTACHMENT, sink.as_str(), None, MAX_ATTACHMENT_BYTES);
         self.attach_line(ATTACHMENT, &start_key(sink), None, MAX_ATTACHMENT_BYTES);
+        self.withdraw_delivery(sink);
     }
 }
 

@@ -99,6 +99,8 @@ impl Standby {
         tasks: &Tasks,
     ) -> Self {
         owned.host.watch_drops(&owned.name, DropListener::new(&owned));
+        // The sink may have had another source before its settings were changed.
+        owned.host.report_board().withdraw_delivery(&owned.name);
         Self {
             owned,
             board,

@@ -159,7 +159,11 @@ impl Standby {
         let OwnedSink { name, tree, log, .. } = &*self.owned;
         let (origin, writes) = (log.origin_name(origin), if count == 1 { "write" } else { "writes" });
         let advice = if may_arrive { "the sink resumes when they arrive; if no site has them, " } else { "" };
-        let remedy = if self.owned.items.is_some() {
+        let remedy = if self.owned.block_source().is_some() {
+            format!(
+                "`tidewire sinks accept {name} --tree {tree}` continues without them, and loses no change event"
+            )
+        } else if self.owned.items.is_some() {
             format!(
                 "`tidewire sinks accept {name} --tree {tree}` continues without them, and may repeat items"
             )

@@ -19,6 +19,7 @@ use crate::cursors::consumer_of;
 use crate::error::{Error, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
 use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber, TreeTag};
+use crate::sink::blocks::BlockProgress;
 use crate::small_map::SmallMap;
 
 /// The ownership under which a run delivers, in [`SinkContext::tenure`](crate::sink::SinkContext::tenure).
@@ -97,6 +98,23 @@ impl SinkTenure {
         let mut progress = SinkProgress { commit, ..self.progress_at(position.lsn) };
         progress.is_incomplete |= self.owned.items.as_ref().is_some_and(ItemDelivery::is_scanning);
         progress
+    }
+
+    /// Tells the source of change events what the destination has committed. Call it when a run starts, after fencing
+    /// former owners, and after each commit.
+    #[doc(hidden)]
+    pub fn report_blocks(&self, progress: &BlockProgress) {
+        let OwnedSink { name, tree, host, .. } = &*self.owned;
+        if let Some(source) = self.owned.block_source()
+            && !host.report_board().report_delivery(
+                name,
+                source,
+                self.ownership.owner.epoch,
+                &progress.to_string(),
+            )
+        {
+            tracing::warn!(sink = %name, %tree, "this site's report has no room for the position of change events");
+        }
     }
 
     fn progress_at(&self, position: Lsn) -> SinkProgress {

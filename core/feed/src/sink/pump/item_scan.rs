@@ -21,6 +21,11 @@ impl PumpWorker {
         ItemCheck::of(self.tenure()?)
     }
 
+    /// Returns whether the items are blocks of change events.
+    pub(super) fn takes_blocks(&self) -> bool {
+        self.item_check().is_some_and(|check| check.items.block_source.is_some())
+    }
+
     /// Halts if the destination resumes before an item that it has acknowledged, as a plugin's database does after a
     /// restore. A sink of keys repeats the log from there, but the watermarks would hide the items.
     pub(super) async fn check_acknowledged_items(
@@ -28,8 +33,8 @@ impl PumpWorker {
         from: Cursor,
         checkpoint: Cursor,
     ) -> Result<(), RunFault> {
-        // `sinks accept` sets `unseen`, and a reset to the beginning makes a scan due.
-        let applies = from.lsn < checkpoint.lsn && !self.known.unseen;
+        // `sinks accept` sets `unseen`, and a reset to the beginning makes a scan due. Blocks are read again from their source.
+        let applies = from.lsn < checkpoint.lsn && !self.known.unseen && !self.takes_blocks();
         let Some(check) = self.item_check().filter(|check| applies && !check.is_due()) else { return Ok(()) };
         let (mut reader, mut at) = (self.pump.log.feed(from), from.lsn);
         while at < checkpoint.lsn {

@@ -3,7 +3,7 @@
 use super::OnPoison;
 use super::isolation::{PoisonSearch, Refused};
 use super::worker::PumpWorker;
-use crate::error::SinkError;
+use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::Cursor;
 use crate::logging::redacted;
 use crate::sink::dead_letter::DeadLetter;
@@ -21,6 +21,14 @@ impl PumpWorker {
     /// A record is to blame: looks for it in smaller pieces, and parks it when it is found, if that is the policy.
     pub(super) async fn isolate(&mut self, fault: RunFault) -> Next {
         let Some(error) = fault.record().cloned() else { return Next::Wait(fault) };
+        if self.takes_blocks() {
+            // The next run drops the block and the source sends it again, so a search would never end.
+            let message = format!(
+                "the destination refuses a change event, which cannot be skipped: {error}; fix the destination and \
+                 restart the sink"
+            );
+            return Next::Wait(SinkError::new(SinkErrorKind::Config, message).into());
+        }
         let durable = self.durable();
         let Some(isolation) = &mut self.isolation else {
             let records = self.written.since(durable.lsn);

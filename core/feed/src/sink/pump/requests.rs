@@ -96,6 +96,13 @@ impl SinkHandle {
     /// Some keys may have been sent anyway, which is harmless.
     pub async fn resend(&self, keys: KeyRange) -> Result<Resent, Error> {
         self.check_owner()?;
+        if let Some(source) = self.block_source() {
+            let message = format!(
+                "the tree stores no change events, so none can be resent; copy the rows again with \
+                 `tidewire sources resync {source}`"
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
         if self.stream_items().is_some() {
             let message = "a sink of stream items cannot resend or replay them, because they would arrive twice or out of \
                            order; append the item again instead";

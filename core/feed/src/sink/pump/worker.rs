@@ -153,7 +153,10 @@ impl PumpWorker {
             false if fault.is_destination_gone() => Some(GONE_HALT),
             false => self.pump.settings.halted_retry.map(|usual| requested.unwrap_or(usual).min(usual)),
         };
-        let (failures, error) = (self.backoff.failures(), self.explain(fault));
+        let (failures, mut error) = (self.backoff.failures(), self.explain(fault));
+        if self.takes_blocks() && error.contains("tidewire sinks accept") {
+            error.push_str("; the source reads undelivered change events again, so accepting loses none");
+        }
         self.log_failure(fault, &error, wait);
         let state = if passing { PumpState::BackingOff } else { PumpState::Halted };
         self.status.send_modify(|status| {
@@ -334,7 +337,9 @@ impl PumpWorker {
                             return Ok(());
                         }
                         pace = (pace * 2).min(idle_most);
-                        if Instant::now() >= look_at && taken.is_empty() && self.must_look(sink) {
+                        // A new run of a sink of blocks would interrupt its source.
+                        let is_due = Instant::now() >= look_at && !self.takes_blocks();
+                        if is_due && taken.is_empty() && self.must_look(sink) {
                             self.looks_again = true;
                             return self.finish(sink, &mut taken).await;
                         }

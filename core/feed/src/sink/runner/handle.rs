@@ -74,6 +74,12 @@ impl SinkHandle {
         self.board.sharing.items()
     }
 
+    /// Returns the source whose change events the sink delivers, if it does.
+    #[doc(hidden)]
+    pub fn block_source(&self) -> Option<&str> {
+        self.board.sharing.owned.as_ref()?.block_source()
+    }
+
     /// Returns the patterns of the streams whose items the sink delivers. A sink of keys has none.
     #[doc(hidden)]
     pub fn stream_patterns(&self) -> &[String] {

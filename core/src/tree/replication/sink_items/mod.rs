@@ -1,5 +1,6 @@
 //! [`SelectedStreams`]: the items that a sink with the setting `streams` delivers, from the log or from the state.
 
+pub(super) mod blocks;
 mod scan;
 
 use std::collections::BTreeMap;

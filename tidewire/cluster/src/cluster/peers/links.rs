@@ -93,6 +93,7 @@ impl LinksState {
             let policy = reports::policy(&self.roll, name, self.complete);
             let has_peers = policy.peers.values().any(|role| role.writes || role.is_sent_to);
             enrolled.tree.declare_alone(self.complete && !has_peers);
+            enrolled.tree.reports().declare_limited(reports::limited_peers(&self.roll, name));
             enrolled.tree.reports().declare(policy);
         }
         let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
@@ -245,6 +246,7 @@ impl Links {
             return Err(Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted")));
         }
         keep_cursors(tasks, &name, cursors.clone());
+        tree.reports().declare_limited(reports::limited_peers(&state.roll, &name));
         tree.reports().declare(reports::policy(&state.roll, &name, state.complete));
         let names_failure = reports::keep_reporting(self.meta.clone(), tree, learned);
         let settings = tidewire_applier::Settings {

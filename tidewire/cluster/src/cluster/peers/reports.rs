@@ -85,6 +85,12 @@ pub(super) fn policy(registry: &PeerRegistry, tree: &TreeName, complete: bool) -
     ReportPolicy { peers, sealed, unheard, starting: !complete }
 }
 
+/// Returns the peers that may read only some keys of a tree.
+pub(super) fn limited_peers(registry: &PeerRegistry, tree: &TreeName) -> BTreeSet<ClusterId> {
+    let limited = registry.peers().filter(|(_, peer)| !peer.readable_keys(tree).is_all());
+    limited.map(|(id, _)| id.clone()).collect()
+}
+
 fn prefix(tree: &Tree) -> String {
     keys::REPORTING_SITE.of(&tree.identity().tree)
 }

@@ -17,7 +17,7 @@ impl OwnedSink {
     /// Raises a doubt if a dead letter that is about to be dropped may have a pending item. This site leaves the item
     /// out for as long as it remembers the drop, but another owner would deliver it.
     pub(in crate::sink::owner) async fn note_dropped_items(&self, letter: &Letter) -> Result<(), Error> {
-        if self.items.is_none() {
+        if self.items.is_none() || self.block_source().is_some() {
             return Ok(());
         }
         let is_unreadable = (letter.parsed().count() as u64) < letter.records();

@@ -25,11 +25,14 @@ use self::placement::Baseline;
 use super::host::SinkHost;
 use super::owned_sink::OwnedSink;
 use super::progress::{interest_checksum, key_checksum};
+use crate::sink::blocks::block_source;
 use crate::sink::runner::SinkRunner;
 
 /// The part of an [`OwnedSink`] that exists only if it has the setting `streams`.
 pub(crate) struct ItemDelivery {
     pub(crate) source: Arc<dyn StreamItems>,
+    /// The name of the source, if the items are its blocks of change events.
+    pub(crate) block_source: Option<String>,
     /// A checksum of the patterns, by which two sites notice that they select different streams.
     checksum: u64,
     /// The tree when the sink was added. A new sink starts there, however long its first run takes to begin.
@@ -51,6 +54,7 @@ impl ItemDelivery {
             checksum: key_checksum(patterns.join("\0").as_bytes()),
             opened: Baseline::of(runner.log.as_ref(), source.as_ref()),
             source,
+            block_source: block_source(&patterns).map(str::to_owned),
             is_scanning: AtomicBool::new(false),
             withholds_owner_key: AtomicBool::new(false),
         })
@@ -74,6 +78,11 @@ impl ItemDelivery {
 }
 
 impl OwnedSink {
+    /// Returns the source whose blocks the sink delivers, if it does.
+    pub(crate) fn block_source(&self) -> Option<&str> {
+        self.items.as_ref()?.block_source.as_deref()
+    }
+
     /// Returns a checksum of what the sink can deliver on this site.
     pub(super) fn selection_checksum(&self) -> u64 {
         interest_checksum(&self.log.interest()) ^ self.items.as_ref().map_or(0, |items| items.checksum)

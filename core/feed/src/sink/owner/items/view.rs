@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::contract::StreamItems;
-use crate::contract::{Change, ChangeView};
+use crate::contract::{Change, ChangeView, SourceView};
 use crate::error::Error;
 use crate::feed::Batch;
 use crate::id::{Lsn, OriginTag, SeedNumber, TreeTag};
@@ -26,7 +26,8 @@ impl ChangeView for ItemView {
     fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         let (owned, passed) = (self.tenure.owned(), self.tenure.durable_progress());
         let mut items = self.source.decode(batch, from)?;
-        items.retain(|item| !passed.covers_item(item));
+        // A sink of blocks recognizes repeats itself, and its empty scans pass blocks that it still needs.
+        items.retain(|item| owned.block_source().is_some() || !passed.covers_item(item));
         if !items.is_empty() {
             *owned.delivered_ms.lock() = Some(owned.log.expiry_clock());
         }
@@ -43,6 +44,11 @@ impl ChangeView for ItemView {
 
     fn seeded(&self) -> SeedNumber {
         self.tenure.owned().log.seeded()
+    }
+
+    fn sources(&self) -> Option<&dyn SourceView> {
+        let owned = self.tenure.owned();
+        owned.block_source().and(owned.log.sources())
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {

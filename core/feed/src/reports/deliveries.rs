@@ -1,0 +1,74 @@
+//! The lines of a report in which sinks of change events tell their sources what they have delivered.
+
+use std::sync::Arc;
+
+use super::attachments;
+use super::board::ReportBoard;
+use super::report::SiteReport;
+use crate::id::{ClusterId, SinkName};
+use crate::limits::MAX_ATTACHMENT_BYTES;
+
+/// The attachment with the lines. Older versions ignore a line whose key they do not look for.
+const ATTACHMENT: &str = attachments::SINK_STATES.name;
+/// The text that follows the name of the sink in the key of a line.
+const KEY_SUFFIX: &str = "/blocks";
+
+/// The last commit of a sink of change events on one site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeliveryReport {
+    /// The name of the sink.
+    pub sink: String,
+    /// The site that reports it.
+    pub site: ClusterId,
+    /// The epoch in which that site owned the sink.
+    pub epoch: u64,
+    /// The sink's `BlockProgress` as text.
+    pub progress: String,
+}
+
+/// Returns the name of the sink and the rest, if this is such a line.
+fn split_line(line: &str) -> Option<(&str, &str)> {
+    let (key, rest) = line.split_once('\t')?;
+    Some((key.strip_suffix(KEY_SUFFIX)?, rest))
+}
+
+/// Returns a report for a peer that may read only some keys. The position of a copy contains the key of a row.
+pub(super) fn without_deliveries(report: &Arc<SiteReport>) -> Arc<SiteReport> {
+    let text =
+        String::from_utf8_lossy(report.attachments.get(ATTACHMENT).map_or(&[][..], |bytes| &bytes[..]));
+    let mut report = report.clone();
+    if text.lines().any(|line| split_line(line).is_some()) {
+        let others: Vec<&str> = text.lines().filter(|line| split_line(line).is_none()).collect();
+        Arc::make_mut(&mut report).attachments.insert(ATTACHMENT.to_owned(), others.join("\n").into());
+    }
+    report
+}
+
+impl ReportBoard {
+    /// Reports the progress of a sink that this site owns in `epoch`. Returns false if the report has no room for it.
+    #[doc(hidden)]
+    pub fn report_delivery(&self, sink: &SinkName, source: &str, epoch: u64, progress: &str) -> bool {
+        let line = format!("{source} {epoch} {progress}");
+        self.attach_line(ATTACHMENT, &format!("{sink}{KEY_SUFFIX}"), Some(&line), MAX_ATTACHMENT_BYTES)
+    }
+
+    pub(crate) fn withdraw_delivery(&self, sink: &SinkName) {
+        self.attach_line(ATTACHMENT, &format!("{sink}{KEY_SUFFIX}"), None, MAX_ATTACHMENT_BYTES);
+    }
+
+    /// Returns the reports of all sites about the sinks of `source`. That of this site is always current.
+    #[doc(hidden)]
+    pub fn deliveries(&self, source: &str) -> Vec<DeliveryReport> {
+        let mut found = Vec::new();
+        for (site, attachment) in self.attachment_of_each_site(ATTACHMENT) {
+            let parse = |line: &str| {
+                let (sink, rest) = split_line(line)?;
+                let mut words = rest.strip_prefix(source)?.strip_prefix(' ')?.split(' ');
+                let (epoch, progress) = (words.next()?.parse().ok()?, words.next()?.to_owned());
+                Some(DeliveryReport { sink: sink.to_owned(), site: site.clone(), epoch, progress })
+            };
+            found.extend(String::from_utf8_lossy(&attachment).lines().filter_map(parse));
+        }
+        found
+    }
+}
