@@ -5,6 +5,8 @@
 
 #[cfg(feature = "json")]
 pub use crate::format::columns::has_no_value;
+#[cfg(feature = "json")]
+pub use crate::format::events::{EventEncoder, event_topic, event_topic_prefix, split_quoted};
 #[cfg(feature = "avro")]
 pub use crate::format::registry::MessageSchema;
 #[cfg(feature = "json")]

@@ -15,7 +15,7 @@ use super::schema::{field, object};
 use super::settings::{FormatSettings, SetOp};
 
 /// The Tidewire release that is reported in `source.version`.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The format `debezium`.
 pub(super) struct DebeziumFormat {

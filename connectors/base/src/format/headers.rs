@@ -75,7 +75,7 @@ impl Headers {
         self.ends.is_empty()
     }
 
-    fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.text.clear();
         self.ends.clear();
     }

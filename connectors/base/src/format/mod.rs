@@ -6,12 +6,14 @@
 //! The sinks, the HTTP change stream and `tidewire watch` all use this module, so a format is the same everywhere. A
 //! custom sink creates an encoder for each run and passes it one change at a time.
 
+mod avro_binary;
 #[cfg(test)]
 mod column_tests;
 pub(crate) mod columns;
 mod contract;
 mod debezium;
 mod encoder;
+pub(crate) mod events;
 mod headers;
 pub mod json;
 mod message;

@@ -37,7 +37,7 @@ type Rule<'a> = (&'a [Segment], Action);
 pub struct Redaction {
     rules: Vec<(Pointer, Action)>,
     /// Whether a pointer could not be parsed. Every value is then rejected.
-    is_invalid: bool,
+    pub(super) is_invalid: bool,
 }
 
 impl Redaction {
@@ -212,6 +212,31 @@ impl Redaction {
             Some((*action, !rest.is_empty()))
         });
         matches.max()
+    }
+
+    /// Returns the rules for the contents of a row's member.
+    pub(super) fn within(&self, member: &str) -> Self {
+        let selectors = [Segment::Every, Segment::named(member)];
+        let inner =
+            self.rules.iter().filter(|(pointer, _)| pointer.len() > 1 && selectors.contains(&pointer[0]));
+        Self { rules: inner.map(|(pointer, action)| (pointer[1..].to_vec(), *action)).collect(), ..*self }
+    }
+
+    /// Returns whether a rule can select a whole item of an array, in any dimension.
+    pub(super) fn selects_items(&self) -> bool {
+        self.rules.iter().any(|(pointer, _)| pointer.iter().all(Segment::selects_items))
+    }
+
+    /// Returns JSON text with the rules applied. Text that cannot be searched is masked as a whole.
+    pub(super) fn apply_to_json<'a>(&self, json: &'a str) -> Cow<'a, str> {
+        match self
+            .rewrite(json.as_bytes(), &self.rules_for(None, false).0)
+            .map(|new| new.map(String::from_utf8))
+        {
+            Ok(None) => json.into(),
+            Ok(Some(Ok(redacted))) => redacted.into(),
+            _ => MASK.into(),
+        }
     }
 
     /// Returns the rules for a value, and the action for all of it. `field` is its name in a map.

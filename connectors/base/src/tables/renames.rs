@@ -67,6 +67,14 @@ impl RenameGuard {
         self.check_row(key, value)
     }
 
+    /// Like [`check`](Self::check), for all rows that have exactly the columns of `table`.
+    pub(crate) fn check_columns(redaction: Redaction, table: &TableDescription) -> Result<(), SinkError> {
+        let guard = Self { redaction, ..Self::default() };
+        let mut forbidden = table.columns.iter().flat_map(|column| guard.forbidden_names("", table, column));
+        let found = forbidden.find(|field| table.column(&field.name).is_some());
+        found.map_or(Ok(()), |field| Err(SinkError::new(SinkErrorKind::Config, field.message)))
+    }
+
     fn refresh(&mut self, is_snapshot: bool) -> Result<(), SinkError> {
         let Some(sources) = self.view.as_ref().and_then(|view| view.sources()) else { return Ok(()) };
         // A seed is merged in key order, which puts the descriptions after their rows.

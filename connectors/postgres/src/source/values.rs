@@ -1,7 +1,6 @@
 //! Converts PostgreSQL's text form of a value to JSON, without parsing numbers, so that nothing is rounded.
 
-use std::borrow::Cow;
-
+use tidewire_connectors_base::internal::split_quoted;
 use tokio_postgres::types::Type;
 
 /// How a value that is not an array appears in JSON.
@@ -108,24 +107,6 @@ fn write_array(json: &mut Vec<u8>, mut rest: &str, item: Scalar, delimiter: char
         json.push(punctuation);
         rest = &rest[first.len_utf8()..];
     }
-}
-
-/// Returns the unescaped text before the closing quote, and the text after it.
-fn split_quoted(quoted: &str) -> (Cow<'_, str>, &str) {
-    let end = quoted.find(['"', '\\']).unwrap_or(quoted.len());
-    let (plain, rest) = quoted.split_at(end);
-    if let Some(rest) = rest.strip_prefix('"') {
-        return (Cow::Borrowed(plain), rest);
-    }
-    let (mut text, mut characters) = (plain.to_owned(), rest.chars());
-    while let Some(character) = characters.next() {
-        match character {
-            '"' => break,
-            '\\' => text.extend(characters.next()),
-            _ => text.push(character),
-        }
-    }
-    (Cow::Owned(text), characters.as_str())
 }
 
 pub(super) fn write_string(json: &mut Vec<u8>, text: &str) {

@@ -10,10 +10,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_avro_fast::schema::{LogicalType, Record, RegularType, SchemaKey, SchemaNode};
 
-use super::avro_binary::{decimal_length, write_bytes, write_count, write_decimal, write_long};
 use super::avro_numbers::{float, rounding, single};
 use super::avro_schema::AvroSchema;
 use super::{MAX_DEPTH, Mismatch};
+use crate::format::avro_binary::{decimal_length, write_bytes, write_count, write_decimal, write_long};
 use crate::format::columns::{Cell, ScalarType, describe};
 use crate::format::raw_json;
 

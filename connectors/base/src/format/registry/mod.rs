@@ -3,7 +3,6 @@
 //! A value is in Confluent's wire format: a zero byte, the ID as four big-endian bytes, and the data. A delete is only a
 //! tombstone. The Kafka sink registers a [`MessageSchema`], and turns it into a [`Format`] once it has the ID.
 
-pub(super) mod avro_binary;
 mod avro_document;
 mod avro_numbers;
 mod avro_schema;

@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 use tidewire_core::error::SinkError;
 use tidewire_core::tree::Change;
 
-use super::avro_binary::{write_bytes, write_count, write_decimal, write_long};
 use super::avro_numbers::float;
+use crate::format::avro_binary::{write_bytes, write_count, write_decimal, write_long};
 use crate::format::columns::{Cell, Columns, ScalarType};
 use crate::format::row::{self, RowWriter};
 

@@ -8,7 +8,8 @@ use tidewire_core::error::SinkErrorKind;
 use tidewire_core::record::Kind;
 use tidewire_core::tree::Change;
 
-use super::{MessageSchema, avro_binary};
+use super::MessageSchema;
+use crate::format::avro_binary;
 use crate::format::tests::{View, change, identity};
 use crate::format::{Encoder, FormatName, FormatSettings, Message};
 

@@ -8,9 +8,9 @@ use tidewire_core::error::SinkError;
 use super::fields::{Field, FieldType, bytes_of, quoted};
 use super::times::{DateTime, MICROS_PER_DAY, time_of_day};
 use super::{SplitRow, TableLayout, UNCONVERTED, unconverted_text};
+use crate::format::avro_binary::{write_bytes, write_count, write_decimal, write_long};
 use crate::format::columns::{Cell, ScalarType, non_finite};
 use crate::format::raw_json;
-use crate::format::registry::avro_binary::{write_bytes, write_count, write_decimal, write_long};
 use crate::format::registry::rows::{NULL, PRESENT, namespace};
 
 pub(in crate::format) fn schema(layout: &TableLayout) -> String {

@@ -12,7 +12,7 @@ const RESERVED: [&str; 5] = [UNCONVERTED, "__deleted", "__op", "__source_ts_ms",
 
 /// The type of a field, or of its items. `digits` is the precision of a second's fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FieldType {
+pub(in crate::format) enum FieldType {
     Boolean,
     Int16,
     Int32,
@@ -98,7 +98,7 @@ impl Field {
 }
 
 impl FieldType {
-    fn of(base: &TypeDescription) -> Self {
+    pub(in crate::format) fn of(base: &TypeDescription) -> Self {
         let digits = base.modifier.and_then(|digits| usize::try_from(digits).ok()).unwrap_or(6).min(6);
         match base.name.as_str() {
             _ if !base.is_builtin() => Self::Text,
@@ -150,7 +150,11 @@ pub(super) fn quoted(json: &str) -> Option<&str> {
 
 /// Decodes a `bytea`, which is a JSON string such as `"\\x00ff"`.
 pub(super) fn bytes_of(json: &str) -> Option<Vec<u8>> {
-    let (pairs, []) = quoted(json)?.strip_prefix(r"\\x")?.as_bytes().as_chunks::<2>() else { return None };
+    from_hex(quoted(json)?.strip_prefix(r"\\x")?)
+}
+
+pub(in crate::format) fn from_hex(digits: &str) -> Option<Vec<u8>> {
+    let (pairs, []) = digits.as_bytes().as_chunks::<2>() else { return None };
     let digit = |byte: u8| char::from(byte).to_digit(16);
     pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? * 16 + digit(*low)?).ok()).collect()
 }

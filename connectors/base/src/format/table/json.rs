@@ -6,15 +6,12 @@ use base64::engine::general_purpose::STANDARD;
 use tidewire_core::error::SinkError;
 
 use super::fields::{Field, FieldType, bytes_of, quoted};
-use super::times::{DateTime, in_units, time_of_day};
+use super::times::{DateTime, as_number};
 use super::{SplitRow, TableLayout, UNCONVERTED, unconverted_text};
 use crate::format::columns::non_finite;
 use crate::format::raw_json;
 use crate::format::row::{write_double, write_json};
 use crate::format::schema::field;
-
-/// What Debezium sends for `-infinity` and `infinity` in a timestamp that it counts in milliseconds.
-const INFINITE_MILLIS: [i64; 2] = [-9_223_372_036_832_400_000, 9_223_372_036_825_200_000];
 
 /// Appends a JSON value as a type. Returns `None` if the type cannot hold it.
 type WriteScalar = fn(&mut Vec<u8>, FieldType, &str) -> Option<()>;
@@ -34,7 +31,7 @@ pub(super) fn connect_fields(layout: &TableLayout) -> Vec<String> {
     layout.fields.iter().map(schema).chain([field(UNCONVERTED, "string", true)]).collect()
 }
 
-fn connect_type(kind: FieldType) -> (&'static str, Option<&'static str>) {
+pub(in crate::format) fn connect_type(kind: FieldType) -> (&'static str, Option<&'static str>) {
     match kind {
         FieldType::Boolean => ("boolean", None),
         FieldType::Int16 => ("int16", None),
@@ -100,24 +97,18 @@ fn write_value(into: &mut Vec<u8>, field: &Field, json: &str, scalar: WriteScala
 }
 
 fn convert_scalar(into: &mut Vec<u8>, kind: FieldType, json: &str) -> Option<()> {
-    let infinity = [r#""-infinity""#, r#""infinity""#].iter().position(|text| *text == json);
-    let unit = |digits: usize| if digits <= 3 { 1_000 } else { 1 };
-    let moment = || DateTime::parse(quoted(json)?);
-    match (kind, infinity) {
-        (FieldType::Date, Some(end)) => write_json(into, &[i32::MIN, i32::MAX][end]),
-        (FieldType::Date, None) => write_json(into, &moment()?.date()?),
-        (FieldType::Timestamp { digits: ..=3 }, Some(end)) => write_json(into, &INFINITE_MILLIS[end]),
-        (FieldType::Timestamp { .. }, Some(end)) => write_json(into, &[i64::MIN, i64::MAX][end]),
-        (FieldType::Timestamp { digits }, None) => {
-            write_json(into, &moment()?.since_1970(unit(digits)).filter(|time| *time < i64::MAX)?);
+    match kind {
+        FieldType::Date | FieldType::Time { .. } | FieldType::Timestamp { .. } => {
+            write_json(into, &as_number(kind, quoted(json)?)?);
         }
-        (FieldType::ZonedTimestamp { digits }, None) => moment()?.write_iso(into, digits),
-        (FieldType::Time { digits }, _) => {
-            write_json(into, &in_units(time_of_day(quoted(json)?)?, unit(digits))?)
+        FieldType::ZonedTimestamp { digits } if !matches!(quoted(json), Some("-infinity" | "infinity")) => {
+            into.push(b'"');
+            DateTime::parse(quoted(json)?)?.write_iso(into, digits);
+            into.push(b'"');
         }
-        (FieldType::Bytes, _) => write_json(into, &STANDARD.encode(bytes_of(json)?)),
-        (FieldType::Json, _) => write_json(into, &json),
-        (FieldType::Float | FieldType::Double, _) if is_number(json) => write_double(into, json),
+        FieldType::Bytes => write_json(into, &STANDARD.encode(bytes_of(json)?)),
+        FieldType::Json => write_json(into, &json),
+        FieldType::Float | FieldType::Double if is_number(json) => write_double(into, json),
         _ => copy_scalar(into, kind, json)?,
     }
     Some(())

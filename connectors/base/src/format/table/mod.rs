@@ -5,11 +5,11 @@
 
 #[cfg(feature = "avro")]
 pub(super) mod avro;
-mod fields;
-mod json;
+pub(super) mod fields;
+pub(super) mod json;
 #[cfg(test)]
 mod tests;
-mod times;
+pub(super) mod times;
 
 use std::sync::Arc;
 
@@ -66,14 +66,7 @@ impl TableLayout {
             let is_hidden =
                 action.is_some() || pointers.any(|pointer| within(pointer, &column.name).is_some());
             if is_hidden && table.key.contains(&column.name) {
-                let message = format!(
-                    "column {:?} cannot be hidden, because it is part of the key of table {:?}, which every message \
-                     contains; remove it from mask_fields and exclude_fields, or select other tables with key_prefixes, \
-                     and reload the configuration",
-                    column.name,
-                    table.display_name()
-                );
-                return Err(SinkError::new(SinkErrorKind::Config, message));
+                return Err(hidden_key(table, &column.name, "select other tables with key_prefixes"));
             }
             let field = Field::new(column, settings.format);
             match action {
@@ -168,6 +161,16 @@ impl TableLayout {
     }
 }
 
+/// Returns the error for a hidden column of the key. `alternative` says how to leave the table out instead.
+pub(super) fn hidden_key(table: &TableDescription, column: &str, alternative: &str) -> SinkError {
+    let message = format!(
+        "column {column:?} cannot be hidden, because it is part of the key of table {:?}, which every message contains; \
+         remove it from mask_fields and exclude_fields, or {alternative}, and reload the configuration",
+        table.display_name()
+    );
+    SinkError::new(SinkErrorKind::Config, message)
+}
+
 /// Returns the value of [`UNCONVERTED`].
 fn unconverted_text(members: &[Child<'_>]) -> Option<String> {
     let member = |member: &Child<'_>| format!("{}:{}", member.quoted_name.unwrap_or_default(), member.value);
@@ -190,6 +193,6 @@ fn within<'a>(pointer: &'a str, column: &str) -> Option<&'a str> {
     pointer.strip_prefix(&pointer_to(column)).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-fn pointer_to(column: &str) -> String {
+pub(super) fn pointer_to(column: &str) -> String {
     format!("/{}", column.replace('~', "~0").replace('/', "~1"))
 }

@@ -1,12 +1,16 @@
 //! Reads PostgreSQL's dates and times over their whole range, from 4714 BC to the year 5,874,897.
 
+use super::fields::FieldType;
 use crate::format::columns::days_before;
 use crate::format::row::{write_json, write_text};
 
-pub(super) const MICROS_PER_DAY: i64 = 86_400_000_000;
+pub(in crate::format) const MICROS_PER_DAY: i64 = 86_400_000_000;
+
+/// The numbers that Debezium sends for `-infinity` and `infinity` in a timestamp that it counts in milliseconds.
+const INFINITE_MILLIS: [i64; 2] = [-9_223_372_036_832_400_000, 9_223_372_036_825_200_000];
 
 /// A finite date or timestamp in UTC.
-pub(super) struct DateTime<'a> {
+pub(in crate::format) struct DateTime<'a> {
     /// 0 is 1 BC.
     pub(super) year: i64,
     /// Such as `03-04`.
@@ -20,7 +24,7 @@ pub(super) struct DateTime<'a> {
 
 impl<'a> DateTime<'a> {
     /// Parses text such as `2026-03-04`, `2026-03-04T05:06:07.5Z` or `0044-03-15 12:00:00+00 BC`.
-    pub(super) fn parse(text: &'a str) -> Option<Self> {
+    pub(in crate::format) fn parse(text: &'a str) -> Option<Self> {
         let (text, is_bc) = text.strip_suffix(" BC").map_or((text, false), |text| (text, true));
         let text = text.strip_suffix('Z').or_else(|| text.strip_suffix("+00")).unwrap_or(text);
         let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00:00"));
@@ -42,9 +46,8 @@ impl<'a> DateTime<'a> {
         self.days.checked_mul(MICROS_PER_DAY / unit)?.checked_add(in_units(self.micros_of_day, unit)?)
     }
 
-    /// Appends a JSON string in ISO 8601, with at least `digits` digits in the fraction.
-    pub(super) fn write_iso(&self, into: &mut Vec<u8>, digits: usize) {
-        into.push(b'"');
+    /// Appends the time in ISO 8601, with at least `digits` digits in the fraction.
+    pub(in crate::format) fn write_iso(&self, into: &mut Vec<u8>, digits: usize) {
         match self.year {
             1_000..=9_999 => write_json(into, &self.year),
             year @ 0..1_000 => write_text(into, format_args!("{year:04}")),
@@ -53,14 +56,30 @@ impl<'a> DateTime<'a> {
         let given = self.time.split_once('.').map_or(0, |(_, fraction)| fraction.len());
         let point = if given == 0 && digits > 0 { "." } else { "" };
         let zeros = &"000000"[..digits.saturating_sub(given)];
-        for part in ["-", self.month_and_day, "T", self.time, point, zeros, "Z\""] {
+        for part in ["-", self.month_and_day, "T", self.time, point, zeros, "Z"] {
             into.extend_from_slice(part.as_bytes());
         }
     }
 }
 
+/// Returns the number that Debezium sends for a date, a time or a timestamp without a zone.
+pub(in crate::format) fn as_number(kind: FieldType, text: &str) -> Option<i64> {
+    let unit = |digits: usize| if digits <= 3 { 1_000 } else { 1 };
+    match (kind, ["-infinity", "infinity"].iter().position(|end| *end == text)) {
+        (FieldType::Date, Some(end)) => Some([i32::MIN, i32::MAX][end].into()),
+        (FieldType::Date, None) => DateTime::parse(text)?.date().map(i64::from),
+        (FieldType::Timestamp { digits: ..=3 }, Some(end)) => Some(INFINITE_MILLIS[end]),
+        (FieldType::Timestamp { .. }, Some(end)) => Some([i64::MIN, i64::MAX][end]),
+        (FieldType::Timestamp { digits }, None) => {
+            DateTime::parse(text)?.since_1970(unit(digits)).filter(|time| *time < i64::MAX)
+        }
+        (FieldType::Time { digits }, _) => in_units(time_of_day(text)?, unit(digits)),
+        _ => None,
+    }
+}
+
 /// Returns the microseconds since midnight of a time from `00:00:00` to `24:00:00`.
-pub(super) fn time_of_day(text: &str) -> Option<i64> {
+pub(in crate::format) fn time_of_day(text: &str) -> Option<i64> {
     let (text, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let (hours, rest) = text.split_once(':')?;
     let (minutes, seconds) = rest.split_once(':')?;
@@ -70,7 +89,7 @@ pub(super) fn time_of_day(text: &str) -> Option<i64> {
 }
 
 /// Divides, unless that would round.
-pub(super) fn in_units(micros: i64, unit: i64) -> Option<i64> {
+fn in_units(micros: i64, unit: i64) -> Option<i64> {
     (micros % unit == 0).then_some(micros / unit)
 }
 

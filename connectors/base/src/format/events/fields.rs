@@ -1,0 +1,186 @@
+//! [`EventField`]: one column in a table's messages, with its masks, and with all of its constant bytes prepared.
+
+use tidewire_core::error::{SinkError, SinkErrorKind};
+
+use super::names::avro_name;
+use super::output::{Encoding, Output};
+use super::schema::ConnectSchema;
+use super::types::{TEXT, ValueType};
+use super::values::{hstore_json, write_unavailable, write_value};
+use crate::format::pointer::Segment;
+use crate::format::redaction::{Action, Redaction};
+use crate::format::table::fields::FieldType;
+use crate::format::table::{hidden_key, pointer_to};
+use crate::tables::{Datum, EventTable, TableDescription};
+
+const UNPUBLISH: &str = "remove the table from the publication";
+
+pub(super) struct EventField {
+    /// The place of the column in a row.
+    pub(super) index: usize,
+    pub(super) name: String,
+    pub(super) schema: ConnectSchema,
+    kind: ValueType,
+    hiding: Hiding,
+    /// The name as it precedes a value in JSON.
+    pub(super) label: String,
+    /// The bytes for a null: the default if there is one, else null if the field is optional, else zero.
+    missing: Vec<u8>,
+}
+
+enum Hiding {
+    Nothing,
+    Everything,
+    /// Parts of a JSON value.
+    Parts(Redaction),
+}
+
+impl EventField {
+    /// Returns the fields for those of the columns at `indexes` that messages contain.
+    pub(super) fn list(
+        table: &EventTable,
+        indexes: impl Iterator<Item = usize>,
+        redaction: &Redaction,
+        encoding: Encoding,
+    ) -> Result<Vec<Self>, SinkError> {
+        let mut fields: Vec<Self> = Vec::new();
+        for index in indexes {
+            let Some((kind, hiding)) = visible_type(&table.description, index, redaction)? else { continue };
+            let field = Self::new(table, index, kind, hiding, encoding);
+            if fields.iter().any(|other| other.name == field.name) {
+                let problem = format!("is named {:?} in Avro, like another column", field.name);
+                return Err(unsendable(&table.description, index, &problem));
+            }
+            fields.push(field);
+        }
+        Ok(fields)
+    }
+
+    fn new(table: &EventTable, index: usize, kind: ValueType, hiding: Hiding, encoding: Encoding) -> Self {
+        let column = &table.description.columns[index];
+        let name = if encoding == Encoding::Avro { avro_name(&column.name) } else { column.name.clone() };
+        // The default of a hidden column is the value of many rows, so the schema must not show it.
+        let expression = table.defaults.get(&column.name).filter(|_| matches!(hiding, Hiding::Nothing));
+        let mut json = Vec::new();
+        let default = expression
+            .and_then(|expression| kind.default_in(&column.data_type, expression))
+            .filter(|text| write_value(&mut Encoding::Json.output(&mut json), &kind, text).is_some());
+        let json = default.as_ref().and(String::from_utf8(json).ok());
+        let schema = ConnectSchema { is_optional: !column.is_required, default: json, ..kind.schema() };
+        let label = Encoding::Json.quote(&name) + ":";
+        let mut field = Self { index, name, schema, kind, hiding, label, missing: Vec::new() };
+        field.missing = encoding.render(|out| match (&default, &field.kind) {
+            (None, _) if !column.is_required => out.null(),
+            (None, ValueType::Common(FieldType::ZonedTimestamp { .. })) => out.string("1970-01-01T00:00:00Z"),
+            (text, kind) => {
+                let text = text.as_deref().unwrap_or(kind.zero());
+                write_value(field.start(out), kind, text)
+                    .expect("a type holds its zero and a checked default");
+            }
+        });
+        field
+    }
+
+    /// Starts a value that is not null. In Avro, the type of the default is the first in a union.
+    fn start<'a, 'b>(&self, out: &'a mut Output<'b>) -> &'a mut Output<'b> {
+        if self.schema.is_optional { out.count(self.schema.default.is_none().into()) } else { out }
+    }
+
+    /// Returns `None` if the field cannot hold the value.
+    fn write(&self, out: &mut Output<'_>, datum: &Datum<'_>) -> Option<()> {
+        let start = out.syntax(&self.label).buffer.len();
+        let written = match (datum, &self.hiding) {
+            (_, Hiding::Everything) => write_value(self.start(out), &TEXT, "***"),
+            (Datum::Null, _) => None,
+            (Datum::Unchanged, _) => write_unavailable(self.start(out), &self.kind, !self.schema.is_optional),
+            (Datum::Text(text), Hiding::Nothing) => write_value(self.start(out), &self.kind, text),
+            (Datum::Text(text), Hiding::Parts(redaction)) => {
+                let converted = if self.kind == ValueType::Hstore { hstore_json(text) } else { None };
+                write_value(
+                    self.start(out),
+                    &TEXT,
+                    &redaction.apply_to_json(converted.as_deref().unwrap_or(text)),
+                )
+            }
+        };
+        if written.is_none() {
+            out.buffer.truncate(start);
+            out.raw(&self.missing);
+        }
+        // Like Debezium, an optional field reports a value such as a decimal's NaN as null.
+        written.or((self.schema.is_optional || *datum == Datum::Null).then_some(()))
+    }
+}
+
+/// Writes a row as a struct, taking its unchanged values from `old` where that has them. The error is the index of a column
+/// whose value does not fit.
+pub(super) fn write_row(
+    out: &mut Output<'_>,
+    fields: &[EventField],
+    row: &[Datum<'_>],
+    old: &[Datum<'_>],
+) -> Result<(), usize> {
+    out.syntax("{");
+    for (at, field) in fields.iter().enumerate() {
+        let datum = match (&row[field.index], old.get(field.index)) {
+            (Datum::Unchanged, Some(datum @ Datum::Text(_))) | (datum, _) => datum,
+        };
+        if at > 0 {
+            out.syntax(",");
+        }
+        field.write(out, datum).ok_or(field.index)?;
+    }
+    out.syntax("}");
+    Ok(())
+}
+
+/// Returns the type of a column in messages and the part that is hidden, or `None` if they lack the column.
+fn visible_type(
+    table: &TableDescription,
+    index: usize,
+    redaction: &Redaction,
+) -> Result<Option<(ValueType, Hiding)>, SinkError> {
+    let column = &table.columns[index];
+    let labels = table.definitions.get(&column.name).and_then(|definition| definition.enums.first());
+    let kind = ValueType::of(&column.data_type, labels.map_or(&[], |(.., labels)| labels));
+    let action = redaction.action_at(&[Segment::named(&column.name)]).map(|(action, _)| action);
+    let inner = redaction.within(&column.name);
+    let hiding = match &kind {
+        _ if action.is_some() || redaction.is_invalid => Hiding::Everything,
+        _ if inner.is_empty() => Hiding::Nothing,
+        Some(kind) if kind.is_json() => Hiding::Parts(inner),
+        // The items of an array share one type, so it is masked as a whole.
+        Some(ValueType::Array(item)) if item.is_json() => Hiding::Everything,
+        Some(ValueType::Array(_) | ValueType::Vector(_)) if inner.selects_items() => Hiding::Everything,
+        _ => Hiding::Nothing,
+    };
+    let is_key = table.key.contains(&column.name);
+    match (kind, hiding) {
+        (_, Hiding::Everything | Hiding::Parts(_)) if is_key => {
+            Err(hidden_key(table, &column.name, UNPUBLISH))
+        }
+        (kind, _) if kind.is_none() && !is_key || action == Some(Action::Exclude) => Ok(None),
+        (_, Hiding::Everything) => Ok(Some((TEXT, Hiding::Everything))),
+        (None | Some(ValueType::Unsupported), _) => {
+            let name = &column.data_type.element().unwrap_or(&column.data_type).base().name;
+            Err(unsendable(
+                table,
+                index,
+                &format!("has the type {name:?}, which change events do not support"),
+            ))
+        }
+        (Some(kind), hiding) => Ok(Some((kind, hiding))),
+    }
+}
+
+/// Returns the error for a column that cannot be sent. Its kind is `Config`, which `on_poison` cannot skip.
+pub(super) fn unsendable(table: &TableDescription, index: usize, problem: &str) -> SinkError {
+    let column = &table.columns[index].name;
+    let advice = if table.key.contains(column) {
+        format!("it is part of the key, so {UNPUBLISH}")
+    } else {
+        format!("add {:?} to exclude_fields, and reload the configuration", pointer_to(column))
+    };
+    let message = format!("column {column:?} of table {:?} {problem}; {advice}", table.display_name());
+    SinkError::new(SinkErrorKind::Config, message)
+}

@@ -1,0 +1,241 @@
+//! Converts PostgreSQL's text form of a value to Debezium's. Each function returns `None` if the type cannot hold it.
+
+use std::borrow::Cow;
+use std::iter;
+
+use super::output::{Encoding, Output};
+use super::types::ValueType;
+use crate::format::avro_binary::decimal_length;
+use crate::format::row::write_text;
+use crate::format::table::fields::{FieldType, from_hex};
+use crate::format::table::times::{DateTime, MICROS_PER_DAY, as_number, time_of_day};
+
+/// Debezium's placeholder for a large value that PostgreSQL has not sent, and the UUID that is derived from it.
+const UNAVAILABLE: &str = "__debezium_unavailable_value";
+const UNAVAILABLE_UUID: &str = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
+
+pub(super) fn write_value(out: &mut Output<'_>, kind: &ValueType, text: &str) -> Option<()> {
+    match kind {
+        ValueType::Common(common) => write_common(out, *common, text)?,
+        ValueType::Named(_) | ValueType::Enum(_) => out.string(text),
+        ValueType::Decimal { scale, .. } => write_decimal(out, text, *scale)?,
+        ValueType::Money => write_decimal(out, &text.replace(['$', ','], ""), 2)?,
+        ValueType::VariableDecimal => {
+            let scale = text.split_once('.').map_or(0, |(_, fraction)| fraction.trim_end_matches('0').len());
+            out.syntax(r#"{"scale":"#).integer(scale.try_into().ok()?);
+            write_unscaled(out.syntax(r#","value":"#), text, scale)?;
+            out.syntax("}");
+        }
+        ValueType::Bits { .. } => {
+            let byte = |bits: &[u8]| bits.iter().fold(0, |byte, bit| (byte << 1) | (bit & 1));
+            out.bytes(&text.trim_start_matches('0').as_bytes().rchunks(8).map(byte).collect::<Vec<u8>>());
+        }
+        ValueType::Interval => out.integer(interval_micros(text)?),
+        ValueType::ZonedTime => write_zoned_time(out, text)?,
+        ValueType::Hstore => out.string(&hstore_json(text)?),
+        ValueType::Vector(item) => {
+            let numbers = text.trim_matches(['[', ']', '{', '}']).split_terminator(',');
+            out.array(numbers, |out, number| write_common(out, *item, number))?;
+        }
+        ValueType::Array(item) => out.array(array_items(text)?, |out, text| match text {
+            Some(text) => write_value(start_item(out, item), item, &text),
+            None => item.is_optional_item().then(|| out.null()),
+        })?,
+        ValueType::Unsupported => return None,
+    }
+    Some(())
+}
+
+fn write_common(out: &mut Output<'_>, kind: FieldType, text: &str) -> Option<()> {
+    match kind {
+        FieldType::Boolean => out.boolean(matches!(text, "t" | "true" | "1")),
+        FieldType::Int16 => out.integer(text.parse::<i16>().ok()?.into()),
+        FieldType::Int32 => out.integer(text.parse::<i32>().ok()?.into()),
+        FieldType::Int64 => out.integer(text.parse().ok()?),
+        FieldType::Float => text.parse().ok().map(|number: f32| out.float(number, &number.to_le_bytes()))?,
+        FieldType::Double => text.parse().ok().map(|number: f64| out.float(number, &number.to_le_bytes()))?,
+        FieldType::Bytes => out.bytes(&from_hex(text.strip_prefix(r"\x")?)?),
+        FieldType::Date | FieldType::Time { .. } | FieldType::Timestamp { .. } => {
+            out.integer(as_number(kind, text)?)
+        }
+        FieldType::ZonedTimestamp { digits } if !text.ends_with("infinity") => {
+            let moment = DateTime::parse(text)?;
+            out.string_with(|into| moment.write_iso(into, digits));
+        }
+        _ => out.string(text),
+    }
+    Some(())
+}
+
+/// Writes the placeholder for an unchanged large value.
+///
+/// Debezium has none for some types, such as `float8[]`. It sends null instead, and fails if the field `is_required`. Such a
+/// field gets the placeholder of the most similar type here.
+pub(super) fn write_unavailable(out: &mut Output<'_>, kind: &ValueType, is_required: bool) -> Option<()> {
+    use FieldType::{Bytes, Date, Int32, Int64, Json, Text, Uuid};
+    let item = match kind {
+        ValueType::Array(item) if is_required => (**item).clone(),
+        ValueType::Array(item)
+            if matches!(**item, ValueType::Common(Text | Json | Uuid | Bytes | Int32 | Int64 | Date)) =>
+        {
+            (**item).clone()
+        }
+        ValueType::Vector(_) if is_required => {
+            return write_value(
+                out,
+                kind,
+                &UNAVAILABLE.bytes().map(|byte| format!("{byte},")).collect::<String>(),
+            );
+        }
+        ValueType::Hstore => return write_value(out, kind, &format!("{UNAVAILABLE:?}=>{UNAVAILABLE:?}")),
+        ValueType::Common(Bytes) | ValueType::Bits { .. } => {
+            out.bytes(UNAVAILABLE.as_bytes());
+            return Some(());
+        }
+        _ => return (kind.schema().kind == "string").then(|| out.string(UNAVAILABLE)),
+    };
+    let (carrier, texts) = match (&item, item.schema().kind) {
+        (ValueType::Common(Uuid), _) => (&item, vec![UNAVAILABLE_UUID.to_owned()]),
+        (ValueType::Common(Bytes), _) | (_, "string" | "array") => {
+            return out
+                .array(iter::once(&item), |out, item| write_unavailable(start_item(out, item), item, true));
+        }
+        (_, kind) => {
+            let carrier = if kind.starts_with("int") { &ValueType::Common(Int64) } else { &item };
+            (carrier, UNAVAILABLE.bytes().map(|byte| byte.to_string()).collect())
+        }
+    };
+    out.array(texts.iter(), |out, text| write_value(out.present(), carrier, text))
+}
+
+fn start_item<'a, 'b>(out: &'a mut Output<'b>, item: &ValueType) -> &'a mut Output<'b> {
+    if item.is_optional_item() { out.present() } else { out }
+}
+
+fn write_decimal(out: &mut Output<'_>, text: &str, scale: usize) -> Option<()> {
+    if out.encoding != Encoding::Header {
+        return write_unscaled(out, text, scale);
+    }
+    out.syntax(text);
+    Some(())
+}
+
+/// Writes `text` times `10^scale` as bytes, in the shortest big-endian two's complement form.
+fn write_unscaled(out: &mut Output<'_>, text: &str, scale: usize) -> Option<()> {
+    let (sign, text) = text.strip_prefix('-').map_or((1, text), |text| (-1, text));
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let zeros = iter::repeat_n(b'0', scale.checked_sub(fraction.len())?);
+    let mut digits = whole.bytes().chain(fraction.bytes()).chain(zeros).peekable();
+    // The number is `high`, followed by the bytes of `low`, which only more than 18 digits need.
+    let (mut high, mut low) = (0_i128, Vec::new());
+    while digits.peek().is_some() {
+        while i64::try_from(high).is_err() {
+            low.push(high.to_le_bytes()[0]);
+            high >>= 8;
+        }
+        let (mut carry, mut factor) = (0_i128, 1_i128);
+        for digit in digits.by_ref().take(18) {
+            (carry, factor) = (carry * 10 + sign * i128::from(char::from(digit).to_digit(10)?), factor * 10);
+        }
+        for byte in &mut low {
+            carry += i128::from(*byte) * factor;
+            (*byte, carry) = (carry.to_le_bytes()[0], carry >> 8);
+        }
+        high = high * factor + carry;
+    }
+    let high = &high.to_be_bytes()[16 - decimal_length(high)..];
+    low.reverse();
+    if low.is_empty() {
+        out.bytes(high)
+    } else {
+        out.bytes(&[high, &low[..]].concat())
+    }
+    Some(())
+}
+
+/// Converts an interval such as `P1Y2M-3DT4H5M6.5S`. Debezium uses floats, so the order of the steps determines the result.
+fn interval_micros(text: &str) -> Option<i64> {
+    let text = text.strip_prefix('P')?;
+    let (date, time) = text.split_once('T').unwrap_or((text, ""));
+    let amount = |text: &str, unit: char| match text.split_once(unit) {
+        Some((before, _)) => before.rsplit(char::is_alphabetic).next()?.parse::<f64>().ok(),
+        None => Some(0.0),
+    };
+    let days = (amount(date, 'Y')? * 12.0 + amount(date, 'M')?) * (365.25 / 12.0) + amount(date, 'D')?;
+    let minutes = (days * 24.0 + amount(time, 'H')?) * 60.0 + amount(time, 'M')?;
+    Some(((minutes * 60.0 + amount(time, 'S')?) * 1e6) as i64)
+}
+
+/// Writes a time such as `12:00:00.5+05:30` in UTC.
+fn write_zoned_time(out: &mut Output<'_>, text: &str) -> Option<()> {
+    let (time, zone) = text.split_at(text.find(['+', '-'])?);
+    let parts = zone[1..].split(':').zip([3_600, 60, 1]);
+    let offset =
+        parts.map(|(part, unit)| Some(i64::from(part.parse::<u8>().ok()?) * unit)).sum::<Option<i64>>()?;
+    let offset = if zone.starts_with('-') { -offset } else { offset };
+    let seconds = (time_of_day(time)? - offset * 1_000_000).rem_euclid(MICROS_PER_DAY) / 1_000_000;
+    let (hours, minutes, seconds, fraction) =
+        (seconds / 3_600, seconds / 60 % 60, seconds % 60, time.get(8..)?);
+    out.string_with(|into| write_text(into, format_args!("{hours:02}:{minutes:02}:{seconds:02}{fraction}Z")));
+    Some(())
+}
+
+/// Converts `"a"=>"1", "b"=>NULL` to a JSON object, with its members in the order of Java's hash map.
+pub(super) fn hstore_json(mut text: &str) -> Option<String> {
+    let mut members = Vec::new();
+    while !text.is_empty() {
+        let name = take_item(&mut text)?;
+        text = text.strip_prefix("=>")?;
+        let value = take_item(&mut text).map_or("null".to_owned(), |value| Encoding::JsonText.quote(&value));
+        text = text.trim_start_matches([',', ' ']);
+        let hash =
+            name.encode_utf16().fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        members
+            .push(((hash ^ (hash >> 16)) as usize, format!("{}:{value}", Encoding::JsonText.quote(&name))));
+    }
+    let buckets = (members.len() * 4).div_ceil(3).next_power_of_two().max(16);
+    members.sort_by_key(|(hash, _)| hash % buckets);
+    Some(format!("{{{}}}", members.into_iter().map(|(_, member)| member).collect::<Vec<_>>().join(",")))
+}
+
+/// Returns the items of an array with one dimension, such as `{1,NULL,"a b"}` or `[0:1]={a,b}`.
+fn array_items(text: &str) -> Option<impl Iterator<Item = Option<Cow<'_, str>>>> {
+    let mut rest = text.split_once('{')?.1.strip_suffix('}').filter(|items| !items.starts_with('{'))?;
+    Some(iter::from_fn(move || {
+        rest = rest.strip_prefix(',').unwrap_or(rest);
+        (!rest.is_empty()).then(|| take_item(&mut rest))
+    }))
+}
+
+/// Removes a word or a quoted string from the start of `text`. Returns `None` for a null.
+fn take_item<'a>(text: &mut &'a str) -> Option<Cow<'a, str>> {
+    let item;
+    (item, *text) = match text.strip_prefix('"') {
+        Some(quoted) => split_quoted(quoted),
+        None => {
+            let word;
+            (word, *text) = text.split_at(text.find(',').unwrap_or(text.len()));
+            return (word != "NULL").then_some(word.into());
+        }
+    };
+    Some(item)
+}
+
+/// Returns the unescaped text before the closing quote of an array's item, and the text after it.
+pub fn split_quoted(quoted: &str) -> (Cow<'_, str>, &str) {
+    let end = quoted.find(['"', '\\']).unwrap_or(quoted.len());
+    let (plain, rest) = quoted.split_at(end);
+    if let Some(rest) = rest.strip_prefix('"') {
+        return (Cow::Borrowed(plain), rest);
+    }
+    let (mut text, mut characters) = (plain.to_owned(), rest.chars());
+    while let Some(character) = characters.next() {
+        match character {
+            '"' => break,
+            '\\' => text.extend(characters.next()),
+            _ => text.push(character),
+        }
+    }
+    (Cow::Owned(text), characters.as_str())
+}
