@@ -1,6 +1,7 @@
 //! Tests of the runtime against real trees.
 
 mod batches;
+mod blocks;
 mod failover;
 mod mistakes;
 mod supervision;
