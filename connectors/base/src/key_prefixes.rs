@@ -84,6 +84,12 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        if ctx.tenure.as_ref().is_some_and(|tenure| tenure.takes_blocks()) {
+            return self
+                .sink
+                .resume(&SinkContext { key_prefixes: self.prefixes.clone(), ..ctx.clone() })
+                .await;
+        }
         let mut changes = ctx.changes.clone();
         if !self.prefixes.is_empty() {
             changes = Arc::new(Chosen { view: changes, prefixes: self.prefixes.clone() });

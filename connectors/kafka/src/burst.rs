@@ -69,7 +69,7 @@ impl Burst {
             && (self.messages.is_empty() || taken < MOST_BYTES)
     }
 
-    pub(super) fn hold(&mut self, address: MessageAddress, message: &Message, headers: OwnedHeaders) {
+    pub(super) fn hold(&mut self, address: MessageAddress, message: &Message, headers: Option<OwnedHeaders>) {
         if self.messages.is_empty() {
             self.bytes.clear();
             self.deadline = Some(Instant::now() + HOLD_TIME);
@@ -79,7 +79,7 @@ impl Burst {
             self.bytes.extend_from_slice(part?);
             Some(start..self.bytes.len())
         });
-        self.messages.push_back(HeldMessage { address, parts, headers: Some(headers) });
+        self.messages.push_back(HeldMessage { address, parts, headers });
     }
 
     /// Returns when the held messages must be sent, if there are any.

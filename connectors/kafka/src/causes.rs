@@ -27,7 +27,7 @@ causes! {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) has too many topics and partitions to store all its checks, so it may not notice if \
                   topic {topic} loses messages",
-        remedy: "divide the tables among new sinks with key_prefixes",
+        remedy: "divide the tables among new sinks with key_prefixes, or among sources if the mode is \"changes\"",
     }
     /// Brokers can apply a request after the sink has given up on it. To repair that, the sink must know its keys.
     UNREAD_MESSAGES = "kafka.unread_messages", SINK_INCOMPLETE {
@@ -57,7 +57,7 @@ causes! {
         message: "sink {sink} ({tree}) has found that an open transaction hides its messages in partition {partition} of topic \
                   {topic}, so Kafka may have lost a commit marker",
         remedy: "if `kafka-transactions.sh find-hanging` lists the transaction, abort it and run `tidewire sinks reset {sink} \
-                 --tree {tree} --to beginning`",
+                 --tree {tree} --to beginning`, or resync the source if the mode is \"changes\"",
     }
     /// Once the sink has this permission, the notice ends with the next message or restart. See
     /// `docs/reference/connectors.md#permissions-of-a-kafka-sink`.
@@ -94,6 +94,13 @@ causes! {
     EXPIRING_POSITION = "kafka.expiring_position", LOSS_CHECK_UNAVAILABLE {
         message: "sink {sink} ({tree}) uses topic {topic}, in which its position can expire while the tree is idle",
         remedy: "set cleanup.policy=compact on the topic",
+    }
+    /// Before a sink with `mode = "changes"` first writes to a topic, it compares the last value there with its own.
+    /// Debezium may have had other settings, or the table was altered since. The log lists all affected topics.
+    DIFFERENT_VALUES = "kafka.different_values", LOSS_CHECK_UNAVAILABLE {
+        ends: Ending::OnAccept,
+        message: "sink {sink} ({tree}) sends other values to topic {topic} than its former producer did: {difference}",
+        remedy: "check that the consumers can read the new values",
     }
     /// The source was further behind than `delete.retention.ms`, so the tree may keep keys that were deleted.
     SOURCE_MISSING_KEYS = "kafka_source.missing_keys", SOURCE_DIVERGED {

@@ -354,6 +354,11 @@ impl KafkaConfig {
         }
         let is_compacted =
             self.topic_config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
+        if is_compacted && self.send_truncates {
+            refuse(
+                "a compacted topic rejects truncations, which have no key; remove send_truncates or cleanup.policy",
+            );
+        }
         if is_compacted && self.format().format == FormatName::Json {
             refuse(
                 "a compacted topic rejects the format \"json\", whose range deletes have no key; use another format \

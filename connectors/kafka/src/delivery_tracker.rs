@@ -87,8 +87,8 @@ struct Deliveries {
     too_large: Option<TooLarge>,
     /// The bytes of a batch of several messages that was too large.
     refused_batch: Option<usize>,
-    /// The number of the first message that was rejected for its size or content.
-    rejected: Option<u64>,
+    /// The number and the topic of the first message that was rejected for its size or content.
+    rejected: Option<(u64, String)>,
     /// The error of a message that was lost because the client failed. It is used if the client gives no cause.
     fell: Option<SinkError>,
     connections: ConnectionReports,
@@ -211,14 +211,14 @@ impl DeliveryTracker {
         self.state.lock().refused_batch
     }
 
-    /// Returns the number of the first message that was rejected for its size or content.
-    pub(super) fn rejected(&self) -> Option<u64> {
-        self.state.lock().rejected
+    /// Returns the number and the topic of the first message that was rejected for its size or content.
+    pub(super) fn rejected(&self) -> Option<(u64, String)> {
+        self.state.lock().rejected.clone()
     }
 
     /// Notes that a message was rejected for its size or content.
-    pub(super) fn reject(&self, number: usize) {
-        self.state.lock().rejected.get_or_insert(number as u64);
+    pub(super) fn reject(&self, number: usize, topic: &str) {
+        self.state.lock().rejected.get_or_insert_with(|| (number as u64, topic.to_owned()));
     }
 
     /// Returns whether the client has dropped messages in this round, and no report has said why.
@@ -371,7 +371,7 @@ impl ProducerContext for Callbacks {
                 let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
                 let bytes = message.key_len() + message.payload_len();
                 if number & RECORD == 0 && faults::kind_of(code) == SinkErrorKind::Record {
-                    self.0.reject(number);
+                    self.0.reject(number, message.topic());
                 }
                 self.0.refused(message.topic(), code, bytes);
             }

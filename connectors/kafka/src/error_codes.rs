@@ -184,7 +184,7 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::ElectionNotNeeded, Transient, ""),
     (Code::NoReassignmentInProgress, Transient, ""),
     (Code::GroupSubscribedToTopic, Destination, ""),
-    (Code::InvalidRecord, Record, "a compacted topic rejects messages without a key"),
+    (Code::InvalidRecord, Record, "a compacted topic rejects messages without a key: set cleanup.policy=delete"),
     (Code::UnstableOffsetCommit, Transient, ""),
     (Code::ThrottlingQuotaExceeded, Transient, "a quota of the brokers is exceeded"),
     (Code::ProducerFenced, Transient, "the next client gets a new producer id"),

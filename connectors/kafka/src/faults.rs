@@ -8,6 +8,9 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use super::config::KafkaConfig;
 use super::error_codes::fault_of;
 
+/// The end of the advice for a rejected message.
+pub(super) const SET_ASIDE: &str = "or set the record aside (on_poison = \"dead_letter\")";
+
 /// Returns the kind of error for a code.
 pub(super) fn kind_of(code: RDKafkaErrorCode) -> SinkErrorKind {
     fault_of(code).0
@@ -51,7 +54,7 @@ pub(super) fn is_aftermath(code: RDKafkaErrorCode) -> bool {
 fn advice(code: RDKafkaErrorCode) -> String {
     let (kind, why) = fault_of(code);
     let then = match kind {
-        SinkErrorKind::Record => "or set the record aside (on_poison = \"dead_letter\")",
+        SinkErrorKind::Record => SET_ASIDE,
         SinkErrorKind::Config => {
             "change the settings or the permissions on the brokers, then restart the sink"
         }
@@ -248,6 +251,13 @@ pub(super) fn replaced(topic: &str) -> SinkError {
     SinkError::destination_changed(format!(
         "topic {topic} was deleted and created again, or has lost messages, while the sink was delivering"
     ))
+}
+
+/// Returns the error for a sink that has delivered in the other mode.
+pub(super) fn changed_mode() -> SinkError {
+    let message = "the mode of an existing sink cannot change; restore it, or give the sink a new name and, if it has \
+                   one, a new progress_topic";
+    SinkError::new(SinkErrorKind::Config, message)
 }
 
 /// Returns the error for any other failed request.

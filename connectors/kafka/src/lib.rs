@@ -13,6 +13,7 @@
 //! same name is detected at the start of a run (`TopicState`) and during it (`Continuity`).
 //!
 //! With `source`, a run has one `SinkTopic` for each table (`TableCatalog`), and numbers the messages of all together.
+//! With `mode = "changes"`, it gets blocks of events instead of the tables' rows (`EventDelivery`).
 //!
 //! For exactly-once delivery (`ExactlyOnce`), messages are sent in transactions. Each transaction ends by writing the
 //! sink's position (`ProgressRecord`) to a separate topic (`ProgressTopic`).
@@ -36,6 +37,7 @@ mod connection_reports;
 mod delivered;
 mod delivery_tracker;
 mod error_codes;
+mod events;
 mod faults;
 mod headers;
 mod late;

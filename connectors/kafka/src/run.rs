@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::burst::{Burst, HeldMessage, MessageAddress};
 use super::config::KafkaConfig;
 use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
+use super::events::EventDelivery;
 use super::faults;
 use super::headers::{headers_of, with_hops};
 use super::late::LateWatch;
@@ -53,6 +54,8 @@ pub(super) struct KafkaRun {
     pub(super) topics: Vec<SinkTopic>,
     /// Empty unless the sink has a `source`.
     pub(super) tables: TableCatalog,
+    /// Empty unless the sink has `mode = "changes"`.
+    pub(super) events: EventDelivery,
     pub(super) progress: Arc<DeliveryTracker>,
     /// None until there is something to deliver.
     pub(super) producer: Option<Producer>,
@@ -111,6 +114,7 @@ impl KafkaRun {
             producer: None,
             topics: Vec::new(),
             tables: TableCatalog::default(),
+            events: EventDelivery::default(),
             brokers_id: None,
             listing: KeyListPosition::default(),
             burst: Burst::default(),
@@ -146,6 +150,9 @@ impl KafkaRun {
     /// Hands the effective changes of a batch to the client.
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         self.progress.look()?;
+        if self.config.has_events() {
+            return Box::pin(self.write_blocks(batch)).await;
+        }
         self.repair(batch.start()).await?;
         for piece in self.pieces(batch) {
             self.write_piece(&piece).await?;
@@ -271,7 +278,10 @@ impl KafkaRun {
     /// Names the record behind a `Record` error: the one whose message the brokers rejected, or else the one that was
     /// being handed to the client.
     pub(super) fn blame(&self, error: SinkError) -> SinkError {
-        let number = self.progress.rejected().unwrap_or(self.next);
+        if self.config.has_events() && error.kind() == SinkErrorKind::Record {
+            return self.halt_at_event(&error);
+        }
+        let number = self.progress.rejected().map_or(self.next, |(number, _)| number);
         match self.pending_changes.iter().rfind(|(first, _)| *first <= number) {
             Some((_, lsn)) if error.kind() == SinkErrorKind::Record => error.with_suspect(*lsn),
             _ => error,
@@ -368,15 +378,21 @@ impl KafkaRun {
         Ok(())
     }
 
-    async fn send_to(&mut self, at: usize, partition: i32, message: &Message) -> Result<(), SinkError> {
+    pub(super) async fn send_to(
+        &mut self,
+        at: usize,
+        partition: i32,
+        message: &Message,
+    ) -> Result<(), SinkError> {
         let number = usize::try_from(self.next).expect("a run sends fewer messages than a word can count");
         let address = MessageAddress { topic: at, partition, number };
-        let headers = with_hops(headers_of(message.headers()), &self.hops);
+        let mut headers =
+            (!message.headers().is_empty()).then(|| with_hops(headers_of(message.headers()), &self.hops));
         if self.burst.accepts(message) {
             self.burst.hold(address, message, headers);
         } else {
             self.send_held().await?;
-            let (mut headers, mut pauses) = (Some(headers), 0);
+            let mut pauses = 0;
             while let Err(error) = self.enqueue(address, [message.key(), message.value()], &mut headers) {
                 pauses += self.handle_refusal(address, error, message.len(), pauses).await?;
             }
@@ -435,7 +451,7 @@ impl KafkaRun {
                 return self.make_room().await;
             }
             let said = format!(
-                "a message of {bytes} bytes does not fit into queue_bytes = {}; raise it",
+                "a message of {bytes} bytes does not fit into queue_bytes = {}; raise it for topic {topic}",
                 self.config.queue_bytes
             );
             return Err(SinkError::new(SinkErrorKind::Config, said));
@@ -446,7 +462,7 @@ impl KafkaRun {
             self.progress.look()?;
             return Err(cause);
         }
-        self.progress.reject(address.number);
+        self.progress.reject(address.number, &topic);
         Err(faults::undelivered(&topic, code.unwrap_or(RDKafkaErrorCode::Unknown), bytes))
     }
 

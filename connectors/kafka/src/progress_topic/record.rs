@@ -11,11 +11,15 @@ use tidewire_core::feed::{Cursor, SnapshotPosition};
 use tidewire_core::id::{ClusterId, Epoch, SeedNumber, SinkInstance};
 use tidewire_core::sink::{KeptPosition, OwnerRecord, SinkContext, SinkOwner, SinkProgress};
 
+use crate::events::EventProgress;
 use crate::topic::marks::Mark;
 use crate::topic::placement::KeyPlacement;
 
 /// The version of the record format.
 const VERSION: u8 = 1;
+/// Follows the sink's name in a record with `events`. Earlier releases halt at the record of another sink, whereas they
+/// would skip one with a later version, and overwrite the position of the source.
+const EVENTS_SUFFIX: &str = " (changes)";
 /// The maximum number of partitions that a record lists in `ends`. Above it, the field is omitted.
 pub(super) const MOST_ENDS: usize = 1_000;
 
@@ -83,6 +87,9 @@ pub(crate) struct ProgressRecord {
     /// A [`SinkProgress`], from which another site can resume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     watermarks: Option<String>,
+    /// Set if the sink has `mode = "changes"`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) events: Option<EventProgress>,
     /// In the headers of the record.
     #[serde(skip)]
     pub(crate) newest: Option<NewestWrite>,
@@ -130,6 +137,7 @@ impl ProgressRecord {
             owner: None,
             owner_epoch: None,
             watermarks: None,
+            events: None,
             newest: None,
         }
     }
@@ -137,6 +145,12 @@ impl ProgressRecord {
     /// Adds the newest write, which is stored in the record's headers.
     pub(super) fn with_newest(self, newest: Option<NewestWrite>) -> Self {
         Self { newest, ..self }
+    }
+
+    /// Makes a new record one of change events.
+    pub(crate) fn set_events(&mut self, events: EventProgress) {
+        self.sink.push_str(EVENTS_SUFFIX);
+        self.events = Some(events);
     }
 
     /// Names the site that owns the sink.
@@ -171,7 +185,7 @@ impl ProgressRecord {
 
     /// Returns the site, tree and sink that the position belongs to.
     pub(crate) fn owner(&self) -> [&str; 3] {
-        [&self.cluster, &self.tree, &self.sink]
+        [&self.cluster, &self.tree, self.sink.trim_end_matches(EVENTS_SUFFIX)]
     }
 
     /// The position; None for a damaged record, which [`decode`](Self::decode) does not hand out.

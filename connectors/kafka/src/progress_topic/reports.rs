@@ -50,6 +50,9 @@ impl KafkaRun {
             SinkError::new(SinkErrorKind::Transient, "the dead letters cannot be read").with_source(error)
         })?;
         let mut record = writer.next(&self.ctx, outlook);
+        if self.config.has_events() {
+            record.set_events(self.events.progress());
+        }
         let (has_tables, mut touched, mut free) = (self.has_tables(), 0, MOST_ENDS_IN_ALL);
         let (shares, mut shortened) = (self.topic_shares(), None);
         for (topic, shares) in self.topics.iter_mut().zip(shares) {

@@ -124,6 +124,12 @@ impl ProgressWriter {
         }
     }
 
+    /// Records that a block of events was handed over. It needs a record even if it has no messages, and the tree's
+    /// timestamps resolve nothing about the source's database.
+    pub(crate) fn pass_block(&mut self) {
+        (self.is_new, self.seed) = (true, None);
+    }
+
     /// Whether a record is due though no message was sent.
     pub(crate) fn is_new(&self) -> bool {
         self.is_new

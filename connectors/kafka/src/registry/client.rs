@@ -24,6 +24,25 @@ const IDLE_TIME: Duration = Duration::from_mins(1);
 #[derive(Default)]
 pub(crate) struct SharedRegistry(Option<(ServiceClient, Instant)>);
 
+impl SharedRegistry {
+    pub(crate) async fn client(
+        &mut self,
+        config: &KafkaConfig,
+        registry: &SchemaRegistryConfig,
+        tasks: &Tasks,
+    ) -> Result<&ServiceClient, SinkError> {
+        let (registry, timeout) = (registry.clone(), config.connect_timeout.get());
+        let client = match self.0.take().filter(|(_, used)| used.elapsed() < IDLE_TIME) {
+            Some((client, _)) => client,
+            None => tasks.blocking(move || client(&registry, timeout)).await.map_err(|error| {
+                SinkError::new(SinkErrorKind::Transient, "reading the registry's login did not complete")
+                    .with_source(error)
+            })??,
+        };
+        Ok(&self.0.insert((client, Instant::now())).0)
+    }
+}
+
 /// Registers the sink's schema under the subject `TOPIC-value`, and returns the format that writes it.
 ///
 /// # Errors
@@ -62,15 +81,7 @@ pub(crate) async fn table_format(
     shared: &mut SharedRegistry,
     tasks: &Tasks,
 ) -> Result<Box<dyn Format>, SinkError> {
-    let (registry, timeout) = (registry.clone(), config.connect_timeout.get());
-    let client = match shared.0.take().filter(|(_, used)| used.elapsed() < IDLE_TIME) {
-        Some((client, _)) => client,
-        None => tasks.blocking(move || client(&registry, timeout)).await.map_err(|error| {
-            SinkError::new(SinkErrorKind::Transient, "reading the registry's login did not complete")
-                .with_source(error)
-        })??,
-    };
-    let client = &shared.0.insert((client, Instant::now())).0;
+    let client = shared.client(config, registry, tasks).await?;
     let (format, subject, mut latest) = (config.format().format, format!("{topic}-value"), None);
     if format == FormatName::JsonSchema {
         let path = format!("/subjects/{subject}/versions/latest");
@@ -81,6 +92,37 @@ pub(crate) async fn table_format(
         })?;
     }
     register(client, format, &subject, MessageSchema::of_table(layout, latest.as_deref())).await
+}
+
+/// Returns the ID of an Avro schema of change events, or `None` if it is new and `may_register` is not set.
+pub(crate) async fn event_schema_id(
+    client: &ServiceClient,
+    subject: &str,
+    schema: &str,
+    may_register: bool,
+) -> Result<Option<u32>, SinkError> {
+    let (path, body) = (format!("/subjects/{subject}"), json!({"schema": schema}).to_string());
+    let ask = |method, path: String, body| async move {
+        client.request(method, &path, CONTENT_TYPE, body).await.map_err(in_context)
+    };
+    let refusal =
+        |(kind, problem)| SinkError::new(kind, format!("the schema registry at {client} {problem}"));
+    let mut response = ask(Method::POST, path.clone(), body.clone()).await?;
+    if response.status == 404 {
+        // Some registries compare the text, so another order of properties would get a new ID, and move every key.
+        response = ask(Method::GET, format!("{path}/versions/latest"), String::new()).await?;
+        let parse = |text: &str| serde_json::from_str::<Value>(text).ok();
+        if latest_of(&response, subject)
+            .map_err(refusal)?
+            .is_none_or(|latest| parse(&latest) != parse(schema))
+        {
+            if !may_register {
+                return Ok(None);
+            }
+            response = ask(Method::POST, format!("{path}/versions"), body).await?;
+        }
+    }
+    id_of(&response, subject).map(Some).map_err(refusal)
 }
 
 /// Returns the subject's newest schema. Only a 404 means that it has none, and so no former properties to keep.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::format::{Columns, FormatName};
 
 #[cfg(feature = "avro")]
-pub(super) use self::client::{SharedRegistry, registered_format, table_format};
+pub(super) use self::client::{SharedRegistry, event_schema_id, registered_format, table_format};
 use super::config::KafkaConfig;
 
 /// A schema registry with Confluent's HTTP API. Requires the `avro` feature.

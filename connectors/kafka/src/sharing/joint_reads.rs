@@ -14,7 +14,8 @@ use rdkafka::{Message as _, Offset, TopicPartitionList};
 use tidewire_core::id::Version;
 
 use super::caller::CallerHandle;
-use crate::headers;
+use crate::config::KafkaConfig;
+use crate::topic::marks::identify;
 use crate::topic::reader::ReaderClient;
 
 /// A joint read ends if nothing arrives for this long.
@@ -38,6 +39,7 @@ impl JointReads {
     pub(crate) fn read(
         &self,
         client: &ReaderClient,
+        config: &KafkaConfig,
         topic: &str,
         places: &BTreeMap<i32, i64>,
         caller: &CallerHandle,
@@ -50,7 +52,7 @@ impl JointReads {
         if self.wanted.lock().contains_key(topic) {
             let wanted = std::mem::take(&mut *self.wanted.lock());
             if wanted.len() > 1
-                && let Err(error) = self.fetch(client, wanted, caller)
+                && let Err(error) = self.fetch(client, config, wanted, caller)
             {
                 tracing::debug!(%error, "the topics are read one by one");
             }
@@ -58,7 +60,13 @@ impl JointReads {
         self.found.lock().remove(topic).filter(|found| found.len() == places.len())
     }
 
-    fn fetch(&self, client: &ReaderClient, mut wanted: Places, caller: &CallerHandle) -> KafkaResult<()> {
+    fn fetch(
+        &self,
+        client: &ReaderClient,
+        config: &KafkaConfig,
+        mut wanted: Places,
+        caller: &CallerHandle,
+    ) -> KafkaResult<()> {
         let mut all = TopicPartitionList::new();
         for (topic, places) in &wanted {
             for (partition, offset) in places {
@@ -75,10 +83,7 @@ impl JointReads {
                         continue;
                     };
                     if offset == message.offset() {
-                        let seen = (
-                            message.headers().and_then(headers::version_of),
-                            message.timestamp().to_millis(),
-                        );
+                        let seen = (identify(config, &message), message.timestamp().to_millis());
                         self.found.lock().entry(topic.to_owned()).or_default().insert(partition, seen);
                     }
                     // This also discards the partition's further events.

@@ -29,7 +29,7 @@ impl KafkaRun {
 
     /// Adds the descriptions that the tree has now.
     pub(crate) fn read_tables(&mut self) -> Result<(), SinkError> {
-        if !self.has_tables() {
+        if !self.has_tables() || self.config.has_events() {
             return Ok(());
         }
         let Some(sources) = self.ctx.changes.sources() else {
@@ -166,9 +166,8 @@ impl KafkaRun {
         } else if topic::name::check(name).is_err() {
             "its name is too long; shorten `topic`, and reset the sink".to_owned()
         } else if used.count() >= MOST_TOPICS {
-            format!(
-                "a sink has at most {MOST_TOPICS} topics; divide the tables among sinks with key_prefixes"
-            )
+            let others = if self.config.has_events() { "sources" } else { "sinks with key_prefixes" };
+            format!("a sink has at most {MOST_TOPICS} topics; divide the tables among {others}")
         } else {
             return Ok(());
         };

@@ -17,6 +17,8 @@ struct StateHeader {
     /// The setting `topic`, with the name of the tree filled in.
     topic: String,
     source: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_events: bool,
     /// The position that the progress topic has, if the sink delivers exactly once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     committed: Option<String>,
@@ -31,6 +33,9 @@ impl KafkaRun {
         let mut lines = stored.split(|byte| *byte == b'\n');
         let header: StateHeader =
             serde_json::from_slice(lines.next().unwrap_or_default()).map_err(foreign)?;
+        if header.has_events != self.config.has_events() {
+            return Err(crate::faults::changed_mode());
+        }
         if header.topic != *self.topic || header.source != self.config.source {
             let source = header.source.map_or("no source".to_owned(), |name| format!("source {name}"));
             return Err(SinkError::destination_changed(format!(
@@ -58,6 +63,7 @@ impl KafkaRun {
         let header = StateHeader {
             topic: self.topic.to_string(),
             source: self.config.source.clone(),
+            has_events: self.config.has_events(),
             committed: committed.map(|position| position.to_string()),
         };
         let mut lines = vec![Bytes::from(serde_json::to_vec(&header).expect("texts have a form in JSON"))];
@@ -75,7 +81,8 @@ impl KafkaRun {
                 lines.push(line);
             }
         }
-        if lines.len() == 1 { Bytes::new() } else { lines.join(&b'\n').into() }
+        // The position of a source matters even before its first message.
+        if lines.len() == 1 && !header.has_events { Bytes::new() } else { lines.join(&b'\n').into() }
     }
 
     /// Tells health that other topics have taken room that this one needs.

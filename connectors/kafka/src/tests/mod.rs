@@ -8,6 +8,7 @@ mod contract;
 mod creation;
 mod delivery;
 mod durable;
+mod events;
 mod exactly_once;
 #[cfg(any(feature = "kafka-full", feature = "avro"))]
 mod http_stub;

@@ -242,7 +242,11 @@ pub(crate) fn connect_early(config: &KafkaConfig, topic: &str, caller: &CallerHa
 pub(crate) fn create(config: &KafkaConfig, topics: &[&str], caller: &CallerHandle) -> Result<(), SinkError> {
     let partitions = config.partitions.map_or(-1, |count| i32::try_from(count).unwrap_or(i32::MAX));
     let new = topics.iter().map(|topic| {
-        let new = NewTopic::new(topic, partitions, replication(config));
+        let mut new = NewTopic::new(topic, partitions, replication(config));
+        if config.has_events() && !config.topic_config.contains_key(COMPACT.0) {
+            // The brokers may compact by default, which removes events and rejects those without a key.
+            new = new.set(COMPACT.0, "delete");
+        }
         config.topic_config.iter().fold(new, |new, (name, value)| new.set(name, value))
     });
     let new: Vec<_> = new.collect();

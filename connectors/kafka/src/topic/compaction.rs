@@ -15,7 +15,7 @@ pub(crate) async fn check_keeps_items(
     config: &KafkaConfig,
     topic: &str,
 ) -> Result<(), SinkError> {
-    if !ctx.changes.has_stream_items() {
+    if !ctx.changes.has_stream_items() || config.has_events() {
         return Ok(());
     }
     let (config, name) = (config.clone(), topic.to_owned());

@@ -39,6 +39,9 @@ impl KafkaRun {
         anew: bool,
         awaited: &mut BTreeMap<Arc<str>, AwaitedEnds>,
     ) -> Result<Vec<(Bytes, Version)>, SinkError> {
+        if self.config.has_events() {
+            return Ok(Vec::new());
+        }
         self.connect().await?;
         if anew {
             self.read_tables()?;

@@ -14,11 +14,10 @@ use tokio::time::Instant;
 
 use super::audit::{AuditFailure, lost};
 use super::epochs::is_overwritten;
-use super::marks::{Mark, checksum};
+use super::marks::{Mark, checksum, identify};
 use super::reader::{PartitionRead, ReadFailure, TopicReader};
 use super::topic_hash;
 use crate::config::KafkaConfig;
-use crate::headers;
 use crate::partitioner::murmur2;
 
 /// The name of the sink's note with the epochs.
@@ -95,7 +94,7 @@ impl MarkEpochs {
             if done >= EAGER_LOOKUPS && (!waiting.contains(&name) || Instant::now() >= deadline) {
                 break;
             }
-            let Some(epoch) = read_epoch(&reader.of_topic(topic), &mark)? else {
+            let Some(epoch) = read_epoch(&self.config, &reader.of_topic(topic), &mark)? else {
                 self.forbidden.lock().insert(topic.to_owned());
                 break;
             };
@@ -147,12 +146,11 @@ pub(crate) fn name_of(cluster: Option<&str>, topic: &str, mark: &Mark) -> Option
 
 /// Returns the epoch of the mark's own message. A former leader may have another message at that offset.
 /// Returns `None` without the `Read` permission.
-fn read_epoch(reader: &TopicReader<'_>, mark: &Mark) -> Result<Option<i32>, SinkError> {
+fn read_epoch(config: &KafkaConfig, reader: &TopicReader<'_>, mark: &Mark) -> Result<Option<i32>, SinkError> {
     reader.start(mark.partition, mark.offset)?;
     let is_there = match reader.next() {
         Ok(PartitionRead::Message(message)) => {
-            message.offset() == mark.offset
-                && message.headers().and_then(headers::version_of).map(checksum) == mark.checksum
+            message.offset() == mark.offset && identify(config, &message).map(checksum) == mark.checksum
         }
         Ok(PartitionRead::End) => false,
         Err(ReadFailure::Forbidden) => return Ok(None),

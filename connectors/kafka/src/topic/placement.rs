@@ -278,14 +278,8 @@ fn count_note(cluster: Option<&str>, topic: &str) -> String {
 /// Looks for a value of `tree` outside its partition among the oldest messages. Returns `None` if the topic is missing
 /// or empty. This call blocks.
 fn sample(reader: &TopicReader<'_>, tree: &str) -> Result<Option<KeyPlacement>, SinkError> {
-    let (mut held, count) = reader.patiently(|| {
-        let (held, count) = (reader.available_offsets()?, reader.leaders()?.partitions.len());
-        // The oldest keys are in the first partitions, so one without a leader must not pass for an empty one.
-        let is_missing = |partition: &i32| held.iter().all(|(known, _)| known != partition);
-        let missing = (0..).take(count.min(SAMPLED_PARTITIONS)).find(is_missing);
-        missing.map_or(Ok((held, count)), |partition| Err(reader.no_offsets(partition)))
-    })?;
-    held.retain(|(_, offsets)| !offsets.is_empty());
+    // The oldest keys are in the first partitions, so one without a leader must not pass for an empty one.
+    let (held, count) = reader.held_offsets(SAMPLED_PARTITIONS)?;
     let partitions = u32::try_from(count).unwrap_or(0);
     if held.is_empty() || partitions == 0 {
         return Ok(None);

@@ -23,6 +23,7 @@ use super::admin::{self, Retention};
 use super::audit;
 use super::epochs;
 use super::leaders::{self, Leaders};
+use super::marks::identify;
 use super::state::OffsetContent;
 use crate::config::KafkaConfig;
 use crate::connection_reports::ConnectionReports;
@@ -31,7 +32,7 @@ pub(crate) use crate::sharing::caller::CallerHandle;
 use crate::sharing::joint_reads::JointReads;
 use crate::slowdown::FetchQuota;
 use crate::topic::{self, SLICE, TopicLookup};
-use crate::{client, faults, headers};
+use crate::{client, faults};
 
 /// How long one look for a message waits.
 const ROUND: Duration = Duration::from_millis(100);
@@ -369,6 +370,21 @@ impl<'a> TopicReader<'a> {
         })
     }
 
+    /// Returns the offsets of the partitions that are not empty, and the number of all partitions. Fails if one of the
+    /// first `required` has no leader.
+    pub(crate) fn held_offsets(
+        &self,
+        required: usize,
+    ) -> Result<(BTreeMap<i32, Range<i64>>, usize), SinkError> {
+        self.patiently(|| {
+            let (mut held, count) =
+                (BTreeMap::from_iter(self.available_offsets()?), self.leaders()?.partitions.len());
+            let missing = (0..).take(count.min(required)).find(|partition| !held.contains_key(partition));
+            held.retain(|_, offsets| !offsets.is_empty());
+            missing.map_or(Ok((held, count)), |partition| Err(self.no_offsets(partition)))
+        })
+    }
+
     /// Returns the ends of the given number of partitions of each topic, with one request per leader. Fails if one of
     /// them has no leader, or another one than the client remembers.
     pub(crate) fn ends_of<'t>(
@@ -445,7 +461,7 @@ impl<'a> TopicReader<'a> {
         times: &mut BTreeMap<i32, i64>,
     ) -> Result<BTreeMap<i32, OffsetContent>, SinkError> {
         let reads = &self.consumer.context().reads;
-        if let Some(found) = reads.read(&self.consumer, self.topic, places, self.caller) {
+        if let Some(found) = reads.read(&self.consumer, self.config, self.topic, places, self.caller) {
             times.extend(found.iter().filter_map(|(at, (_, time))| Some((*at, (*time)?))));
             return Ok(found
                 .into_iter()
@@ -461,10 +477,7 @@ impl<'a> TopicReader<'a> {
                 Ok(Ok(message)) => match places.get(&message.partition()) {
                     Some(offset) if *offset == message.offset() => {
                         times.extend(message.timestamp().to_millis().map(|time| (message.partition(), time)));
-                        (
-                            message.partition(),
-                            OffsetContent::Message(message.headers().and_then(headers::version_of)),
-                        )
+                        (message.partition(), OffsetContent::Message(identify(self.config, &message)))
                     }
                     Some(offset) if *offset < message.offset() => (message.partition(), OffsetContent::Gone),
                     // The client starts from the beginning if the partition has become shorter.
@@ -676,6 +689,17 @@ impl<'a> TopicReader<'a> {
     /// From here on `next` finds the messages of this partition, beginning at an offset.
     pub(crate) fn start(&self, partition: i32, offset: i64) -> Result<(), SinkError> {
         self.assign([(partition, offset)])
+    }
+
+    /// Like [`start`](Self::start), for partitions of any topics.
+    pub(crate) fn start_all(&self, places: &[(Arc<str>, i32, i64)]) -> Result<(), SinkError> {
+        let mut list = TopicPartitionList::new();
+        let added = places.iter().try_for_each(|(topic, at, from)| {
+            list.add_partition(topic, *at).set_offset(Offset::Offset(*from))
+        });
+        added
+            .and_then(|()| self.consumer.assign(&list))
+            .map_err(|error| faults::refused("reading topics", &error))
     }
 
     fn assign(&self, places: impl IntoIterator<Item = (i32, i64)>) -> Result<(), SinkError> {

@@ -54,7 +54,7 @@ impl TopicWatch {
             config: run.config.clone(),
             topic: run.topic.clone(),
             progress_topic: run.writer.as_ref().map(|writer| writer.topic.clone()),
-            has_items: run.ctx.changes.has_stream_items(),
+            has_items: run.ctx.changes.has_stream_items() && !run.config.has_events(),
             tasks: run.ctx.tasks.clone(),
             tracker: run.progress.clone(),
             audit,

@@ -57,7 +57,7 @@ pub(crate) struct ExactlyOnce {
     pub(crate) pace: TransactionPace,
     /// The size of the messages in the present transaction.
     pub(crate) bytes: u64,
-    /// The last batch ended within a group, so no transaction may end there.
+    /// The last batch ended within a group, or a block of events is being sent, so no transaction may end here.
     within_group: bool,
     /// The last record when the run began.
     found: Option<ProgressRecord>,
@@ -79,7 +79,8 @@ impl KafkaRun {
         let is_known = committed.is_some();
         let (found, partitions) = self.read_progress(committed).await?;
         let counts = self.exactly_once.is_some() || is_known;
-        if counts {
+        // An at-least-once sink must not overwrite the position of a source either.
+        if counts || found.as_ref().is_some_and(|found| found.events.is_some()) {
             self.check_belongs(found.as_ref())?;
             self.check_owner(found.as_ref())?;
             // A restored log has lower leases, too, so this comes before they are compared.
@@ -106,6 +107,9 @@ impl KafkaRun {
         }
         let answer = (counts && own.is_some()).then_some(position);
         self.ctx.checkpoint = position;
+        if self.config.has_events() {
+            self.resume_events(found.as_ref())?;
+        }
         match &mut self.exactly_once {
             Some(exactly_once) => (exactly_once.found, exactly_once.partitions) = (found, partitions),
             // The writer was only needed to switch back from exactly-once delivery.
@@ -256,6 +260,22 @@ impl KafkaRun {
         Ok(())
     }
 
+    /// Ends the transaction if that is due, and then keeps the next one open until [`end_block`](Self::end_block).
+    pub(crate) async fn begin_block(&mut self) -> Result<(), SinkError> {
+        self.make_way(0).await?;
+        self.exactly_once.iter_mut().for_each(|exactly_once| exactly_once.within_group = true);
+        Ok(())
+    }
+
+    /// Notes that all messages of a block were handed to the client.
+    pub(crate) fn end_block(&mut self) {
+        if let Some((exactly_once, writer)) = self.exactly_once.as_mut().zip(self.writer.as_mut()) {
+            exactly_once.within_group = false;
+            exactly_once.clock.sent(Instant::now());
+            writer.pass_block();
+        }
+    }
+
     /// Everything of a group was handed to the client, and more follows.
     pub(crate) fn end_group(&mut self, end: Cursor) {
         self.ledger.end(self.next, end);
@@ -368,6 +388,7 @@ impl KafkaRun {
                         topic.tracker.with_offsets(OffsetMap::committed);
                     }
                     self.progress.look()?;
+                    self.report_blocks();
                     return Ok(());
                 }
             }

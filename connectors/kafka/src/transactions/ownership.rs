@@ -39,7 +39,8 @@ impl KafkaRun {
             && tree == self.ctx.tree.as_str()
             && sink == self.ctx.sink
         {
-            return Ok(());
+            let has_same_mode = found.events.is_some() == self.config.has_events();
+            return if has_same_mode { Ok(()) } else { Err(crate::faults::changed_mode()) };
         }
         let message = format!(
             "topic {} holds the position of sink {sink} of tree {tree} on cluster {cluster}; give this sink a \
@@ -108,6 +109,9 @@ impl KafkaRun {
             let mut empty =
                 ProgressRecord::new(&self.ctx, self.ctx.checkpoint, BTreeMap::new(), BTreeMap::new(), None);
             empty.ends = None;
+            if self.config.has_events() {
+                empty.set_events(self.events.progress());
+            }
             empty
         });
         // The headers name a write of the site that sends the record.

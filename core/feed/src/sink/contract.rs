@@ -76,6 +76,9 @@ pub struct SinkContext {
     /// The state that the former owner has shared, while this site has none. That owner may have had another destination.
     #[doc(hidden)]
     pub inherited_state: Option<Bytes>,
+    /// The setting `key_prefixes`. A sink of change events applies it itself, because a block has many tables.
+    #[doc(hidden)]
+    pub key_prefixes: Arc<[String]>,
 }
 
 /// What has happened to a sink before a run.
@@ -125,6 +128,7 @@ impl SinkContext {
             publication: Publication::default(),
             restart: SinkRestart::default(),
             inherited_state: None,
+            key_prefixes: Arc::default(),
         }
     }
 }

@@ -100,6 +100,12 @@ impl SinkTenure {
         progress
     }
 
+    /// Returns whether the sink receives blocks of change events.
+    #[doc(hidden)]
+    pub fn takes_blocks(&self) -> bool {
+        self.owned.block_source().is_some()
+    }
+
     /// Tells the source of change events what the destination has committed. Call it when a run starts, after fencing
     /// former owners, and after each commit.
     #[doc(hidden)]

@@ -1,0 +1,119 @@
+//! Reads the last committed change events of many topics at once. These calls block.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use rdkafka::message::{BorrowedMessage, Message as _};
+use serde_json::Value;
+use tidewire_core::error::SinkError;
+
+use crate::config::KafkaConfig;
+use crate::sharing::caller::READER_LOOKUPS;
+use crate::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
+
+/// How many offsets of each partition are read first, and the factor by which that grows while they have no value.
+const TAIL: i64 = 8;
+
+/// The place of a message. Later messages compare greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct MessagePlace {
+    timestamp: Option<i64>,
+    offset: i64,
+    pub(super) partition: i32,
+}
+
+/// The last key and the last value of a topic, apart from truncations.
+#[derive(Default)]
+pub(super) struct LastEvents {
+    pub(super) partitions: u32,
+    pub(super) key: Option<(MessagePlace, Option<Vec<u8>>)>,
+    pub(super) value: Option<(MessagePlace, Vec<u8>)>,
+    pub(super) is_forbidden: bool,
+    /// The offsets of the partitions in which no value has been found yet.
+    pending: BTreeMap<i32, Range<i64>>,
+}
+
+impl LastEvents {
+    fn add(&mut self, message: &BorrowedMessage<'_>) {
+        if message.key().is_none() && message.payload().is_none_or(is_truncation) {
+            return;
+        }
+        let (timestamp, partition) = (message.timestamp().to_millis(), message.partition());
+        let place = MessagePlace { timestamp, offset: message.offset(), partition };
+        self.key = self.key.take().max(Some((place, message.key().map(<[u8]>::to_vec))));
+        if let Some(value) = message.payload() {
+            self.value = self.value.take().max(Some((place, value.to_vec())));
+            self.pending.remove(&partition);
+        }
+    }
+}
+
+fn is_truncation(value: &[u8]) -> bool {
+    match serde_json::from_slice::<Value>(value) {
+        Ok(json) => json["op"] == "t" || json["payload"]["op"] == "t",
+        // In Avro, a magic byte and the schema's ID precede the two rows, which are both null.
+        Err(_) => matches!(value, [0, _, _, _, _, 0, 0, ..]),
+    }
+}
+
+/// Returns the last events of those topics that exist and are not empty.
+pub(super) fn read_last_events(
+    config: &KafkaConfig,
+    topics: &[Arc<str>],
+    caller: &CallerHandle,
+) -> Result<BTreeMap<Arc<str>, LastEvents>, SinkError> {
+    let client = TopicReader::committed(config, &config.topic, caller)?;
+    let found = caller.together(READER_LOOKUPS, topics, |topic| {
+        let (pending, count) = client.of_topic(topic).held_offsets(usize::MAX)?;
+        let partitions = u32::try_from(count).unwrap_or(u32::MAX);
+        Ok((topic.clone(), LastEvents { partitions, pending, ..LastEvents::default() }))
+    })?;
+    let mut found: BTreeMap<_, _> = found.into_iter().filter(|(_, last)| !last.pending.is_empty()).collect();
+    let mut tail = TAIL;
+    loop {
+        let mut places = Vec::new();
+        for (topic, last) in &mut found {
+            last.pending.retain(|partition, held| {
+                places.push((topic.clone(), *partition, held.start.max(held.end - tail)));
+                held.start < held.end - tail
+            });
+        }
+        if places.is_empty() {
+            return Ok(found);
+        }
+        if !read_to_ends(&client, &places, &mut found)? {
+            // The error does not say which topic is forbidden.
+            for places in places.chunk_by(|a, b| a.0 == b.0) {
+                if !read_to_ends(&client, places, &mut found)? {
+                    found.insert(
+                        places[0].0.clone(),
+                        LastEvents { is_forbidden: true, ..LastEvents::default() },
+                    );
+                }
+            }
+        }
+        tail = tail.saturating_mul(TAIL);
+    }
+}
+
+/// Reads partitions from the given offsets on. Returns false if the user may not read one of them.
+fn read_to_ends(
+    client: &TopicReader<'_>,
+    places: &[(Arc<str>, i32, i64)],
+    found: &mut BTreeMap<Arc<str>, LastEvents>,
+) -> Result<bool, SinkError> {
+    client.start_all(places)?;
+    let mut open = places.len();
+    while open > 0 {
+        match client.next() {
+            Ok(PartitionRead::Message(message)) => {
+                found.get_mut(message.topic()).into_iter().for_each(|last| last.add(&message));
+            }
+            Ok(PartitionRead::End) => open -= 1,
+            Err(ReadFailure::Forbidden) => return Ok(false),
+            Err(ReadFailure::Failed(error)) => return Err(error),
+        }
+    }
+    Ok(true)
+}

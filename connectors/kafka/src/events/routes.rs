@@ -1,0 +1,128 @@
+//! [`TableRoutes`]: assigns the events of a block to the encoders and topics of their tables. Does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tidewire_connectors_base::internal::{
+    EventEncoder, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent, event_topic,
+    event_topic_prefix,
+};
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::sink::{EventBlock, SinkContext};
+
+use super::unreadable;
+use crate::config::KafkaConfig;
+
+/// The encoder and the topic for one description of a table.
+pub(super) struct TableRoute {
+    pub(super) table: String,
+    pub(super) topic: Arc<str>,
+    pub(super) encoder: EventEncoder,
+    /// The index of the topic in the run. Only the first event opens it, so that empty tables get no topic.
+    pub(super) topic_index: Option<usize>,
+}
+
+/// An event to deliver, with the number of its route.
+pub(super) struct RoutedEvent<'a> {
+    pub(super) route: u64,
+    pub(super) transaction: EventTransaction,
+    pub(super) event: RowEvent<'a>,
+}
+
+#[derive(Default)]
+pub(super) struct TableRoutes {
+    /// The routes by number. A table has several while the block with its migration is delivered.
+    routes: BTreeMap<u64, TableRoute>,
+    /// The route of each table's next event, or `None` if `key_prefixes` leaves the table out.
+    current: BTreeMap<u32, Option<u64>>,
+    /// The numbers of the routes that the last block has added.
+    pub(super) added: std::ops::Range<u64>,
+    replaced: Vec<u64>,
+    transaction: EventTransaction,
+}
+
+impl TableRoutes {
+    /// Follows the descriptions in a block, and returns the events to deliver.
+    pub(super) fn read<'a>(
+        &mut self,
+        block: &'a EventBlock,
+        config: &KafkaConfig,
+        ctx: &SinkContext,
+        template: &str,
+    ) -> Result<Vec<RoutedEvent<'a>>, SinkError> {
+        if block.is_first {
+            *self = Self::default();
+        }
+        for number in self.replaced.drain(..) {
+            self.routes.remove(&number);
+        }
+        self.added.start = self.added.end;
+        let (mut rest, mut events) = (&block.events[..], Vec::new());
+        let damaged = || unreadable("an event of the source");
+        while !rest.is_empty() {
+            match TableEvent::read(&mut rest).ok_or_else(damaged)? {
+                TableEvent::Table(table) => {
+                    let route =
+                        is_selected(&table, &ctx.key_prefixes)?.then(|| self.add(&table, config, template));
+                    self.replaced
+                        .extend(self.current.insert(table.description.oid, route.transpose()?).flatten());
+                }
+                TableEvent::Transaction(transaction) => self.transaction = transaction,
+                TableEvent::Change(event)
+                    if event.operation == RowOperation::Truncate && !config.send_truncates => {}
+                TableEvent::Change(event) => {
+                    let route = self.current.get(&event.table).ok_or_else(damaged)?;
+                    events.extend(route.map(|route| RoutedEvent {
+                        route,
+                        transaction: self.transaction,
+                        event,
+                    }));
+                }
+            }
+        }
+        Ok(events)
+    }
+
+    fn add(&mut self, table: &EventTable, config: &KafkaConfig, template: &str) -> Result<u64, SinkError> {
+        let (number, is_avro) = (self.added.end, config.schema_registry.is_some());
+        let route = TableRoute {
+            table: format!("{}.{}", table.description.schema, table.description.name),
+            topic: event_topic(template, &table.description).into(),
+            encoder: EventEncoder::new(&config.format(), event_topic_prefix(template), table, is_avro)?,
+            topic_index: None,
+        };
+        self.routes.insert(number, route);
+        self.added.end += 1;
+        Ok(number)
+    }
+
+    pub(super) fn get(&mut self, number: u64) -> &mut TableRoute {
+        self.routes.get_mut(&number).expect("a route stays until the next block")
+    }
+
+    /// Returns the routes that must be opened for these events.
+    pub(super) fn closed_among(&self, events: &[RoutedEvent<'_>]) -> BTreeSet<u64> {
+        events
+            .iter()
+            .map(|event| event.route)
+            .filter(|route| self.routes[route].topic_index.is_none())
+            .collect()
+    }
+
+    /// Returns the name of the table that a topic belongs to.
+    pub(super) fn table_in(&self, topic: &str) -> Option<&str> {
+        self.routes.values().find(|route| *route.topic == *topic).map(|route| &*route.table)
+    }
+}
+
+/// Whether `key_prefixes` would select the table's rows if the tree stored them.
+fn is_selected(table: &EventTable, prefixes: &[String]) -> Result<bool, SinkError> {
+    let own = &table.description.prefix;
+    let is_selected = prefixes.is_empty() || prefixes.iter().any(|prefix| own.starts_with(prefix));
+    if !is_selected && prefixes.iter().any(|prefix| prefix.starts_with(own)) {
+        let message =
+            format!("key_prefixes can select only whole tables in this mode; shorten its entry to {own}");
+        return Err(SinkError::new(SinkErrorKind::Config, message));
+    }
+    Ok(is_selected)
+}

@@ -1,0 +1,314 @@
+//! Tests the mode "changes". Most of these tests need a real Kafka, which `scripts/test services` starts.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use rdkafka::ClientConfig;
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+use serde_json::{Value, json};
+use tidewire_connectors_base::internal::{Datum, RowEvent, RowOperation, TableEvent};
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::FeedSource as _;
+use tidewire_core::id::SinkInstance;
+use tidewire_core::record::Mutation;
+use tidewire_core::sink::{BlockProgress, EventBlock, Sink as _, SinkContext, StatefulSink as _};
+use tidewire_core::tree::LogView as _;
+
+use super::reader::{Read, read_committed};
+use super::real_brokers::Brokers;
+use super::world::World;
+use crate::partitioner::partition_of;
+use crate::progress_topic::ProgressTopic;
+use crate::topic::reader::{CallerHandle, TopicReader};
+use crate::{KafkaConfig, KafkaMode, KafkaSink, causes};
+
+const PATIENCE: Duration = Duration::from_mins(1);
+const KEY: &str = r#"{"id":1}"#;
+
+fn settings(changes: &Value) -> KafkaConfig {
+    let mut given = json!({
+        "brokers": "127.0.0.1:1", "topic": "shop.{schema}.{table}", "source": "shop", "mode": "changes",
+        "format": "debezium", "delivery": "exactly_once", "schemas_enable": false, "partitions": 3,
+    });
+    given.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+    serde_json::from_value(given).unwrap()
+}
+
+/// Describes the table `t1`, `t2` and so on, which has the columns `id` and `note`.
+fn table(oid: u32, key: &[&str]) -> TableEvent<'static> {
+    let column = |name, kind| json!({"name": name, "type": {"schema": "pg_catalog", "name": kind}});
+    let description = json!({
+        "schema": "public", "name": format!("t{oid}"), "prefix": format!("t{oid}/"), "oid": oid, "key": key,
+        "columns": [column("id", "int4"), column("note", "text")],
+    });
+    TableEvent::Table(serde_json::from_value(json!({"description": description})).unwrap())
+}
+
+fn insert(table: u32, note: &str) -> TableEvent<'_> {
+    let new = Some(vec![Datum::Text("1".into()), Datum::Text(note.into())]);
+    TableEvent::Change(RowEvent { table, operation: RowOperation::Insert, lsn: 1, old: None, new })
+}
+
+fn own_partition() -> i32 {
+    partition_of(KEY.as_bytes(), 3)
+}
+
+/// A sink and its source. `brokers` controls the topic of the table `t1`.
+struct EventRig {
+    world: World,
+    brokers: Brokers,
+    config: KafkaConfig,
+    ctx: SinkContext,
+}
+
+impl EventRig {
+    fn new(name: &str) -> Self {
+        let (world, mut brokers) = (World::new(), Brokers::given(&format!("events-{name}")));
+        let topic = format!("{}.{{schema}}.{{table}}", brokers.topic);
+        let config =
+            settings(&json!({"brokers": brokers.address, "topic": topic, "progress_topic": brokers.topic}));
+        brokers.topic.push_str(".public.t1");
+        Self { ctx: world.context(world.beginning()), world, brokers, config }
+    }
+
+    fn record(&self) -> Value {
+        let (_token, caller) = CallerHandle::new();
+        json!(
+            ProgressTopic::settled(&self.config, self.config.progress_topic.as_ref().unwrap(), &caller)
+                .unwrap()
+        )
+    }
+
+    fn committed(&self) -> BlockProgress {
+        self.record()["events"]["block"].as_str().map(|text| text.parse().unwrap()).unwrap_or_default()
+    }
+
+    /// Runs the sink and the source once. The log has every block twice.
+    async fn run(&mut self, blocks: &[&[TableEvent<'_>]]) -> Result<(), SinkError> {
+        let BlockProgress { number, position, .. } = self.committed();
+        let mut block = EventBlock {
+            run: number + 1,
+            number: number + 1,
+            is_first: true,
+            position,
+            events: Bytes::new(),
+        };
+        let (mut sink, log) = (KafkaSink::new(self.config.clone()).unwrap(), &self.world.log);
+        let run = async {
+            sink.resume(&self.ctx).await?;
+            for events in [&[][..]].iter().chain(blocks) {
+                let (mut bytes, mut feed) = (Vec::new(), log.feed(log.end()));
+                events.iter().for_each(|event| event.write(&mut bytes));
+                block.events = bytes.into();
+                log.push(&[Mutation::set("block", block.encode()), Mutation::set("again", block.encode())]);
+                sink.write(feed.next().await.unwrap()).await?;
+                self.ctx.checkpoint = sink.durable().await?;
+                self.ctx.state = Some(sink.state());
+                (block.number, block.is_first, block.position) =
+                    (block.number + 1, false, format!("at {}", block.number + 1).into());
+            }
+            Ok(())
+        };
+        let result = run.await;
+        sink.close().await.unwrap();
+        self.ctx.restart.is_accepted = false;
+        result
+    }
+
+    async fn halts(&mut self, blocks: &[&[TableEvent<'_>]], expected: &str) {
+        let error = self.run(blocks).await.unwrap_err();
+        let text = error.to_string();
+        assert!(
+            error.kind() == SinkErrorKind::Config && text.contains(expected) && !text.contains("on_poison"),
+            "{error:?}"
+        );
+    }
+
+    /// Starts a new instance, as a takeover, `sinks reset` and `sinks accept` do.
+    fn renew(&mut self, is_accepted: bool) {
+        self.ctx.instance = SinkInstance::new(self.ctx.instance.get() + 1);
+        (self.ctx.state, self.ctx.restart.is_accepted) = (None, is_accepted);
+    }
+
+    /// Writes a transaction of a former producer, and waits until it has ended.
+    fn produce(&self, partition: i32, messages: &[[Option<&str>; 2]], commits: bool) {
+        let Brokers { address, topic, .. } = &self.brokers;
+        let producer: BaseProducer = ClientConfig::new()
+            .set("bootstrap.servers", address)
+            .set("transactional.id", topic)
+            .create()
+            .unwrap();
+        producer.init_transactions(PATIENCE).unwrap();
+        producer.begin_transaction().unwrap();
+        for &[key, payload] in messages {
+            producer.send(BaseRecord { key, payload, ..BaseRecord::to(topic).partition(partition) }).unwrap();
+        }
+        producer.flush(PATIENCE).unwrap();
+        if commits { producer.commit_transaction(PATIENCE) } else { producer.abort_transaction(PATIENCE) }
+            .unwrap();
+        self.read();
+    }
+
+    fn read(&self) -> Vec<Read> {
+        let ((_token, caller), topic) = (CallerHandle::new(), &self.brokers.topic);
+        let ends = TopicReader::open(&self.config, topic, &caller).unwrap().confirmed_ends().unwrap();
+        for (partition, end) in (0..).zip(ends) {
+            TopicReader::committed(&self.config, topic, &caller)
+                .unwrap()
+                .stable_bounds(partition, end)
+                .unwrap();
+        }
+        read_committed(&self.brokers.address, topic, 3)
+    }
+}
+
+#[test]
+fn settings_without_a_meaning_for_events_are_refused() {
+    settings(&json!({"send_truncates": true})).validate().unwrap();
+    for (changes, key) in [
+        (json!({"source": null, "topic": "t"}), "source"),
+        (json!({"delivery": "at_least_once"}), "delivery"),
+        (json!({"format": "flat"}), "format"),
+        (json!({"set_op": "c"}), "set_op"),
+        (json!({"resolved": true}), "resolved"),
+        (json!({"message_headers": []}), "message_headers"),
+        (json!({"schema_registry": {"url": "http://127.0.0.1:1"}}), "schemas_enable"),
+        (json!({"mode": "rows", "send_truncates": true}), "send_truncates"),
+        (json!({"send_truncates": true, "topic_config": {"cleanup.policy": "compact"}}), "topic_config"),
+    ] {
+        let problem = settings(&changes).validate().unwrap_err().to_string();
+        assert!(problem.contains(&format!("{key}: ")), "{changes}: {problem}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_the_position_of_events_outlasts_instances_and_migrations() {
+    let mut rig = EventRig::new("position");
+    rig.run(&[&[table(1, &["id"])], &[]]).await.unwrap();
+    assert_eq!((rig.committed().position, rig.brokers.has_topic()), ("at 3".into(), false));
+    for _restart in 0..2 {
+        rig.run(&[&[table(1, &["id"]), insert(1, "a")]]).await.unwrap();
+    }
+    rig.renew(false);
+    rig.run(&[&[table(1, &[]), insert(1, "b"), table(1, &["note"]), insert(1, "c")]]).await.unwrap();
+    assert_eq!(rig.committed().position, "at 9");
+    let mut found: Vec<_> = rig.read().into_iter().map(|message| (message.key, message.partition)).collect();
+    found.sort();
+    let placed = |key: &str| (Some(key.to_owned()), partition_of(key.as_bytes(), 3));
+    assert_eq!(found, [(None, 0), placed(KEY), placed(KEY), placed(r#"{"note":"c"}"#)]);
+    assert_ne!(rig.record()["sink"], *rig.ctx.sink, "earlier releases must not take the record for theirs");
+
+    rig.config.mode = KafkaMode::Rows;
+    rig.halts(&[], "mode of an existing sink").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_only_selected_tables_and_requested_truncations_are_sent() {
+    let mut rig = EventRig::new("selection");
+    let truncate = RowEvent { table: 1, operation: RowOperation::Truncate, lsn: 1, old: None, new: None };
+    let events = [table(1, &["id"]), insert(1, "a"), TableEvent::Change(truncate)];
+    rig.ctx.key_prefixes = ["t1/7".to_owned()].into();
+    rig.halts(&[&events], "only whole tables").await;
+    for (prefix, send_truncates, total) in [("t1/", false, 1), ("t2/", true, 1), ("t", true, 3)] {
+        (rig.ctx.key_prefixes, rig.config.send_truncates) = ([prefix.to_owned()].into(), send_truncates);
+        rig.run(&[&events]).await.unwrap();
+        assert_eq!(rig.read().len(), total, "{prefix}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_different_keys_halt_until_that_halt_is_accepted() {
+    let mut rig = EventRig::new("keys");
+    rig.brokers.create_topic(3, &[("cleanup.policy", "compact")]).await;
+    rig.produce((own_partition() + 1) % 3, &[[Some(KEY), None]], true);
+    rig.renew(true);
+    let events = [table(2, &["id"]), insert(2, "a"), table(1, &["id"])];
+    rig.halts(&[&events], "its last key is in partition").await;
+    rig.produce(own_partition(), &[[Some(r#"{"code":1}"#), None]], true);
+    rig.produce(own_partition(), &[[Some(KEY), Some("{}")]; 100], false);
+    rig.renew(false);
+    rig.halts(&[&events], "table public.t1").await;
+    assert!(rig.record()["topics"].is_null(), "no table was delivered");
+
+    rig.renew(true);
+    rig.run(&[]).await.unwrap();
+    rig.run(&[&events, &[insert(1, "a")]]).await.unwrap();
+    assert_eq!(rig.read().len(), 3);
+    rig.config.schemas_enable = None;
+    rig.halts(&[&events], "in 2 of its topics").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_different_value_behind_tombstones_is_reported_once() {
+    let mut rig = EventRig::new("values");
+    rig.brokers.create_topic(3, &[]).await;
+    let mut messages = vec![[Some(KEY), Some(r#"{"id":1,"note":"unwrapped"}"#)]];
+    messages.extend([[Some(KEY), None]; 20]);
+    messages.push([None, Some(r#"{"op":"t"}"#)]);
+    rig.produce(own_partition(), &messages, true);
+    let (findings, catalogue) = (rig.ctx.findings.clone(), [&causes::DIFFERENT_VALUES]);
+    for expected in [1, 0] {
+        rig.run(&[&[table(1, &["id"])]]).await.unwrap();
+        let problems = findings.problems(&catalogue);
+        assert_eq!(
+            problems.iter().filter(|problem| findings.accept(&problem.id, &catalogue)).count(),
+            expected
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_rejected_event_halts_with_its_table_and_commits_no_part_of_its_block() {
+    let (mut rig, large) = (EventRig::new("large"), "x".repeat(9_000));
+    rig.brokers.create_topic(3, &[("max.message.bytes", "5000")]).await;
+    rig.config.librdkafka.insert("batch.size".into(), "4000".into());
+    let events = [table(1, &["id"]), insert(1, "a"), insert(1, &large)];
+    rig.halts(&[&events], "table public.t1").await;
+    assert_eq!((rig.committed().number, rig.read().len()), (1, 0));
+    rig.config.exclude_fields = vec!["/note".to_owned()];
+    rig.run(&[&events]).await.unwrap();
+    assert_eq!(rig.read().len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_replaced_event_is_noticed_without_headers() {
+    let mut rig = EventRig::new("replaced");
+    rig.run(&[&[table(1, &["id"]), insert(1, "a")]]).await.unwrap();
+    assert!(rig.read()[0].headers.iter().all(|(name, _)| !name.starts_with("tw-")));
+    rig.brokers.delete_topic().await;
+    while rig.brokers.has_topic() {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    rig.brokers.create_topic(3, &[]).await;
+    rig.produce(own_partition(), &[[Some(KEY), Some("{}")]], true);
+    rig.halts(&[], "has a different message").await;
+}
+
+#[cfg(feature = "avro")]
+#[tokio::test(flavor = "multi_thread")]
+async fn an_equal_schema_keeps_its_id_and_a_check_registers_nothing() {
+    let stub = super::http_stub::HttpStub::start(|request| match &*request.path {
+        "/subjects/t-key/versions/latest" => {
+            (200, json!({"id": 7, "schema": r#"{"b": 2, "a": 1}"#}).to_string())
+        }
+        "/subjects/t-key/versions" => (200, json!({"id": 8}).to_string()),
+        _ => (404, String::new()),
+    })
+    .await;
+    let client = tidewire_connectors_base::internal::ServiceClient::new(&stub.url, None, PATIENCE).unwrap();
+    for (schema, may_register, id) in
+        [(r#"{"a":1,"b":2}"#, true, Some(7)), ("{}", false, None), ("{}", true, Some(8))]
+    {
+        assert_eq!(
+            crate::registry::event_schema_id(&client, "t-key", schema, may_register).await.unwrap(),
+            id
+        );
+    }
+    assert_eq!(stub.requests().iter().filter(|request| request.path.ends_with("/versions")).count(), 1);
+}
