@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidewire_connectors_base::internal::EventEncoder;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 
 use super::last_events::{LastEvents, read_last_events};
+use super::routes::TableRoute;
 use crate::causes;
 use crate::config::KafkaConfig;
 use crate::partitioner::{murmur2, partition_of};
@@ -73,13 +73,13 @@ impl KafkaRun {
             #[cfg(feature = "avro")]
             self.find_schema_ids(routes[topic], false).await?;
             let (route, hash) = (self.events.routes.get(routes[topic]), hash_of(&self.config, topic));
-            if let Some(difference) =
-                key_difference(&route.encoder, last).filter(|_| !accepted.contains(&hash))
-            {
+            if let Some(difference) = key_difference(route, last).filter(|_| !accepted.contains(&hash)) {
                 refused.insert(hash);
                 key_differences.push(format!("topic {topic} of table {}: {difference}", route.table));
             }
-            let difference = last.value.as_ref().and_then(|(_, value)| route.encoder.value_difference(value));
+            let difference = last.value.as_ref().and_then(|(_, value)| {
+                unregistered(route, 1, value).or_else(|| route.encoder.value_difference(value))
+            });
             value_differences.extend(difference.map(|text| (topic, text.replace(char::is_control, " "))));
         }
         self.note_topics(REFUSED, &refused);
@@ -100,12 +100,19 @@ impl KafkaRun {
     }
 }
 
-fn key_difference(encoder: &EventEncoder, last: &LastEvents) -> Option<String> {
+/// Returns the registry's explanation for an existing key (0) or value (1) in Avro, which says more than two IDs.
+fn unregistered(route: &TableRoute, part: usize, existing: &[u8]) -> Option<String> {
+    route.unregistered[part].clone().filter(|_| existing.starts_with(&[0]))
+}
+
+fn key_difference(route: &TableRoute, last: &LastEvents) -> Option<String> {
     if last.is_forbidden {
         return Some("the sink cannot compare the keys; grant Read on the topic".to_owned());
     }
     let (place, key) = last.key.as_ref()?;
-    encoder.key_difference(key.as_deref()).map(|text| format!("its last key differs: {text}")).or_else(|| {
+    let difference = key.as_ref().and_then(|key| unregistered(route, 0, key));
+    let difference = difference.or_else(|| route.encoder.key_difference(key.as_deref()));
+    difference.map(|text| format!("its last key differs: {text}")).or_else(|| {
         let (found, own) = (place.partition, partition_of(key.as_ref()?, last.partitions));
         (found != own).then(|| {
             format!(

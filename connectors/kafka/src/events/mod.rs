@@ -139,18 +139,19 @@ impl KafkaRun {
         self.open_topics(&Vec::from_iter(topics)).await
     }
 
-    /// Gives a route's encoder the IDs of its schemas. Unless `may_register` is set, an unknown schema gets the ID 0.
+    /// Gives a route's encoder the IDs of its schemas. Unless `may_register` is set, a new schema gets no valid ID.
     #[cfg(feature = "avro")]
     async fn find_schema_ids(&mut self, route: u64, may_register: bool) -> Result<(), SinkError> {
         let Some(registry) = &self.config.schema_registry else { return Ok(()) };
         let client = self.registry.client(&self.config, registry, &self.ctx.tasks).await?;
         let route = self.events.routes.get(route);
-        let ((key, value), mut ids) = (route.encoder.avro_schemas(), [0; 2]);
-        for (id, (part, schema)) in ids.iter_mut().zip([("key", key), ("value", Some(value))]) {
-            let Some(schema) = schema else { continue };
-            let subject = format!("{}-{part}", route.topic);
-            *id =
-                crate::registry::event_schema_id(client, &subject, &schema, may_register).await?.unwrap_or(0);
+        let ((key, value), mut ids) = (route.encoder.avro_schemas(), [u32::MAX; 2]);
+        for (at, (part, schema)) in [("key", key), ("value", Some(value))].into_iter().enumerate() {
+            let (Some(schema), subject) = (schema, format!("{}-{part}", route.topic)) else { continue };
+            match crate::registry::event_schema_id(client, &subject, &schema, may_register).await? {
+                Ok(id) => ids[at] = id,
+                Err(difference) => route.unregistered[at] = Some(difference),
+            }
         }
         route.encoder.set_schema_ids(ids[0], ids[1]);
         Ok(())

@@ -20,6 +20,8 @@ pub(super) struct TableRoute {
     pub(super) encoder: EventEncoder,
     /// The index of the topic in the run. Only the first event opens it, so that empty tables get no topic.
     pub(super) topic_index: Option<usize>,
+    /// The differences of the key's and the value's Avro schemas from those in the registry.
+    pub(super) unregistered: [Option<String>; 2],
 }
 
 /// An event to deliver, with the number of its route.
@@ -90,6 +92,7 @@ impl TableRoutes {
             topic: event_topic(template, &table.description).into(),
             encoder: EventEncoder::new(&config.format(), event_topic_prefix(template), table, is_avro)?,
             topic_index: None,
+            unregistered: [None, None],
         };
         self.routes.insert(number, route);
         self.added.end += 1;

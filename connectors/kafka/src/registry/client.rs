@@ -94,13 +94,13 @@ pub(crate) async fn table_format(
     register(client, format, &subject, MessageSchema::of_table(layout, latest.as_deref())).await
 }
 
-/// Returns the ID of an Avro schema of change events, or `None` if it is new and `may_register` is not set.
+/// Returns the ID of an Avro schema of change events. If it is new and `may_register` is not set, says how it differs.
 pub(crate) async fn event_schema_id(
     client: &ServiceClient,
     subject: &str,
     schema: &str,
     may_register: bool,
-) -> Result<Option<u32>, SinkError> {
+) -> Result<Result<u32, String>, SinkError> {
     let (path, body) = (format!("/subjects/{subject}"), json!({"schema": schema}).to_string());
     let ask = |method, path: String, body| async move {
         client.request(method, &path, CONTENT_TYPE, body).await.map_err(in_context)
@@ -111,18 +111,40 @@ pub(crate) async fn event_schema_id(
     if response.status == 404 {
         // Some registries compare the text, so another order of properties would get a new ID, and move every key.
         response = ask(Method::GET, format!("{path}/versions/latest"), String::new()).await?;
-        let parse = |text: &str| serde_json::from_str::<Value>(text).ok();
-        if latest_of(&response, subject)
-            .map_err(refusal)?
-            .is_none_or(|latest| parse(&latest) != parse(schema))
-        {
+        let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
+        let difference = match latest_of(&response, subject).map_err(refusal)? {
+            Some(latest) => avro_difference(&parse(&latest), &parse(schema)),
+            None => {
+                Some("does not exist; check schema_registry.url and the former naming of subjects".to_owned())
+            }
+        };
+        if let Some(difference) = difference {
             if !may_register {
-                return Ok(None);
+                return Ok(Err(format!("the schema {subject} {difference}")));
             }
             response = ask(Method::POST, format!("{path}/versions"), body).await?;
         }
     }
-    id_of(&response, subject).map(Some).map_err(refusal)
+    id_of(&response, subject).map(Ok).map_err(refusal)
+}
+
+/// Describes the first difference between two Avro schemas, without showing a default.
+fn avro_difference(old: &Value, new: &Value) -> Option<String> {
+    fn fields(schema: &Value) -> &[Value] {
+        // The record may be the type of a field, or the second branch of that type.
+        let records = [schema, &schema["type"], &schema["type"][1]];
+        records.into_iter().find_map(|record| record["fields"].as_array()).map_or(&[], Vec::as_slice)
+    }
+    let names = |schema| fields(schema).iter().map(|field| field["name"].clone()).collect::<Value>();
+    let summaries = [
+        ("namespace", old["namespace"].clone(), new["namespace"].clone()),
+        ("fields", names(old), names(new)),
+    ];
+    if let Some((what, old, new)) = summaries.iter().find(|(_, old, new)| old != new) {
+        return Some(format!("has the {what} {old}, but the sink sends {new}"));
+    }
+    let inner = fields(old).iter().zip(fields(new)).find_map(|(old, new)| avro_difference(old, new));
+    inner.or_else(|| (old != new).then(|| format!("has another type or default for {}", new["name"])))
 }
 
 /// Returns the subject's newest schema. Only a 404 means that it has none, and so no former properties to keep.
@@ -218,6 +240,17 @@ fn id_of(response: &ServiceResponse, subject: &str) -> Result<u32, (SinkErrorKin
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_difference_of_avro_schemas_names_the_column() {
+        let envelope =
+            |columns| json!({"fields": [{"name": "before", "type": ["null", {"fields": columns}]}]});
+        let own = envelope(json!([{"name": "total", "type": "bytes"}]));
+        assert_eq!(avro_difference(&own, &own), None);
+        for columns in [json!([]), json!([{"name": "total", "type": "double"}])] {
+            assert!(avro_difference(&envelope(columns), &own).unwrap().contains("total"));
+        }
+    }
 
     #[test]
     fn a_refused_lookup_does_not_count_as_a_new_subject() {

@@ -158,15 +158,19 @@ impl KafkaRun {
         let used =
             self.topics.iter().filter(|topic| topic.is_used()).chain(new).map(|topic| &topic.tracker.name);
         let mut taken = used.clone().chain(self.writer.as_ref().map(|writer| &writer.topic));
+        let (command, others) = if self.config.has_events() {
+            ("accept", "sources")
+        } else {
+            ("reset", "sinks with key_prefixes")
+        };
         let problem = if let Some(other) = taken.find(|other| names::collide(other, name)) {
             format!(
                 "it collides with topic {other}; set `topic` to another pattern, such as \
-                 \"NAME.{{schema}}-{{table}}\", and reset the sink"
+                 \"NAME.{{schema}}-{{table}}\", and {command} the sink"
             )
         } else if topic::name::check(name).is_err() {
-            "its name is too long; shorten `topic`, and reset the sink".to_owned()
+            format!("its name is too long; shorten `topic`, and {command} the sink")
         } else if used.count() >= MOST_TOPICS {
-            let others = if self.config.has_events() { "sources" } else { "sinks with key_prefixes" };
             format!("a sink has at most {MOST_TOPICS} topics; divide the tables among {others}")
         } else {
             return Ok(());

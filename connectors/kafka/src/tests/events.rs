@@ -306,7 +306,7 @@ async fn an_equal_schema_keeps_its_id_and_a_check_registers_nothing() {
         [(r#"{"a":1,"b":2}"#, true, Some(7)), ("{}", false, None), ("{}", true, Some(8))]
     {
         assert_eq!(
-            crate::registry::event_schema_id(&client, "t-key", schema, may_register).await.unwrap(),
+            crate::registry::event_schema_id(&client, "t-key", schema, may_register).await.unwrap().ok(),
             id
         );
     }
