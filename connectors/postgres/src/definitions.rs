@@ -3,7 +3,7 @@
 /// The scalars in the type of the column `a`. The recursion takes domains, arrays, ranges and composite types apart.
 /// OIDs, dropped attributes, schemas and enum labels are left out of `parts`, because they can differ without changing
 /// a value.
-const TYPE_PARTS: &str = "
+pub(crate) const TYPE_PARTS: &str = "
     WITH RECURSIVE parts (place, path, id, modifier) AS (
         SELECT ARRAY[0], '' COLLATE \"C\", a.atttypid, a.atttypmod
         UNION ALL

@@ -20,7 +20,9 @@ use super::shapes::TableShape;
 use super::standbys::{Rights, StandbyMode};
 use super::tables::{Column, KeyColumn, TABLES, Table};
 use super::values::{Scalar, ValueKind};
-use super::{PostgresSourceConfig, RESET_ADVICE, connection_error, server_error, timed_out};
+use super::{
+    PostgresSourceConfig, PostgresSourceMode, RESET_ADVICE, connection_error, server_error, timed_out,
+};
 use crate::connection::{MAY_EMIT_MESSAGES, MAY_LOCK};
 use crate::definitions::definitions_sql;
 use crate::names::quote_identifier;
@@ -46,12 +48,12 @@ const TYPE: &str = "
            nspname, typname, typtypmod, typtype = 'e'
     FROM pg_type t JOIN pg_namespace n ON n.oid = typnamespace WHERE t.oid = $1";
 
-struct Slot {
+pub(super) struct Slot {
     /// Whether it is a permanent `pgoutput` slot of this database.
-    is_suitable: bool,
-    active_pid: Option<i32>,
+    pub(super) is_suitable: bool,
+    pub(super) active_pid: Option<i32>,
     is_lost: bool,
-    confirmed: Lsn,
+    pub(super) confirmed: Lsn,
 }
 
 pub(super) struct Catalog<'a> {
@@ -235,7 +237,8 @@ impl<'a> Catalog<'a> {
             .query(PUBLICATION, &[(name, Type::TEXT)])
             .await?
             .first()
-            .map(|row| row.get(0))
+            // Events need not add up to the table, so an outbox may publish only its inserts.
+            .map(|row| row.get(0) || self.config.mode == PostgresSourceMode::Changes)
         {
             None => "does not exist; create it as the tables' owner with CREATE PUBLICATION ... FOR TABLE",
             Some(false) => "leaves out some changes; set publish = 'insert, update, delete, truncate'",
@@ -371,7 +374,7 @@ impl<'a> Catalog<'a> {
         Ok(())
     }
 
-    async fn slot(&self) -> Result<Option<Slot>, SourceError> {
+    pub(super) async fn slot(&self) -> Result<Option<Slot>, SourceError> {
         let Some(row) = self.query(SLOT, &[(&self.config.slot, Type::TEXT)]).await?.pop() else {
             return Ok(None);
         };
@@ -380,7 +383,7 @@ impl<'a> Catalog<'a> {
     }
 
     /// Returns the slot once no process uses it.
-    async fn released_slot(&self) -> Result<Option<Slot>, SourceError> {
+    pub(super) async fn released_slot(&self) -> Result<Option<Slot>, SourceError> {
         let deadline = Instant::now() + SLOT_RELEASE_TIME;
         loop {
             match self.slot().await? {
@@ -409,7 +412,7 @@ impl<'a> Catalog<'a> {
         self.check(self.slot().await?.as_ref(), Some(position))
     }
 
-    fn check(&self, slot: Option<&Slot>, position: Option<&Position>) -> Result<(), SourceError> {
+    pub(super) fn check(&self, slot: Option<&Slot>, position: Option<&Position>) -> Result<(), SourceError> {
         let problem = match (slot, position) {
             (Some(Slot { is_suitable: false, .. }), _) => {
                 "belongs to another database or plugin; choose another name for slot".to_owned()

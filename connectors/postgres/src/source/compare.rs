@@ -2,23 +2,20 @@
 //!
 //! The deletes come first, so that a destination never has two rows with a value that must be unique.
 
-use std::borrow::Cow;
 use std::hash::{BuildHasher as _, RandomState};
 
 use bytes::Bytes;
-use postgres_protocol::escape::escape_literal;
 use tidewire_core::tree::ValueType;
 use tidewire_source::{BatchLimits, SourceBatch, SourceContext, SourceError, SourceReporter, SourceTable};
 
 use super::drift::has_stored_rows;
 use super::fingerprints::{Fingerprint, PRECAUTION};
 use super::ledger::Ledger;
-use super::oversized::COPY_MARKER;
-use super::rows::{Field, check_size, put_row};
+use super::rows::{check_size, put_row};
+use super::table_reader::{TableReader, parse_line};
 use super::tables::{Column, Table};
-use super::wire::{self, ReplicationConnection, malformed};
-use super::{OnLargeRow, PATIENCE, Session, report_if_slow};
-use crate::names::quote_identifier;
+use super::wire::{self, ReplicationConnection};
+use super::{OnLargeRow, Session};
 
 /// The number and the size of the keys that are read from the tree at a time.
 const PAGE: (usize, usize) = (1_000, 4 << 20);
@@ -31,7 +28,7 @@ const PROGRESS_ROWS: u64 = 1_000;
 
 pub(super) struct Comparison<'a> {
     session: Session<'a>,
-    connection: &'a mut ReplicationConnection,
+    reader: TableReader<'a>,
     ctx: &'a mut SourceContext,
     ledger: &'a mut Ledger,
     table: &'a Table,
@@ -50,14 +47,15 @@ impl<'a> Comparison<'a> {
     ) -> Self {
         let (limits, reporter, batch) = (ctx.copy_limits(), ctx.reporter(), SourceBatch::new());
         let hashers = [RandomState::new(), RandomState::new()];
-        Self { session, connection, ctx, ledger, table, limits, reporter, batch, hashers }
+        let reader = TableReader::new(session, connection, ctx.reporter(), table);
+        Self { session, reader, ctx, ledger, table, limits, reporter, batch, hashers }
     }
 
     /// Compares the table, and notes its rows in `copied`.
     pub(super) async fn run(mut self, copied: &mut Fingerprint) -> Result<(), SourceError> {
         let has_rows = has_stored_rows(self.ctx, self.table).await?;
         self.report(copied, has_rows);
-        self.lock().await?;
+        self.reader.lock().await?;
         if has_rows {
             let mut after = self.delete_missing(None).await?;
             while after.is_some() {
@@ -73,64 +71,6 @@ impl<'a> Comparison<'a> {
         let state = if has_rows { "comparing" } else { "copying" };
         self.reporter.set_position_text(format!("{state} {}: {} rows", self.table.name, copied.rows));
         self.reporter.set_table(Some(SourceTable { state, ..copied.status() }));
-    }
-
-    /// Locks the table, and checks that the snapshot can still read it. Rows come from the snapshot, but files and names
-    /// from today's catalog, so a table that was rewritten or replaced in between looks empty.
-    async fn lock(&mut self) -> Result<(), SourceError> {
-        let Table { oid, name, rows, .. } = self.table;
-        // Unlike LOCK TABLE, a query needs no right beyond that to the published columns.
-        let (sql, problem) =
-            (format!("SELECT {rows} LIMIT 0"), format!("the copy is waiting for a lock on table {name}"));
-        report_if_slow(&self.reporter, PATIENCE, &problem, self.connection.query(&sql)).await?;
-        let sql = format!(
-            "WITH RECURSIVE family (member) AS (
-                 SELECT {oid}::oid UNION ALL SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = member
-                 WHERE NOT inhdetachpending AND (SELECT relispartition FROM pg_class WHERE oid = inhrelid))
-             SELECT 1 FROM pg_class WHERE oid = ANY (ARRAY(TABLE family))
-                 AND (relfilenode <> coalesce(pg_relation_filenode(oid), 0) OR {}::regclass <> {oid}::oid
-                      OR oid <> {oid}::oid AND oid NOT IN (SELECT relid FROM pg_partition_tree({oid}::oid)))
-             UNION ALL SELECT 1 FROM pg_attribute WHERE attrelid = {oid}::oid AND attnum > 0 AND NOT attisdropped
-                 AND attname::text IS DISTINCT FROM
-                     (pg_identify_object_as_address('pg_class'::regclass, attrelid, attnum)).object_names[3]",
-            escape_literal(&name.to_string())
-        );
-        if self.connection.query(&sql).await?.is_empty() {
-            return Ok(());
-        }
-        Err(SourceError::retry(format!(
-            "table {name} was altered before it was read, so its copy starts over"
-        )))
-    }
-
-    async fn start_copy(&mut self, columns: &[Column]) -> Result<(), SourceError> {
-        let columns: Vec<_> = columns.iter().map(|column| quote_identifier(&column.name)).collect();
-        let sql = format!("COPY (SELECT {} {}) TO STDOUT", columns.join(", "), self.table.rows);
-        let (timeout, problem) = (self.session.config.timeout.get(), self.silence());
-        let start = self.connection.start_copy(&sql, wire::COPY_OUT_RESPONSE);
-        report_if_slow(&self.reporter, timeout, &problem, start).await
-    }
-
-    /// Silence is no reason to reconnect, because a row filter may have to skip much of a large table.
-    fn silence(&self) -> String {
-        format!(
-            "PostgreSQL has sent no rows of table {} for {}",
-            self.table.name, self.session.config.timeout
-        )
-    }
-
-    async fn next_line(&mut self) -> Result<Option<Bytes>, SourceError> {
-        if let Some(line) = self.connection.reader.buffered_data() {
-            return Ok(Some(line));
-        }
-        let (timeout, problem) = (self.session.config.timeout.get(), self.silence());
-        match Box::pin(report_if_slow(&self.reporter, timeout, &problem, self.connection.reader.next()))
-            .await?
-        {
-            (wire::COPY_DATA, line) => Ok(Some(line)),
-            (wire::COPY_DONE, _) => self.connection.finish_command().await.map(|_| None),
-            _ => Err(malformed()),
-        }
     }
 
     fn hash(&self, key: &[u8]) -> [u64; 2] {
@@ -168,8 +108,8 @@ impl<'a> Comparison<'a> {
         let is_key = |column: &&Column| table.key.iter().any(|key| key.name == column.name);
         let columns: Vec<_> = table.columns.iter().filter(is_key).cloned().collect();
         let layout = self.session.catalog.layout(table, &columns).await?;
-        self.start_copy(&columns).await?;
-        while let Some(line) = self.next_line().await? {
+        self.reader.start_copy(&columns, "").await?;
+        while let Some(line) = self.reader.next_line().await? {
             let key = layout.key(&parse_line(wire::text(&line)?, columns.len()), &mut buffer)?;
             if let Ok(index) = hashes.binary_search(&self.hash(&key)) {
                 is_found[index] = true;
@@ -197,8 +137,8 @@ impl<'a> Comparison<'a> {
     async fn write_rows(&mut self, copied: &mut Fingerprint, has_rows: bool) -> Result<(), SourceError> {
         let (table, mut buffer) = (self.table, Vec::new());
         let layout = self.session.catalog.layout(table, &table.columns).await?;
-        self.start_copy(&table.columns).await?;
-        while let Some(line) = self.next_line().await? {
+        self.reader.start_copy(&table.columns, "").await?;
+        while let Some(line) = self.reader.next_line().await? {
             copied.rows += 1;
             if copied.rows.is_multiple_of(PROGRESS_ROWS) {
                 self.report(copied, has_rows);
@@ -245,42 +185,4 @@ impl<'a> Comparison<'a> {
         self.batch.mark_partial();
         self.ctx.write(std::mem::take(&mut self.batch)).await
     }
-}
-
-/// Splits a line of COPY's text format into its fields, of which `count` are expected.
-pub(super) fn parse_line(line: &str, count: usize) -> Vec<Field<'_>> {
-    let (mut row, fields) = (Vec::with_capacity(count), line.strip_suffix('\n').unwrap_or(line).split('\t'));
-    let has_escapes = line.contains('\\');
-    row.extend(fields.map(|field| match field {
-        _ if !has_escapes => Field::Text(Cow::Borrowed(field)),
-        "\\N" => Field::Null,
-        _ => match field.strip_prefix(COPY_MARKER).and_then(|length| length.parse().ok()) {
-            Some(length) => Field::TooLarge(length),
-            None => Field::Text(unescape(field)),
-        },
-    }));
-    row
-}
-
-fn unescape(field: &str) -> Cow<'_, str> {
-    if !field.contains('\\') {
-        return Cow::Borrowed(field);
-    }
-    let (mut text, mut rest) = (String::with_capacity(field.len()), field);
-    while let Some((plain, escaped)) = rest.split_once('\\') {
-        let mut characters = escaped.chars();
-        text.push_str(plain);
-        text.extend(characters.next().map(|character| match character {
-            'b' => '\x08',
-            'f' => '\x0C',
-            'n' => '\n',
-            'r' => '\r',
-            't' => '\t',
-            'v' => '\x0B',
-            other => other,
-        }));
-        rest = characters.as_str();
-    }
-    text.push_str(rest);
-    Cow::Owned(text)
 }

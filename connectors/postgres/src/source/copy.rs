@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use tidewire_source::{SourceContext, SourceError, SourcePhase};
+use tidewire_source::{SourceContext, SourceError, SourcePhase, SourceReporter};
 use tokio::time::Instant;
 
 use super::compare::Comparison;
@@ -24,11 +24,11 @@ use crate::names::quote_identifier;
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the copy keeps its snapshot while the tree takes no writes. The snapshot holds back vacuum, and its locks
 /// block migrations.
-const BLOCKED_LIMIT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 30 });
+pub(super) const BLOCKED_LIMIT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 30 });
 /// A longer backlog is read before a comparison takes its snapshot, for the same reason.
-const SHORT_BACKLOG_BYTES: u64 = 16 << 20;
+pub(super) const SHORT_BACKLOG_BYTES: u64 = 16 << 20;
 /// How often finished tables are recorded, except before a large one. Each time rewrites the list of all tables.
-const STORE_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const STORE_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of tables whose shapes one query reads.
 const SHAPES_AT_ONCE: usize = 50;
 
@@ -155,14 +155,21 @@ async fn open(
 ) -> Result<(ReplicationConnection, String), SourceError> {
     let mut connection = session.open_replication(ctx, ledger).await?;
     ctx.reporter().set_phase(SourcePhase::Snapshot);
-    let timeout = session.config.timeout.get();
-    let pid = tokio::time::timeout(timeout, connection.query("SELECT pg_backend_pid()")).await;
-    let pid = pid.map_err(|_| super::timed_out(timeout))??.pop().ok_or_else(malformed)?;
+    let pid = process_id(session, &mut connection).await?;
     Ok((connection, pid))
 }
 
+pub(super) async fn process_id(
+    session: Session<'_>,
+    connection: &mut ReplicationConnection,
+) -> Result<String, SourceError> {
+    let timeout = session.config.timeout.get();
+    let pid = tokio::time::timeout(timeout, connection.query("SELECT pg_backend_pid()")).await;
+    pid.map_err(|_| super::timed_out(timeout))??.pop().ok_or_else(malformed)
+}
+
 /// Runs `copy`, unless its server process ends or the tree stays `blocked`.
-async fn supervise<T>(
+pub(super) async fn supervise<T>(
     session: Session<'_>,
     pid: &str,
     blocked: impl Future<Output = ()>,
@@ -179,7 +186,7 @@ async fn supervise<T>(
     }
 }
 
-fn create_slot_sql(session: Session<'_>, pid: &str, has_slot: bool) -> String {
+pub(super) fn create_slot_sql(session: Session<'_>, pid: &str, has_slot: bool) -> String {
     if has_slot {
         return format!(
             "CREATE_REPLICATION_SLOT tidewire_copy_{pid} TEMPORARY LOGICAL pgoutput (SNAPSHOT 'use')"
@@ -218,22 +225,21 @@ async fn watch_process(session: Session<'_>, pid: &str) -> SourceError {
     }
 }
 
-/// Creates a slot, and starts a transaction that sees exactly what committed before the returned look. A source that
+/// Creates a slot, and starts a transaction that sees exactly what committed before the returned point. A source that
 /// `can_stream` instead waits only briefly for open transactions, and then gets `None`.
-async fn begin_snapshot(
+pub(super) async fn take_snapshot(
     session: Session<'_>,
     connection: &mut ReplicationConnection,
-    ctx: &mut SourceContext,
+    reporter: &SourceReporter,
     create_slot: &str,
     can_stream: bool,
-) -> Result<Option<CatalogLook>, SourceError> {
+) -> Result<Option<Lsn>, SourceError> {
     let limit_ms = if can_stream { session.snapshot_wait.limit().as_millis() } else { 0 };
     let begin =
         format!("BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ; SET LOCAL lock_timeout = {limit_ms}");
     connection.query(&begin).await?;
     let began = Instant::now();
-    let created =
-        report_if_slow(&ctx.reporter(), PATIENCE, SNAPSHOT_PROBLEM, connection.query(create_slot)).await;
+    let created = report_if_slow(reporter, PATIENCE, SNAPSHOT_PROBLEM, connection.query(create_slot)).await;
     // Any other error that takes this long is reported once the limit has outgrown it.
     if created.is_err() && can_stream && began.elapsed().as_millis() >= limit_ms {
         return session.snapshot_wait.note_timeout(session.catalog).await.map(|()| None);
@@ -241,13 +247,28 @@ async fn begin_snapshot(
     let snapshot = Lsn::parse(created?.get(1).ok_or_else(malformed)?)?;
     session.snapshot_wait.note_success();
     session.standbys.wait_for(snapshot).await?;
+    // The planner overestimates recursive queries, and would compile each of them.
+    connection.query("SET LOCAL jit = off; SET LOCAL lock_timeout = 0").await?;
+    Ok(Some(snapshot))
+}
+
+/// Like [`take_snapshot`], but also looks at the catalog.
+async fn begin_snapshot(
+    session: Session<'_>,
+    connection: &mut ReplicationConnection,
+    ctx: &mut SourceContext,
+    create_slot: &str,
+    can_stream: bool,
+) -> Result<Option<CatalogLook>, SourceError> {
+    let Some(snapshot) = take_snapshot(session, connection, &ctx.reporter(), create_slot, can_stream).await?
+    else {
+        return Ok(None);
+    };
     // The snapshot waits for running transactions, and one of them may have added and filled a column.
     let tables = session.catalog.tables().await?;
     if tables != session.published {
         return Err(SourceError::retry("the published tables changed, so the copy starts over"));
     }
-    // The planner overestimates recursive queries, and would compile each of them.
-    connection.query("SET LOCAL jit = off; SET LOCAL lock_timeout = 0").await?;
     let mut shapes = Vec::with_capacity(tables.len());
     for part in tables.chunks(SHAPES_AT_ONCE) {
         let json = connection.query(&TableShape::sql(part)).await?.pop().ok_or_else(malformed)?;

@@ -25,8 +25,10 @@ use crate::hosts::Endpoint;
 
 /// The settings of both kinds of connection. They override those of the server, the database and the user, so that the
 /// text form of a value is always the same, and a long copy is neither cancelled nor silently filtered.
-pub(super) const SESSION_SETTINGS: [(&str, &str); 15] = [
+pub(super) const SESSION_SETTINGS: [(&str, &str); 16] = [
     ("client_encoding", "UTF8"),
+    // PostgreSQL 18 only warns when it skips the changes from before a publication.
+    ("client_min_messages", "warning"),
     ("DateStyle", "ISO,YMD"),
     ("IntervalStyle", "iso_8601"),
     ("TimeZone", "UTC"),

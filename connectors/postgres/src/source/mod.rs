@@ -2,9 +2,10 @@
 //!
 //! A run has two connections. An ordinary one reads the catalog. A replication connection first copies the tables that
 //! the position does not list yet, from the snapshot of a replication slot, and another then streams their changes.
-//! docs/internals/decisions/0059 explains the design.
+//! docs/internals/decisions/0059 explains the design. With `mode = "changes"`, the module `changes` runs instead.
 
 mod catalog;
+mod changes;
 mod compare;
 mod config;
 mod copy;
@@ -23,6 +24,7 @@ mod shapes;
 mod snapshot_wait;
 mod standbys;
 mod stream;
+mod table_reader;
 mod tables;
 #[cfg(test)]
 mod tests;
@@ -41,6 +43,7 @@ use tidewire_core::error::Error;
 use tidewire_source::{Source, SourceContext, SourceError, SourceFinding, SourceReporter, SourceTable};
 
 use self::catalog::Catalog;
+use self::changes::{CopyRequests, EventPosition};
 pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig, PostgresSourceMode};
 use self::fingerprints::Fingerprint;
 use self::ledger::{Ledger, StoredTables};
@@ -50,6 +53,7 @@ use self::revisions::Revisions;
 use self::snapshot_wait::SnapshotWait;
 use self::standbys::Standbys;
 use self::tables::Table;
+use self::timeline::Timeline;
 use self::wire::ReplicationConnection;
 use super::{Connector, PostgresError, PostgresErrorKind};
 
@@ -83,6 +87,10 @@ impl PostgresSource {
         Ok(Self { config: config.validate()?, snapshot_wait: Arc::default() })
     }
 
+    fn sends_events(&self) -> bool {
+        self.config.mode == PostgresSourceMode::Changes
+    }
+
     fn connector(&self) -> Result<Connector, SourceError> {
         // The files may be missing only while they are being replaced.
         Connector::new(self.config.connection()).map(Connector::for_reading).map_err(SourceError::retry)
@@ -102,7 +110,10 @@ impl Source for PostgresSource {
     }
 
     fn describe_position(&self, position: &[u8]) -> Option<String> {
-        Position::decode(position).ok().map(|position| position.lsn.to_string())
+        let lsn = EventPosition::decode(position).map(|position| position.lsn);
+        lsn.or_else(|_| Position::decode(position).map(|position| position.lsn))
+            .ok()
+            .map(|lsn| lsn.to_string())
     }
 
     fn findings(&self, _position: &[u8], timeline: &[u8]) -> Vec<SourceFinding> {
@@ -120,11 +131,19 @@ impl Source for PostgresSource {
     fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {
         let stored = StoredTables::decode(timeline).unwrap_or_default();
         let mut tables: Vec<_> = stored.fingerprints.0.values().map(Fingerprint::status).collect();
+        tables.extend(CopyRequests::decode(timeline).unwrap_or_default().status());
         tables.sort_by(|left, right| left.name.cmp(&right.name));
         tables
     }
 
+    fn timeline_after_reset(&self, former: &[u8], _has_late_writes: bool) -> Option<Bytes> {
+        self.sends_events().then(|| CopyRequests::after_reset(former).encode())
+    }
+
     fn timeline_for_resync(&self, timeline: &[u8], table: Option<&str>) -> Result<Bytes, Error> {
+        if self.sends_events() {
+            return Ok(CopyRequests::decode(timeline)?.with_resync(table)?.encode());
+        }
         let mut stored = StoredTables::decode(timeline)?;
         stored.request_resync(table)?;
         Ok(stored.encode())
@@ -135,6 +154,9 @@ impl Source for PostgresSource {
     }
 
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        if self.sends_events() {
+            return Box::pin(changes::run(self, ctx)).await;
+        }
         let (config, connector) = (&self.config, self.connector()?);
         let stored = ctx.position().map(|bytes| Position::decode(&bytes)).transpose()?;
         let catalog = Catalog::connect(&connector, config).await?;
@@ -206,14 +228,25 @@ impl Session<'_> {
         ctx: &mut SourceContext,
         ledger: &mut Ledger,
     ) -> Result<ReplicationConnection, SourceError> {
+        let connection = self.connect(ctx, &ledger.position, &mut ledger.stored.timeline).await?;
+        ledger.store(ctx).await?;
+        Ok(connection)
+    }
+
+    /// Opens a replication connection to a server that continues `timeline` from `position`, and updates the timeline.
+    async fn connect(
+        &self,
+        ctx: &SourceContext,
+        position: &Position,
+        timeline: &mut Timeline,
+    ) -> Result<ReplicationConnection, SourceError> {
         // An update can carry the old and the new row, and COPY's escapes can double the size of a row.
         let max_message = ctx.limits().record_bytes.saturating_mul(4);
         let timeout = self.config.timeout.get();
         let mut connection =
             login::connect(self.connector, timeout, max_message, &self.catalog.replication_grant).await?;
-        let verify = timeline::verify(&mut connection, ledger);
+        let verify = timeline::verify(&mut connection, position, timeline);
         tokio::time::timeout(timeout, verify).await.map_err(|_| timed_out(timeout))??;
-        ledger.store(ctx).await?;
         Ok(connection)
     }
 }

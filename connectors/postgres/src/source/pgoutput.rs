@@ -14,6 +14,8 @@ use crate::marks::Mark;
 
 /// Where the kind of a `pgoutput` message is in the body of a `CopyData` message.
 pub(super) const KIND_OFFSET: usize = 25;
+/// The start of the server's clock, which is the year 2000, in microseconds since 1970.
+const EPOCH_US: i64 = 946_684_800_000_000;
 
 /// A message from the server.
 #[derive(Debug, PartialEq)]
@@ -28,6 +30,8 @@ pub(super) enum StreamMessage<'a> {
         commit: Lsn,
         xid: u32,
         age: Duration,
+        /// The time of the commit, in microseconds since 1970.
+        time_us: i64,
     },
     Commit {
         end: Lsn,
@@ -43,13 +47,15 @@ pub(super) enum StreamMessage<'a> {
 }
 
 /// The columns of a table at the time of the changes that follow.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Relation {
     pub(super) oid: u32,
     pub(super) name: TableName,
     pub(super) columns: Vec<Column>,
     /// The columns of the replica identity, or `None` if it is the full row.
     pub(super) identity: Option<Vec<String>>,
+    /// Whether the replica identity is the primary key.
+    pub(super) has_default_identity: bool,
 }
 
 /// An insert, update or delete.
@@ -82,6 +88,7 @@ pub(super) fn parse(body: &[u8]) -> Result<StreamMessage<'_>, SourceError> {
                 commit,
                 xid,
                 age: Duration::from_micros(sent_at.saturating_sub(committed_at)),
+                time_us: committed_at.cast_signed().saturating_add(EPOCH_US),
             }
         }
         b'C' => {
@@ -100,6 +107,11 @@ pub(super) fn parse(body: &[u8]) -> Result<StreamMessage<'_>, SourceError> {
     })
 }
 
+/// Returns the place in the log of the change in the body of a `CopyData` message.
+pub(super) fn lsn_of(body: &[u8]) -> Result<Lsn, SourceError> {
+    Cursor(body.get(1..).unwrap_or_default()).u64().map(Lsn)
+}
+
 fn parse_mark<'a>(cursor: &mut Cursor<'a>) -> Result<Option<Mark<'a>>, SourceError> {
     let (is_transactional, _lsn) = (cursor.u8()? & 1 != 0, cursor.u64()?);
     let (prefix, length) = (cursor.terminated()?, cursor.u32()? as usize);
@@ -108,7 +120,7 @@ fn parse_mark<'a>(cursor: &mut Cursor<'a>) -> Result<Option<Mark<'a>>, SourceErr
 
 fn parse_relation(cursor: &mut Cursor<'_>) -> Result<Relation, SourceError> {
     let (oid, schema, table) = (cursor.u32()?, cursor.string()?.to_owned(), cursor.string()?.to_owned());
-    let is_full = cursor.u8()? == b'f';
+    let kind = cursor.u8()?;
     let (mut columns, mut identity) = (Vec::new(), Vec::new());
     for _ in 0..cursor.u16()? {
         let (flags, name, type_oid, modifier) =
@@ -123,7 +135,13 @@ fn parse_relation(cursor: &mut Cursor<'_>) -> Result<Relation, SourceError> {
             ..Column::default()
         });
     }
-    Ok(Relation { oid, name: TableName { schema, table }, columns, identity: (!is_full).then_some(identity) })
+    Ok(Relation {
+        oid,
+        name: TableName { schema, table },
+        columns,
+        identity: (kind != b'f').then_some(identity),
+        has_default_identity: kind == b'd',
+    })
 }
 
 fn parse_change<'a>(cursor: &mut Cursor<'a>, kind: u8) -> Result<RowChange<'a>, SourceError> {

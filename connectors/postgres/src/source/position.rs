@@ -3,17 +3,19 @@
 use std::fmt;
 
 use bytes::{BufMut as _, Bytes};
+use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::internal::POSITION_FORMAT_2;
 use tidewire_source::SourceError;
 
 use super::RESET_ADVICE;
+use super::changes::POSITION_FORMAT_3;
 use super::wire::{Cursor, malformed};
 
 /// The first bytes of a stored position: a mark that tells it from those of other sources, and the format's version.
 const FORMAT_1: [u8; 3] = *b"pg\x01";
 
 /// A byte offset in PostgreSQL's write-ahead log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Lsn(pub(super) u64);
 
 impl Lsn {
@@ -47,7 +49,7 @@ pub(super) struct Position {
 }
 
 /// The server can only resume at the start of a transaction, so the source skips the changes that it already has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PartialTransaction {
     pub(super) commit: Lsn,
     pub(super) changes: u64,
@@ -108,6 +110,12 @@ impl Position {
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, SourceError> {
+        if bytes.starts_with(POSITION_FORMAT_3) {
+            return Err(SourceError::halt(
+                "the source has run with mode = \"changes\", which cannot be changed; restore it, or add a source with \
+                 another name and slot",
+            ));
+        }
         Self::read(&mut Cursor(bytes)).map_err(|_| {
             SourceError::halt(format!(
                 "the stored position was written by another type of source or a newer version; {RESET_ADVICE}"

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use postgres_protocol::message::frontend::CopyData;
-use tidewire_source::{Confirmed, SourceContext, SourceError, SourceLag, SourcePhase, SourceReporter};
+use tidewire_source::{SourceContext, SourceError, SourceLag, SourcePhase, SourceReporter};
 use tokio::time::Instant;
 
 use super::drift::CatalogLook;
@@ -17,16 +17,18 @@ use super::snapshot_wait::SNAPSHOT_PROBLEM;
 use super::standbys::{StandbyMode, Standbys};
 use super::tables::Table;
 use super::transaction::TransactionWriter;
-use super::wire::{self, MessageReader, MessageWriter};
+use super::wire::{self, MessageReader, MessageWriter, ReplicationConnection};
 use super::{Session, timed_out};
 use crate::names::quote_identifier;
 
 /// How often the source reports to the server and measures its lag.
-const STATUS_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the publication is checked for changes.
-const CATALOG_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const CATALOG_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the position is stored while only unpublished tables change. Each time is a write to the tree.
 const IDLE_POSITION_INTERVAL: Duration = Duration::from_secs(5);
+
+pub(super) const ENDED: &str = "PostgreSQL ended the replication stream, probably to shut down";
 
 /// How far the stream has been read.
 #[derive(Clone, Copy)]
@@ -55,25 +57,18 @@ pub(super) async fn follow(
     ledger: &mut Ledger,
     stop_at: Option<Lsn>,
 ) -> Result<(), SourceError> {
-    let (config, timeout) = (session.config, session.config.timeout.get());
     // An earlier connection of this run may still hold the slot.
     session.catalog.wait_for_slot(Some(&ledger.position)).await?;
     let mut connection = session.open_replication(ctx, ledger).await?;
     let position = &ledger.position;
-    // Replication commands know no escapes other than a doubled quote.
-    let publication = quote_identifier(&config.publication).replace('\'', "''");
-    let sql = format!(
-        "START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', messages 'true', publication_names '{publication}')",
-        quote_identifier(&config.slot),
-        position.lsn
-    );
-    let start = connection.start_copy(&sql, wire::COPY_BOTH_RESPONSE);
-    tokio::time::timeout(timeout, start).await.map_err(|_| timed_out(timeout))??;
+    start_replication(session, &mut connection, position.lsn, true).await?;
     // Now that this run holds the slot, nothing else can move it after the check.
     session.catalog.check_slot(position).await?;
-    connection.reader.timeout = Some(timeout);
 
     let (reporter, confirmed) = (ctx.reporter(), ctx.confirmed());
+    let confirmed = move || {
+        confirmed.get().map(|bytes| Position::decode(&bytes).map(|position| position.lsn)).transpose()
+    };
     reporter.set_phase(SourcePhase::Streaming);
     let progress = Mutex::new(Progress {
         lsn: position.lsn,
@@ -94,6 +89,27 @@ pub(super) async fn follow(
     }
 }
 
+/// Starts the stream at `lsn`, with or without logical messages.
+pub(super) async fn start_replication(
+    session: Session<'_>,
+    connection: &mut ReplicationConnection,
+    lsn: Lsn,
+    has_messages: bool,
+) -> Result<(), SourceError> {
+    let (config, timeout) = (session.config, session.config.timeout.get());
+    // Replication commands know no escapes other than a doubled quote.
+    let publication = quote_identifier(&config.publication).replace('\'', "''");
+    let sql = format!(
+        "START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', messages '{has_messages}', publication_names '{publication}')",
+        quote_identifier(&config.slot),
+        lsn
+    );
+    let start = connection.start_copy(&sql, wire::COPY_BOTH_RESPONSE);
+    tokio::time::timeout(timeout, start).await.map_err(|_| timed_out(timeout))??;
+    connection.reader.timeout = Some(timeout);
+    Ok(())
+}
+
 async fn apply_changes(
     reader: &mut MessageReader,
     mut writer: TransactionWriter<'_>,
@@ -107,15 +123,11 @@ async fn apply_changes(
             Some(body) => body,
             None => match reader.next().await? {
                 (wire::COPY_DATA, body) => body,
-                _ => {
-                    return Err(SourceError::retry(
-                        "PostgreSQL ended the replication stream, probably to shut down",
-                    ));
-                }
+                _ => return Err(SourceError::retry(ENDED)),
             },
         };
         match pgoutput::parse(&body)? {
-            StreamMessage::Begin { commit, xid, age } => {
+            StreamMessage::Begin { commit, xid, age, .. } => {
                 if reach(&mut writer, standbys, progress, look, commit).await? {
                     return Ok(());
                 }
@@ -190,16 +202,15 @@ async fn reach(
 }
 
 /// Reports the confirmed position and nothing newer. It also keeps the connection alive while the tree takes no writes.
-async fn send_status(
+pub(super) async fn send_status(
     writer: &mut MessageWriter,
-    confirmed: Confirmed,
+    confirmed: impl Fn() -> Result<Option<Lsn>, SourceError>,
     standbys: &Standbys<'_>,
 ) -> Result<Infallible, SourceError> {
     let mut reported = Lsn::default();
     loop {
         // The server ignores a position of zero.
-        let position = confirmed.get().map(|bytes| Position::decode(&bytes)).transpose()?;
-        let lsn = position.map(|position| position.lsn).unwrap_or_default();
+        let lsn = confirmed()?.unwrap_or_default();
         // A client counts as a synchronous standby only while its last report has a flushed position. So a source that
         // abstains reports a new position once, which moves the slot, and withdraws it in the same packet.
         let abstains = standbys.mode() == StandbyMode::WaitAndAbstain;

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::internal::{ColumnDefinition, ParentLink, TableDescription};
 use tidewire_source::SourceError;
 use tokio_postgres::Row;
 
 use super::RESET_ADVICE;
+use super::pgoutput::Relation;
 use super::position::{CopiedTable, Lsn, fingerprint};
 use super::rows::table_prefix;
 use super::wire::malformed;
@@ -73,7 +74,7 @@ pub(super) const TABLES: &str = "
     WHERE p.pubname = $1 ORDER BY c.oid";
 
 /// The schema and the name of a table. It is displayed as SQL.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct TableName {
     pub(super) schema: String,
     pub(super) table: String,
@@ -239,6 +240,16 @@ impl Table {
             key: description.key.iter().map(key_column).collect(),
             has_left: true,
             ..Self::default()
+        }
+    }
+
+    /// Returns the name and the columns in the form in which the stream has them.
+    pub(super) fn relation(&self) -> Relation {
+        Relation {
+            oid: self.oid,
+            name: self.name.clone(),
+            columns: self.columns.clone(),
+            ..Relation::default()
         }
     }
 

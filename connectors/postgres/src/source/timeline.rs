@@ -5,18 +5,18 @@
 //! therefore includes transactions that no longer exist, and would skip others.
 
 use bytes::{BufMut as _, Bytes};
+use serde::{Deserialize, Serialize};
 use tidewire_source::SourceError;
 
 use super::RESET_ADVICE;
-use super::ledger::Ledger;
-use super::position::Lsn;
+use super::position::{Lsn, Position};
 use super::wire::{Cursor, ReplicationConnection, malformed};
 
 const FORMAT: u8 = 1;
 /// The size of an encoded timeline. The [tables](super::ledger::StoredTables) follow it in the same key.
 pub(super) const TIMELINE_BYTES: usize = 21;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Timeline {
     pub(super) system: u64,
     pub(super) id: u32,
@@ -99,9 +99,10 @@ pub(super) fn parse_history(text: &str) -> Result<History, SourceError> {
 /// older version has stored without a timeline adopts the current one.
 pub(super) async fn verify(
     connection: &mut ReplicationConnection,
-    ledger: &mut Ledger,
+    position: &Position,
+    timeline: &mut Timeline,
 ) -> Result<(), SourceError> {
-    let (system, stored) = (ledger.position.system, ledger.stored.timeline);
+    let (system, stored) = (position.system, *timeline);
     let identity = connection.query("IDENTIFY_SYSTEM").await?;
     let [found_system, id, ..] = &identity[..] else { return Err(malformed()) };
     if found_system.parse() != Ok(system) {
@@ -116,14 +117,14 @@ pub(super) async fn verify(
         },
     };
     let current = Timeline { system, id, start: history.as_deref().map(end_of).unwrap_or_default() };
-    if stored.system == system {
-        stored.check_continued_by(current, &history, ledger.position.reached()).map_err(|reason| {
+    if stored.system == system && stored.id != 0 {
+        stored.check_continued_by(current, &history, position.reached()).map_err(|reason| {
             SourceError::halt(format!(
                 "PostgreSQL has failed over or been restored, and the tree may differ from its tables: {reason}; \
                  {RESET_ADVICE}"
             ))
         })?;
     }
-    ledger.stored.timeline = current;
+    *timeline = current;
     Ok(())
 }

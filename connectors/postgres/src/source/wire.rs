@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
+use futures::FutureExt as _;
 use postgres_protocol::message::frontend;
 use tidewire_source::SourceError;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf};
@@ -24,7 +25,7 @@ pub(super) const ERROR_RESPONSE: u8 = b'E';
 pub(super) const PARAMETER_STATUS: u8 = b'S';
 pub(super) const READY_FOR_QUERY: u8 = b'Z';
 const DATA_ROW: u8 = b'D';
-const NOTICE_RESPONSE: u8 = b'N';
+pub(super) const NOTICE_RESPONSE: u8 = b'N';
 
 /// A TCP, Unix or TLS stream.
 pub(super) trait Socket: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
@@ -125,6 +126,11 @@ impl MessageReader {
         }
         self.buffer.advance(HEADER_BYTES);
         Some(self.buffer.split_to(length).freeze())
+    }
+
+    /// Returns whether the start of another message has arrived, without waiting for it.
+    pub(super) fn has_input(&mut self) -> Result<bool, SourceError> {
+        Ok(self.fill_to(HEADER_BYTES).now_or_never().transpose()?.is_some())
     }
 
     /// Returns the tag and body of the next message. Notices are skipped, and an error response becomes an error.

@@ -1,0 +1,154 @@
+//! A run of a source with `mode = "changes"`, which sends blocks of events to its sink and stores no rows.
+//!
+//! Kafka holds the position, and the slot keeps everything after it. This file decides where a run starts.
+
+mod copy;
+mod position;
+mod retention;
+mod schemas;
+mod sender;
+mod stream;
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_source::{BlockWriter, SourceContext, SourceError};
+
+pub(super) use self::position::{CopyRequests, EventPosition, POSITION_FORMAT_3};
+use self::schemas::Schemas;
+use self::sender::EventSender;
+use super::catalog::{Catalog, Slot};
+use super::position::fingerprint;
+use super::revisions::Revisions;
+use super::standbys::Standbys;
+use super::{PostgresSource, RESET_ADVICE, Session, preflight};
+
+/// The time between two looks at a slot that another program still uses.
+const SLOT_INTERVAL: Duration = Duration::from_millis(250);
+
+pub(super) async fn run(source: &PostgresSource, ctx: &mut SourceContext) -> Result<(), SourceError> {
+    ctx.position().as_deref().map(EventPosition::decode).transpose()?;
+    let requests = CopyRequests::decode(ctx.timeline().unwrap_or_default())?;
+    // A reset leaves its request only if the source has stored something.
+    ctx.set_timeline(requests.encode());
+    let (config, connector, reporter) = (&source.config, source.connector()?, ctx.reporter());
+    let catalog = Catalog::connect(&connector, config).await?;
+    let standbys = Standbys::new(&catalog, ctx.reporter()).await?;
+    let session = Session {
+        config,
+        connector: &connector,
+        catalog: &catalog,
+        standbys: &standbys,
+        snapshot_wait: &source.snapshot_wait,
+        published: &[],
+        tables: &[],
+        removed: &[],
+        revisions: &Revisions::default(),
+    };
+    let age = Mutex::new(None);
+    let send = async {
+        let writer = BlockWriter::start(ctx).await;
+        *age.lock() = Some(Duration::ZERO);
+        let system = catalog.check_server(None).await?;
+        let schemas = Schemas::load(ctx, &catalog, system).await?;
+        let mut sender = EventSender::new(session, ctx, writer, schemas, requests, &age);
+        let mut has_slot = find_start(&mut sender, system).await?;
+        loop {
+            while sender.position.copy.is_some() && !session.snapshot_wait.is_blocked(&catalog).await? {
+                Box::pin(copy::copy_tables(&mut sender, has_slot)).await?;
+                has_slot = true;
+            }
+            Box::pin(stream::follow(&mut sender, None)).await?;
+        }
+    };
+    tokio::select! {
+        biased;
+        Err(error) = retention::watch(session, &reporter, &age) => Err(error),
+        result = send => result,
+    }
+}
+
+/// Sets the position from which the run continues, and returns whether the slot exists.
+async fn find_start(sender: &mut EventSender<'_>, system: u64) -> Result<bool, SourceError> {
+    let Session { config, catalog, .. } = sender.session;
+    let committed = sender.writer.position().as_deref().map(EventPosition::decode).transpose()?;
+    sender.requests.last = sender.requests.last.max(committed.as_ref().map_or(0, EventPosition::begun));
+    let mut has_slot = true;
+    if let Some(position) = committed.filter(|position| position.begun() >= sender.requests.reset) {
+        catalog.check_server(Some(&position.in_stream())).await?;
+        sender.position = position;
+        resume(sender).await?;
+    } else {
+        sender.position.timeline.system = system;
+        sender.position.plan_copy(&sender.requests, config.first_copy);
+        has_slot = start_anew(sender).await?;
+    }
+    let publication = fingerprint([config.publication.as_str()]);
+    if std::mem::replace(&mut sender.position.publication, publication) != publication {
+        sender.position.partial = None;
+    }
+    sender.position.plan_copy(&sender.requests, false);
+    sender.list_tables().await?;
+    Ok(has_slot)
+}
+
+/// Checks that the slot has every change after the position, unless a pending copy of all tables makes up for them.
+async fn resume(sender: &mut EventSender<'_>) -> Result<(), SourceError> {
+    let (Session { config, catalog, .. }, position) = (sender.session, sender.position.in_stream());
+    let slot = catalog.released_slot().await?;
+    catalog.check(slot.as_ref(), slot.is_none().then_some(&position))?;
+    let confirmed = slot.map(|slot| slot.confirmed).unwrap_or_default();
+    if confirmed <= position.lsn {
+        sender.outdated.retain(|bytes| Some(bytes) != sender.writer.position().as_ref());
+    } else if sender.requests.all > sender.position.begun() {
+        tracing::warn!(source = sender.ctx.name(), from = %position.lsn, to = %confirmed, "a copy replaces changes that the slot has discarded");
+        sender.position.advance(confirmed);
+    } else {
+        // Another owner may have moved the slot after delivering those changes. Then this run ends here.
+        sender.flush().await?;
+        sender.writer.flush().await;
+        return Err(SourceError::halt(format!(
+            "replication slot {} is at {confirmed}, ahead of the delivered position {}, so changes may be missing: \
+             Kafka has lost messages, or something else has used the slot; run `tidewire sources resync {{source}}` to \
+             continue from the slot and copy the tables again",
+            config.slot, position.lsn
+        )));
+    }
+    Ok(())
+}
+
+/// Lets the sink check all tables, and then starts at the slot if there is one. Returns whether there is.
+async fn start_anew(sender: &mut EventSender<'_>) -> Result<bool, SourceError> {
+    let (Session { config, catalog, .. }, reporter) = (sender.session, sender.ctx.reporter());
+    let mut tables = catalog.tables().await?;
+    sender.announce(&tables).await?;
+    let mut slot = catalog.slot().await?;
+    while let Some(Slot { is_suitable: true, active_pid: Some(pid), .. }) = slot {
+        reporter.set_problem(Some(format!(
+            "replication slot {} is in use by PostgreSQL process {pid}; the source takes it over once you stop \
+             Debezium, or whatever else reads it",
+            config.slot
+        )));
+        tokio::time::sleep(SLOT_INTERVAL).await;
+        slot = catalog.slot().await?;
+    }
+    reporter.set_problem(None);
+    catalog.check(slot.as_ref(), None)?;
+    if sender.position.copy.is_some() {
+        // This mode needs no key, so it leaves no table out.
+        tables.iter_mut().for_each(|table| table.problem = None);
+        preflight::check_first_copy(catalog, &tables).await?;
+    } else if slot.is_none() {
+        return Err(SourceError::halt(format!(
+            "replication slot {} does not exist, but first_copy = false continues from an existing one; correct slot, \
+             or {RESET_ADVICE}",
+            config.slot
+        )));
+    }
+    match &slot {
+        Some(slot) => sender.position.lsn = slot.confirmed,
+        // Nothing can be streamed without a slot, so the snapshot waits as long as it must.
+        None => sender.session.snapshot_wait.note_success(),
+    }
+    Ok(slot.is_some())
+}

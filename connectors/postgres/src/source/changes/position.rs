@@ -1,0 +1,183 @@
+//! [`EventPosition`], which Kafka stores, and [`CopyRequests`], which the tree stores. No I/O.
+//!
+//! A command cannot change Kafka's position. So it leaves a numbered request in the tree, and the position says up to
+//! which number the requests have been served. The numbers are times, so they keep growing after a tree is restored.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tidewire_core::clock::{SystemClock, WallClock as _};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_source::{SourceError, SourceTable};
+
+use crate::source::position::{Lsn, PartialTransaction, Position};
+use crate::source::tables::TableName;
+use crate::source::timeline::Timeline;
+
+/// The bytes before the JSON of a position and of the requests. Older releases halt at them.
+pub(in crate::source) const POSITION_FORMAT_3: &[u8] = b"pg\x03";
+const TIMELINE_FORMAT_2: &[u8] = b"\x02";
+
+/// The point after a block. Its size does not depend on the number of tables. It may contain a key, so never show it.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::source) struct EventPosition {
+    pub(super) timeline: Timeline,
+    /// Every transaction that committed before this point has been sent.
+    pub(in crate::source) lsn: Lsn,
+    pub(super) partial: Option<PartialTransaction>,
+    /// A hash of the name of the publication whose changes `partial` counts.
+    pub(super) publication: u32,
+    /// The end of the last transaction that has been sent.
+    pub(super) last_commit: Lsn,
+    /// The last request whose copy is complete.
+    pub(super) served: u64,
+    pub(super) copy: Option<CopyProgress>,
+}
+
+/// An unfinished copy. It reads the tables in the order of their OIDs.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct CopyProgress {
+    /// The last request that it serves.
+    pub(super) request: u64,
+    pub(super) has_all_tables: bool,
+    /// Whether it has sent any row.
+    pub(super) has_rows: bool,
+    /// The OID of the last table that is complete.
+    pub(super) finished: u32,
+    /// A hash of the unfinished table and of its primary key's definition, and the last key that has been sent.
+    pub(super) last_key: Option<(u32, Vec<String>)>,
+}
+
+impl EventPosition {
+    pub(super) fn encode(&self) -> Bytes {
+        encode(POSITION_FORMAT_3, self)
+    }
+
+    pub(in crate::source) fn decode(bytes: &[u8]) -> Result<Self, SourceError> {
+        decode(POSITION_FORMAT_3, bytes)
+    }
+
+    /// Returns the part that the checks of the server and the slot need.
+    pub(super) fn in_stream(&self) -> Position {
+        Position { system: self.timeline.system, lsn: self.lsn, partial: self.partial, ..Position::default() }
+    }
+
+    /// Records that every transaction that committed before `lsn` has been sent.
+    pub(super) fn advance(&mut self, lsn: Lsn) {
+        self.lsn = self.lsn.max(lsn);
+        self.partial.take_if(|partial| partial.commit < lsn);
+    }
+
+    /// Returns the last request whose copy has begun.
+    pub(super) fn begun(&self) -> u64 {
+        self.copy.as_ref().map_or(self.served, |copy| copy.request)
+    }
+
+    /// Begins the next copy, if any is due. One of all tables replaces an unfinished copy, and others wait for it.
+    pub(super) fn plan_copy(&mut self, requests: &CopyRequests, needs_all: bool) {
+        let has_all_tables = needs_all || requests.all > self.begun();
+        if has_all_tables
+            || self.copy.is_none() && requests.tables.values().any(|table| table.request > self.served)
+        {
+            self.copy =
+                Some(CopyProgress { request: requests.last, has_all_tables, ..CopyProgress::default() });
+        }
+    }
+
+    /// Returns whether the unfinished copy has yet to complete a table, whose own last request is `request`.
+    pub(super) fn is_copying(&self, oid: u32, request: u64) -> bool {
+        self.copy.as_ref().is_some_and(|copy| {
+            oid > copy.finished && (copy.has_all_tables || self.served < request && request <= copy.request)
+        })
+    }
+}
+
+/// The contents of the timeline's key: the published tables, and the numbers of the last commands.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::source) struct CopyRequests {
+    /// The highest number that has been used.
+    pub(super) last: u64,
+    pub(super) reset: u64,
+    /// The last request for all tables, which may be the reset.
+    pub(super) all: u64,
+    pub(super) tables: BTreeMap<u32, ListedTable>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct ListedTable {
+    pub(super) name: TableName,
+    pub(super) request: u64,
+    /// Whether a copy is due, and the rows that the last one has read. These two serve only the status.
+    pub(super) is_waiting: bool,
+    pub(super) rows: u64,
+}
+
+impl CopyRequests {
+    pub(in crate::source) fn encode(&self) -> Bytes {
+        encode(TIMELINE_FORMAT_2, self)
+    }
+
+    pub(in crate::source) fn decode(bytes: &[u8]) -> Result<Self, SourceError> {
+        if bytes.is_empty() { Ok(Self::default()) } else { decode(TIMELINE_FORMAT_2, bytes) }
+    }
+
+    /// Returns the requests after a reset. `former` is the stored position, or else the former requests.
+    pub(in crate::source) fn after_reset(former: &[u8]) -> Self {
+        let used = EventPosition::decode(former).map(|position| position.begun());
+        let last = next_number(used.unwrap_or_else(|_| Self::decode(former).unwrap_or_default().last));
+        Self { last, reset: last, all: last, tables: BTreeMap::new() }
+    }
+
+    /// Adds a request for one table or all.
+    pub(in crate::source) fn with_resync(mut self, table: Option<&str>) -> Result<Self, Error> {
+        self.last = next_number(self.last);
+        for listed in
+            self.tables.values_mut().filter(|listed| table.is_none_or(|name| listed.name.matches(name)))
+        {
+            (listed.request, listed.is_waiting) = (self.last, true);
+        }
+        match table {
+            None => self.all = self.last,
+            Some(table) if self.tables.values().all(|listed| listed.request != self.last) => {
+                let message =
+                    format!("it has no table {table:?}; `tidewire sources tables` lists its tables");
+                return Err(Error::new(ErrorKind::NotFound, message));
+            }
+            Some(_) => {}
+        }
+        Ok(self)
+    }
+
+    pub(in crate::source) fn status(&self) -> Vec<SourceTable> {
+        let status = |table: &ListedTable| SourceTable {
+            name: table.name.short(),
+            state: if table.is_waiting { "waiting" } else { "current" },
+            rows: table.rows,
+            ..SourceTable::default()
+        };
+        self.tables.values().map(status).collect()
+    }
+}
+
+fn next_number(last: u64) -> u64 {
+    SystemClock.now_millis().max(last + 1)
+}
+
+pub(super) fn encode(format: &[u8], value: &impl Serialize) -> Bytes {
+    [format, &serde_json::to_vec(value).unwrap_or_default()].concat().into()
+}
+
+fn decode<T: DeserializeOwned>(format: &[u8], bytes: &[u8]) -> Result<T, SourceError> {
+    bytes.strip_prefix(format).and_then(|json| serde_json::from_slice(json).ok()).ok_or_else(|| {
+        SourceError::halt(
+            "the stored position was written in another mode, by another type of source or by a newer version; \
+             restore the former settings and version, or give the source and its sink new names",
+        )
+    })
+}

@@ -1,0 +1,260 @@
+//! [`Schemas`]: describes a table as the stream shows it, although the catalog may be several migrations ahead.
+//!
+//! The stream provides the names and types. Keys, defaults and `NOT NULL` come from the catalog, or else from the stored
+//! description. That can be ahead of the stream too, because undelivered changes are read again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tidewire_connectors_base::internal::{
+    ColumnDefinition, ColumnDescription, EventTable, TableDescription, TableState,
+};
+use tidewire_core::tree::SourceKeys;
+use tidewire_source::{SourceContext, SourceError};
+use tokio_postgres::types::Type;
+
+use super::position::encode;
+use crate::definitions::TYPE_PARTS;
+use crate::source::catalog::Catalog;
+use crate::source::descriptions::{Evidence, trace_columns};
+use crate::source::pgoutput::Relation;
+use crate::source::rows::table_prefix;
+use crate::source::wire::malformed;
+
+/// The columns of the message key. Without a primary key, Debezium takes the first unique index that JDBC lists.
+const MESSAGE_KEY: &str = "
+    SELECT (indkey::int2[])[0:CASE WHEN indisprimary THEN indnkeyatts ELSE indnatts END - 1]
+    FROM pg_index JOIN pg_class i ON i.oid = indexrelid WHERE indrelid = $1 AND indisunique AND indexprs IS NULL
+    ORDER BY indisprimary DESC, indisclustered DESC, relname LIMIT 1";
+
+/// A column as the catalog shows it now.
+struct CatalogColumn {
+    name: String,
+    number: i16,
+    type_oid: u32,
+    is_required: bool,
+    is_generated: bool,
+    default: Option<String>,
+    place_in_key: Option<i32>,
+    definition: Option<ColumnDefinition>,
+}
+
+/// A description in the tree. Other readers ignore the additional fields.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct StoredTable {
+    #[serde(flatten)]
+    description: TableDescription,
+    /// A key's schema includes its default, which must still be known after the table is dropped.
+    defaults: BTreeMap<String, String>,
+    /// The columns that are gone. They get their former names back if their changes are read again.
+    former_columns: Vec<ColumnDescription>,
+}
+
+pub(super) struct Schemas {
+    server: u64,
+    database: String,
+    by_prefix: BTreeMap<String, StoredTable>,
+    /// The descriptions that have to be stored in this order, with their prefixes.
+    pub(super) changed: Vec<(String, Bytes)>,
+}
+
+impl Schemas {
+    pub(super) async fn load(
+        ctx: &SourceContext,
+        catalog: &Catalog<'_>,
+        server: u64,
+    ) -> Result<Self, SourceError> {
+        let database = catalog.query_one("SELECT current_database()").await?.get(0);
+        let mut by_prefix = BTreeMap::new();
+        for row in ctx.tree().scan(&SourceKeys::new(ctx.name()).table(b""), None, usize::MAX) {
+            let table: StoredTable = serde_json::from_slice(&row.value).map_err(|_| {
+                SourceError::halt("a table description was written by a newer version; upgrade this node")
+            })?;
+            by_prefix.insert(table.description.prefix.clone(), table);
+        }
+        Ok(Self { server, database, by_prefix, changed: Vec::new() })
+    }
+
+    fn find(&self, oid: u32) -> Option<&StoredTable> {
+        self.by_prefix.values().find(|StoredTable { description: known, .. }| {
+            (known.server, known.oid) == (self.server, oid) && known.state != TableState::Removed
+        })
+    }
+
+    pub(super) fn has(&self, oid: u32) -> bool {
+        self.find(oid).is_some()
+    }
+
+    /// Describes a relation that the stream has announced in the transaction `xid`, or else one from the catalog.
+    pub(super) async fn describe(
+        &mut self,
+        catalog: &Catalog<'_>,
+        relation: &Relation,
+        xid: Option<u32>,
+    ) -> Result<EventTable, SourceError> {
+        let mut current = read_columns(catalog, relation.oid).await?;
+        if let Some(xid) = xid
+            && !relation.columns.iter().all(|column| current.iter().any(|now| now.name == column.name))
+        {
+            catalog.wait_until_visible(xid).await?;
+            current = read_columns(catalog, relation.oid).await?;
+        }
+        let description = TableDescription {
+            schema: relation.name.schema.clone(),
+            name: relation.name.table.clone(),
+            prefix: table_prefix("", &relation.name.schema, &relation.name.table),
+            columns: catalog.describe(&relation.columns).await?,
+            state: TableState::Current,
+            server: self.server,
+            oid: relation.oid,
+            ..TableDescription::default()
+        };
+        let mut table = StoredTable { description, ..StoredTable::default() };
+        for column in table.description.columns.iter_mut().filter(|column| column.number == 0) {
+            column.number = current.iter().find(|now| now.name == column.name).map_or(0, |now| now.number);
+        }
+        let same = self.find(relation.oid).cloned();
+        let namesake =
+            self.by_prefix.get(&table.description.prefix).filter(|old| Some(*old) != same.as_ref()).cloned();
+        if let Some(same) = &same {
+            table.inherit(same, if xid.is_some() { Evidence::Stream } else { Evidence::Catalog });
+        }
+        table.complete(relation, &current, same.as_ref());
+        if let Some(mut namesake) = namesake {
+            table.inherit(&namesake, Evidence::OtherTable);
+            // The table that had this name needs its history when it appears under its new one.
+            let TableDescription { oid, state, prefix, .. } = &mut namesake.description;
+            if *state != TableState::Removed && catalog.dropped_among([*oid]).await?.is_empty() {
+                prefix.push_str(&oid.to_string());
+                self.set(namesake);
+            }
+        }
+        self.set(table.clone());
+        if let Some(mut renamed) = same.filter(|old| old.description.prefix != table.description.prefix) {
+            renamed.description.state = TableState::Removed;
+            self.set(renamed);
+        }
+        Ok(EventTable {
+            database: self.database.clone(),
+            description: table.description,
+            defaults: table.defaults,
+        })
+    }
+
+    fn set(&mut self, table: StoredTable) {
+        let prefix = table.description.prefix.clone();
+        if self.by_prefix.get(&prefix) != Some(&table) {
+            self.changed.push((prefix.clone(), encode(b"", &table)));
+            self.by_prefix.insert(prefix, table);
+        }
+    }
+}
+
+impl StoredTable {
+    /// Takes over the former names from `other`, which may show an earlier or a later state.
+    fn inherit(&mut self, other: &Self, evidence: Evidence) {
+        let columns = &mut self.description.columns;
+        trace_columns(&other.description.columns, columns, evidence);
+        for old in other.description.columns.iter().chain(&other.former_columns) {
+            let has_number = |new: &ColumnDescription| {
+                evidence != Evidence::OtherTable
+                    && old.number != 0
+                    && old.number == new.later_number.unwrap_or(new.number)
+            };
+            let mut is_gone = true;
+            for new in columns.iter_mut().filter(|new| is_known_as(old, &new.name) || has_number(new)) {
+                let names = new.former_names.iter().chain(&old.former_names).chain([&old.name]);
+                let names: BTreeSet<_> = names.filter(|name| **name != new.name).cloned().collect();
+                (new.former_names, is_gone) = (names.into_iter().collect(), false);
+            }
+            let number = if evidence == Evidence::OtherTable { 0 } else { old.number };
+            let old = ColumnDescription { number, ..old.clone() };
+            if is_gone && !self.former_columns.contains(&old) {
+                self.former_columns.push(old);
+            }
+        }
+    }
+
+    /// Adds the key, and all else that the stream does not say about the columns.
+    fn complete(&mut self, relation: &Relation, current: &[CatalogColumn], stored: Option<&Self>) {
+        let (table, mut key) = (&mut self.description, BTreeMap::new());
+        let is_identity = |name: &String| relation.identity.iter().flatten().any(|part| part == name);
+        for (index, (column, sent)) in table.columns.iter_mut().zip(&relation.columns).enumerate() {
+            // A column that has since been renamed is found by its number, or else by its place.
+            let is_renamed = |now: &&CatalogColumn| {
+                column.number == 0
+                    && current.len() == relation.columns.len()
+                    && now.type_oid == sent.type_oid
+                    && relation.columns.iter().all(|other| other.name != now.name)
+            };
+            let now = current.iter().find(|now| now.number == column.later_number.unwrap_or(column.number));
+            let now = now.or_else(|| current.get(index).filter(is_renamed));
+            if let Some(now) = now {
+                (column.is_required, column.is_generated) = (now.is_required, now.is_generated);
+                key.extend(now.place_in_key.map(|place| (place, column.name.clone())));
+            }
+            column.is_required |= is_identity(&column.name);
+            let name = &column.name;
+            let (default, definition) = match (now.filter(|now| now.type_oid == sent.type_oid), stored) {
+                (Some(now), _) => (now.default.as_ref(), now.definition.as_ref()),
+                (None, Some(old)) => (old.defaults.get(name), old.description.definitions.get(name)),
+                (None, None) => (None, None),
+            };
+            self.defaults.extend(default.map(|default| (name.clone(), default.clone())));
+            table.definitions.extend(definition.map(|definition| (name.clone(), definition.clone())));
+        }
+        let is_whole = !current.is_empty()
+            && key.len() == current.iter().filter(|now| now.place_in_key.is_some()).count();
+        let key: Vec<_> = key.into_values().collect();
+        let sent_name = |name: &String| {
+            let renamed = || table.columns.iter().find(|column| is_known_as(column, name));
+            table.column(name).or_else(renamed).map(|column| column.name.clone())
+        };
+        let stored_key =
+            stored.and_then(|old| old.description.key.iter().map(sent_name).collect::<Option<Vec<_>>>());
+        // The default identity has the columns of the primary key at the time of the change, but not their order.
+        let identity = relation.identity.clone().filter(|names| !names.is_empty());
+        let primary = identity.as_ref().filter(|_| relation.has_default_identity);
+        let fits = |key: &Vec<String>| {
+            primary.is_none_or(|names| names.len() == key.len() && key.iter().all(is_identity))
+        };
+        let known = [is_whole.then(|| key.clone()), stored_key].into_iter().flatten().find(fits);
+        table.key = known.or(identity).unwrap_or(key);
+    }
+}
+
+fn is_known_as(column: &ColumnDescription, name: &String) -> bool {
+    column.name == *name || column.former_names.contains(name)
+}
+
+/// Returns no columns if the table has been dropped. Takes no lock on it, so a migration cannot hold up the stream.
+async fn read_columns(catalog: &Catalog<'_>, oid: u32) -> Result<Vec<CatalogColumn>, SourceError> {
+    let sql = format!(
+        "SELECT attname, attnum, atttypid, attnotnull OR (SELECT typnotnull FROM pg_type WHERE oid = atttypid),
+             attgenerated <> '',
+             (SELECT pg_get_expr(adbin, 0) FROM pg_attrdef WHERE attgenerated = '' AND adrelid = $1 AND adnum = attnum),
+             array_position(({MESSAGE_KEY}), attnum),
+             (SELECT json_strip_nulls(to_json(scalars))::text FROM ({TYPE_PARTS}) scalars WHERE a.atttypid >= 16384)
+         FROM pg_attribute a WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
+    );
+    let mut columns = Vec::new();
+    for row in catalog.query(&sql, &[(&oid, Type::OID)]).await? {
+        columns.push(CatalogColumn {
+            name: row.get(0),
+            number: row.get(1),
+            type_oid: row.get(2),
+            is_required: row.get(3),
+            is_generated: row.get(4),
+            default: row.get(5),
+            place_in_key: row.get(6),
+            definition: row
+                .get::<_, Option<&str>>(7)
+                .map(serde_json::from_str)
+                .transpose()
+                .map_err(|_| malformed())?,
+        });
+    }
+    Ok(columns)
+}

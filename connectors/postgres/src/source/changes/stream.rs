@@ -1,0 +1,236 @@
+//! Turns the replication stream into events: every change, unmerged and in commit order.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidewire_connectors_base::internal::{EventTable, EventTransaction, RowEvent, RowOperation, TableEvent};
+use tidewire_source::{SourceError, SourcePhase};
+use tokio::time::Instant;
+
+use super::position::EventPosition;
+use super::sender::{EventSender, allow_nulls, into_datums, row_bytes};
+use crate::source::pgoutput::{self, Relation, RowChange, StreamMessage};
+use crate::source::position::{Lsn, PartialTransaction};
+use crate::source::snapshot_wait::SNAPSHOT_PROBLEM;
+use crate::source::stream::{CATALOG_INTERVAL, ENDED, send_status, start_replication};
+use crate::source::wire::{self, MessageReader, malformed};
+use crate::source::{RESET_ADVICE, server_error};
+
+/// The time for which a block waits for more events, and the pause before another look at an empty socket. The server
+/// sends each message separately, and being woken for each would cost more than handling it.
+const LINGER: Duration = Duration::from_millis(5);
+const SOCKET_PAUSE: Duration = Duration::from_millis(1);
+/// The time between two positions while only unpublished tables change. Each is a transaction in Kafka.
+const IDLE_POSITION_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The transaction that is being received.
+struct Transaction {
+    commit: Lsn,
+    xid: u32,
+    time_us: i64,
+    /// The number of its changes that have arrived, and that an earlier run has sent.
+    received: u64,
+    sent_earlier: u64,
+}
+
+struct EventStream<'s, 'a> {
+    sender: &'s mut EventSender<'a>,
+    /// The newest message about each relation, and its description once a change has needed it.
+    relations: BTreeMap<u32, (Relation, Option<EventTable>)>,
+    transaction: Option<Transaction>,
+    /// The time at which the collected events are written.
+    due_at: Option<Instant>,
+    /// The position of the last block that was not full, and its time.
+    written: (Lsn, Instant),
+}
+
+/// Sends the transactions after the position that have committed before `stop_at`. Without such a point, it continues
+/// until a pending copy can take its snapshot.
+pub(super) async fn follow(sender: &mut EventSender<'_>, stop_at: Option<Lsn>) -> Result<(), SourceError> {
+    let (session, lsn, reporter) = (sender.session, sender.position.lsn, sender.ctx.reporter());
+    // An earlier connection of this run may still hold the slot.
+    session.catalog.released_slot().await?;
+    let mut connection = sender.connect().await?;
+    start_replication(session, &mut connection, lsn, false).await?;
+    // Now that this run holds the slot, nothing else can move it. The next run finds out what has.
+    if session.catalog.slot().await?.is_none_or(|slot| slot.confirmed > lsn) {
+        return Err(SourceError::retry(format!(
+            "something else has used replication slot {}",
+            session.config.slot
+        )));
+    }
+    reporter.set_phase(SourcePhase::Streaming);
+    reporter.set_position_text(lsn.to_string());
+    let (delivered, outdated) = (sender.writer.delivered(), sender.outdated.clone());
+    let confirmed = move || {
+        let bytes = delivered.get().filter(|bytes| !outdated.contains(bytes));
+        bytes.map(|bytes| EventPosition::decode(&bytes).map(|position| position.lsn)).transpose()
+    };
+    let written = (lsn, Instant::now());
+    let mut stream =
+        EventStream { sender, relations: BTreeMap::new(), transaction: None, due_at: None, written };
+    tokio::select! {
+        biased;
+        Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => return Err(error),
+        result = stream.read(&mut connection.reader, stop_at) => result?,
+    }
+    reporter.set_problem(None);
+    stream.flush().await
+}
+
+impl EventStream<'_, '_> {
+    async fn read(&mut self, reader: &mut MessageReader, stop_at: Option<Lsn>) -> Result<(), SourceError> {
+        let (session, mut listed_at, mut is_idle) = (self.sender.session, Instant::now(), true);
+        let is_at_stop = |lsn: Lsn| stop_at.is_some_and(|stop_at| lsn >= stop_at);
+        loop {
+            let body = match reader.buffered_data() {
+                Some(body) => body,
+                None => {
+                    if listed_at.elapsed() >= CATALOG_INTERVAL {
+                        Box::pin(self.sender.list_tables()).await?;
+                        listed_at = Instant::now();
+                        if stop_at.is_none() && self.sender.position.copy.is_some() {
+                            if !session.snapshot_wait.is_blocked(session.catalog).await? {
+                                return Ok(());
+                            }
+                            self.sender.ctx.reporter().set_problem(Some(SNAPSHOT_PROBLEM.to_owned()));
+                        }
+                    }
+                    self.receive(reader).await?
+                }
+            };
+            match pgoutput::parse(&body)? {
+                StreamMessage::Begin { commit, .. } if is_at_stop(commit) => return Ok(()),
+                StreamMessage::Begin { commit, xid, age, time_us } => {
+                    let partial = self.sender.position.partial.filter(|partial| partial.commit == commit);
+                    let sent_earlier = partial.map_or(0, |partial| partial.changes);
+                    self.transaction = Some(Transaction { commit, xid, time_us, received: 0, sent_earlier });
+                    (*self.sender.age.lock(), is_idle) = (Some(age), false);
+                    session.standbys.wait_for(commit).await?;
+                }
+                StreamMessage::Relation(relation) => {
+                    _ = self.relations.insert(relation.oid, (relation, None))
+                }
+                StreamMessage::Change(change) => self.send(change, pgoutput::lsn_of(&body)?).await?,
+                StreamMessage::Truncate { tables } => {
+                    for table in tables {
+                        let change = RowChange { table, is_insert: false, old: None, new: None };
+                        self.send(change, pgoutput::lsn_of(&body)?).await?;
+                    }
+                }
+                StreamMessage::Commit { end } => {
+                    (self.transaction, self.sender.position.last_commit) = (None, end);
+                    self.sender.position.advance(end);
+                    self.due_at.get_or_insert_with(|| Instant::now() + LINGER);
+                }
+                StreamMessage::Keepalive { sent, wants_reply } if self.transaction.is_none() => {
+                    if is_at_stop(sent) {
+                        return Ok(());
+                    }
+                    if std::mem::replace(&mut is_idle, true) {
+                        *self.sender.age.lock() = Some(Duration::ZERO);
+                    }
+                    // A server that is shutting down asks for replies until everything is confirmed.
+                    if wants_reply || self.written.1.elapsed() >= IDLE_POSITION_INTERVAL {
+                        session.standbys.catch_up(sent).await?;
+                        self.sender.position.advance(session.standbys.limit(sent));
+                        if self.sender.position.lsn > self.written.0 {
+                            self.flush().await?;
+                        }
+                    }
+                }
+                StreamMessage::Keepalive { .. } | StreamMessage::Mark(_) | StreamMessage::Other => {}
+            }
+        }
+    }
+
+    /// Waits for the next message, and writes the collected events when they are due.
+    async fn receive(&mut self, reader: &mut MessageReader) -> Result<Bytes, SourceError> {
+        loop {
+            while let Some(due_at) = self.due_at {
+                if Instant::now() >= due_at {
+                    self.flush().await?;
+                } else if reader.has_input()? {
+                    break;
+                } else {
+                    tokio::time::sleep(SOCKET_PAUSE).await;
+                }
+            }
+            match reader.next_raw().await? {
+                (wire::COPY_DATA, body) => return Ok(body),
+                (tag @ (wire::ERROR_RESPONSE | wire::NOTICE_RESPONSE), body) => {
+                    self.check_report(tag, &body)?
+                }
+                (wire::PARAMETER_STATUS, _) => {}
+                _ => return Err(SourceError::retry(ENDED)),
+            }
+        }
+    }
+
+    /// Fails at an error, and at the warning with which PostgreSQL 18 skips changes from before the publication.
+    fn check_report(&self, tag: u8, body: &[u8]) -> Result<(), SourceError> {
+        let ((code, message), config) = (wire::parse_error(body), self.sender.session.config);
+        let is_error = tag == wire::ERROR_RESPONSE;
+        if code == (if is_error { "42704" } else { "55000" }) && message.contains(&config.publication) {
+            return Err(SourceError::halt(format!(
+                "publication {:?} did not exist when the next changes of replication slot {} were made, so they cannot \
+                 be read; use the publication that the slot was read with, or let Debezium read past this one's \
+                 creation, or {RESET_ADVICE}",
+                config.publication, config.slot
+            )));
+        }
+        if is_error { Err(server_error(&code, &message)) } else { Ok(()) }
+    }
+
+    async fn flush(&mut self) -> Result<(), SourceError> {
+        self.sender.flush().await?;
+        self.sender.ctx.reporter().set_position_text(self.sender.position.lsn.to_string());
+        (self.due_at, self.written) = (None, (self.sender.position.lsn, Instant::now()));
+        Ok(())
+    }
+
+    /// Sends a change. One without rows is a truncation.
+    async fn send(&mut self, change: RowChange<'_>, lsn: Lsn) -> Result<(), SourceError> {
+        let (sender, transaction) = (&mut *self.sender, self.transaction.as_mut().ok_or_else(malformed)?);
+        transaction.received += 1;
+        let Transaction { commit, xid, time_us, received, sent_earlier } = *transaction;
+        if received <= sent_earlier {
+            return Ok(());
+        }
+        let RowChange { table, is_insert, old, new } = change;
+        let (relation, described) = self.relations.get_mut(&table).ok_or_else(malformed)?;
+        let mut has_changed = described.is_none();
+        let described = match described {
+            Some(described) => described,
+            None => described.insert(sender.describe(relation, Some(xid)).await?),
+        };
+        // The nulls of an old row are real only under REPLICA IDENTITY FULL.
+        for row in new.iter().chain(old.iter().filter(|_| relation.identity.is_none())) {
+            has_changed |= allow_nulls(described, row);
+        }
+        if has_changed {
+            Box::pin(sender.push_table(described)).await?;
+        }
+        if received == sent_earlier + 1 {
+            let previous_commit = sender.position.last_commit.0;
+            sender
+                .push(&TableEvent::Transaction(EventTransaction { id: xid.into(), time_us, previous_commit }))
+                .await?;
+        }
+        let operation = match (&old, &new) {
+            (_, Some(_)) if is_insert => RowOperation::Insert,
+            (_, Some(_)) => RowOperation::Update,
+            (Some(_), None) => RowOperation::Delete,
+            (None, None) => RowOperation::Truncate,
+        };
+        let bytes = old.iter().chain(&new).map(|row| row_bytes(row)).sum();
+        if sender.is_full(bytes) {
+            sender.flush().await?;
+        }
+        let (old, new) = (old.map(into_datums), new.map(into_datums));
+        sender.push_change(RowEvent { table, operation, lsn: lsn.0, old, new }, bytes, &relation.name)?;
+        sender.position.partial = Some(PartialTransaction { commit, changes: received });
+        Ok(())
+    }
+}
