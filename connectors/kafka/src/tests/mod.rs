@@ -8,7 +8,6 @@ mod contract;
 mod creation;
 mod delivery;
 mod durable;
-mod events;
 mod exactly_once;
 #[cfg(any(feature = "kafka-full", feature = "avro"))]
 mod http_stub;

@@ -1,5 +1,6 @@
 //! Tests a sink that delivers each table of a source to its own topic.
 
+mod events;
 mod sharing;
 
 use std::sync::Arc;

@@ -14,11 +14,11 @@ use tidewire_core::record::Mutation;
 use tidewire_core::sink::{BlockProgress, EventBlock, Sink as _, SinkContext, StatefulSink as _};
 use tidewire_core::tree::LogView as _;
 
-use super::reader::{Read, read_committed};
-use super::real_brokers::Brokers;
-use super::world::World;
 use crate::partitioner::partition_of;
 use crate::progress_topic::ProgressTopic;
+use crate::tests::reader::{Read, read_committed};
+use crate::tests::real_brokers::Brokers;
+use crate::tests::world::World;
 use crate::topic::reader::{CallerHandle, TopicReader};
 use crate::{KafkaConfig, KafkaMode, KafkaSink, causes};
 
@@ -293,7 +293,7 @@ async fn needs_kafka_a_replaced_event_is_noticed_without_headers() {
 #[cfg(feature = "avro")]
 #[tokio::test(flavor = "multi_thread")]
 async fn an_equal_schema_keeps_its_id_and_a_check_registers_nothing() {
-    let stub = super::http_stub::HttpStub::start(|request| match &*request.path {
+    let stub = crate::tests::http_stub::HttpStub::start(|request| match &*request.path {
         "/subjects/t-key/versions/latest" => {
             (200, json!({"id": 7, "schema": r#"{"b": 2, "a": 1}"#}).to_string())
         }
