@@ -79,6 +79,10 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
         self.sink.stages_changes()
     }
 
+    fn block_source(&self) -> Option<&str> {
+        self.sink.block_source()
+    }
+
     fn key_prefixes(&self) -> Vec<String> {
         if self.prefixes.is_empty() { self.sink.key_prefixes() } else { self.prefixes.to_vec() }
     }

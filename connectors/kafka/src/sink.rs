@@ -155,6 +155,10 @@ impl Sink for KafkaSink {
         Some(format!("topic {} at {}", self.config.topic, self.config.brokers))
     }
 
+    fn block_source(&self) -> Option<&str> {
+        self.config.source.as_deref().filter(|_| self.config.has_events())
+    }
+
     fn destination_for(&self, tree: &str) -> Option<String> {
         Some(format!("topic {} at {}", topic::name::of(&self.config.topic, tree), self.config.brokers))
     }

@@ -27,9 +27,10 @@ pub enum SourcesCommand {
     Resume(SourceArgs),
     /// Discard a source's position and its replication slot, if any, so that it starts over
     Reset(SourceArgs),
-    /// Compare the tables of a PostgreSQL source with the tree, and write only the rows that differ
+    /// Compare the tables of a PostgreSQL source with the tree, and write only the rows that differ; with mode = "changes",
+    /// send all their rows again
     Resync {
-        /// The table to compare, such as orders or sales.orders; the default is all tables
+        /// The table to resync, such as orders or sales.orders; the default is all tables
         #[arg(long, value_name = "TABLE")]
         table: Option<String>,
         /// The source

@@ -190,6 +190,13 @@ pub trait Sink: Send {
         false
     }
 
+    /// Returns the source whose change events the sink delivers, if it does. A sink that wraps another one must forward
+    /// this call.
+    #[doc(hidden)]
+    fn block_source(&self) -> Option<&str> {
+        None
+    }
+
     /// Starts a run. Returns the position to resume from if the destination stores one with its data, or `None` to
     /// start at the checkpoint.
     ///
@@ -262,6 +269,10 @@ impl Sink for Box<dyn Sink> {
 
     fn stages_changes(&self) -> bool {
         self.as_ref().stages_changes()
+    }
+
+    fn block_source(&self) -> Option<&str> {
+        self.as_ref().block_source()
     }
 
     fn key_prefixes(&self) -> Vec<String> {

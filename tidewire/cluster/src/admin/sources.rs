@@ -47,7 +47,7 @@ commands! {
     /// Compare the tables of a source with the tree
     ///
     /// A PostgreSQL source reads the tables again, and writes or deletes only the rows that differ. The request is
-    /// stored, and the source's status shows the progress.
+    /// stored, and the source's status shows the progress. With `mode = "changes"`, it sends all their rows again.
     ResyncSource: Post "/v1/admin/sources/{source}/resync", Admin {
         source: String = SOURCE,
         tree: Option<String> = TREE_OF_SOURCE,

@@ -56,7 +56,7 @@ impl Cluster {
                 tracing::info!("an isolated site reloads only its limits, tokens and certificates");
                 return Ok(Reloaded { settings: self.reload_limits(&config), ..Reloaded::default() });
             }
-            self.check_source_loops(&config).await?;
+            self.check_unlisted_sinks(&config).await?;
             self.reload_node(&config).await?;
             let settings = self.reload_limits(&config);
             self.take_over_list(&mut config).await?;

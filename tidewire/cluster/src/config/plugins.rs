@@ -122,6 +122,11 @@ impl Types {
         built_in.make(sink)
     }
 
+    /// Returns whether a plugin provides this type of sink, in which case the meaning of its keys is unknown.
+    pub(crate) fn is_plugin_sink(&self, kind: &str) -> bool {
+        self.sinks.iter().any(|plugin| plugin.name == kind)
+    }
+
     /// Refuses an admin command for a plugin sink. The server cannot tell whether a plugin writes files, or which of
     /// its settings name files.
     ///
@@ -129,7 +134,7 @@ impl Types {
     /// Returns `Invalid`, with advice to use the configuration file.
     #[cfg(feature = "server")]
     pub(crate) fn check_order(&self, sink: &SinkConfig) -> Result<(), Error> {
-        if !self.sinks.iter().any(|own| own.name == sink.kind) {
+        if !self.is_plugin_sink(&sink.kind) {
             return Ok(());
         }
         let message = format!(

@@ -1,6 +1,8 @@
 //! Claims about the sink and the source against a real Kafka: `scripts/test services` starts one.
 
 pub(super) mod broker;
+#[cfg(feature = "postgres")]
+mod change_events;
 mod fields;
 mod merged_values;
 mod once;

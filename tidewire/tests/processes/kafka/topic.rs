@@ -48,7 +48,7 @@ impl Topic {
     pub(super) fn next(&self) -> Option<Message> {
         let message = self.0.poll(Duration::from_millis(100))?.ok()?;
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("text");
-        let headers = message.headers().expect("headers").iter();
+        let headers = message.headers().into_iter().flat_map(Headers::iter);
         let headers = headers.map(|header| (header.key.to_owned(), text(header.value.expect("a value"))));
         Some(Message {
             partition: message.partition(),

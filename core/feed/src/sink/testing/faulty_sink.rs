@@ -161,6 +161,10 @@ impl Sink for FaultySink {
         self.sink.stages_changes()
     }
 
+    fn block_source(&self) -> Option<&str> {
+        self.sink.block_source()
+    }
+
     fn key_prefixes(&self) -> Vec<String> {
         self.sink.key_prefixes()
     }

@@ -12,7 +12,7 @@ use tidewire_core::sink::{DeadLetter, Findings, OnPoison, OnPositionLost, Sink};
 use tidewire_core::tree::{ChangeView, EvictionTerms, LogView, Start, Tree};
 
 use super::SinkOptions;
-use super::selection::check_streams;
+use super::selection::select_items;
 use crate::cluster::handle::Cluster;
 use crate::config::{self, SinkConfig};
 
@@ -41,14 +41,14 @@ impl Cluster {
         tree: &str,
         name: &str,
         sink: impl Sink + 'static,
-        options: SinkOptions,
+        mut options: SinkOptions,
     ) -> Result<(), Error> {
         if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
             return Err(Error::shutting_down());
         }
         self.eviction()
             .check_eviction_allows(tree, &EvictionTerms { has_sink: true, ..EvictionTerms::default() })?;
-        check_streams(&self.0.config(), (tree, name), &sink, &options.settings)?;
+        select_items(&self.0.config(), (tree, name), &sink, &mut options.settings)?;
         let tree = self.tree(tree).await?;
         let cursors = self.0.links.cursors(&tree.identity().tree)?;
         let collecting = self.collecting(&tree);
@@ -164,8 +164,8 @@ impl Cluster {
     /// destination's contents are left as they are.
     ///
     /// # Errors
-    /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby or if the log does not contain the
-    /// cursor.
+    /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby, for a sink of change events, or if the
+    /// log does not contain the cursor.
     pub async fn reset_sink(&self, tree: &str, name: &str, to: Start) -> Result<(), Error> {
         self.reset_sink_boxed(tree, name, to).await
     }
@@ -181,6 +181,15 @@ impl Cluster {
             self.see_through("resetting", (tree, name), async move |cluster, tree, name| {
                 let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
                 let place = (tree.identity().tree.clone(), name.clone());
+                if let Some(source) = cluster.0.sinks.handle(&place.0, &name)?.block_source() {
+                    let tree = &place.0;
+                    let message = format!(
+                        "sink {name} cannot be reset, because the tree stores no change events; resume it with \
+                         `tidewire sinks accept {name} --tree {tree}` if it has halted, and send all rows again with \
+                         `tidewire sources resync {source} --tree {tree}`"
+                    );
+                    return Err(Error::new(ErrorKind::Conflict, message));
+                }
                 let begins = async {
                     cluster.note_missed_deletes(&place).await?;
                     // `unseen` wakes a dormant sink. The sink for a whole database, which is never dormant, would take
@@ -325,7 +334,8 @@ impl Cluster {
         sink: &SinkConfig,
         store: impl Future<Output = Result<(), Error>>,
     ) -> Result<(), Error> {
-        let (built, options) = self.build_sink(sink)?;
+        let (built, mut options) = self.build_sink(sink)?;
+        built.block_source().inspect(|source| options.settings.take_blocks_of(source));
         let tree = self.tree(&sink.tree).await?;
         let cursors = self.0.links.cursors(&tree.identity().tree)?;
         let collecting = self.collecting(&tree);

@@ -134,6 +134,7 @@ mod orders {
             let _one = self.0.lock_settings().await?;
             let sink = sink_of(settings).map_err(|error| unfit("", &error))?;
             let whole = self.checked(&sink)?;
+            self.check_modes(&sink).await?;
             if self.sink_is_there(&sink) {
                 let said =
                     format!("sink {} of tree {} already exists; change or remove it", sink.name, sink.tree);
@@ -191,6 +192,7 @@ mod orders {
             })?;
             let sink = sink_with(&kept, settings).map_err(|error| unfit(name, &error))?;
             let whole = self.checked(&sink)?;
+            self.check_modes(&sink).await?;
             self.replace_sink(&whole, self.store_kept(&sink)).await?;
             tracing::info!(tree, sink = name, "sink changed by command");
             Ok(())
@@ -198,6 +200,17 @@ mod orders {
 
         pub(super) async fn start_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
             self.start_sink(&self.checked(sink)?).await
+        }
+
+        /// Refuses a sink whose mode conflicts with another sink that a command has added.
+        async fn check_modes(&self, sink: &SinkConfig) -> Result<(), Error> {
+            let mut sinks = self.running_sink_configs().await?;
+            sinks.retain(|known| (&known.tree, &known.name) != (&sink.tree, &sink.name));
+            let key = format!("sinks[{}].source", sinks.len());
+            sinks.push(sink.clone());
+            let last = self.0.config().mode_mismatches(&sinks, &self.0.types).pop();
+            last.filter(|problem| problem.key == key)
+                .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Invalid, problem.message)))
         }
 
         fn sink_is_there(&self, sink: &SinkConfig) -> bool {

@@ -47,12 +47,13 @@ impl Selection {
     }
 }
 
-/// Applies the configuration's rules for `streams` to a sink that a program adds.
-pub(super) fn check_streams(
+/// Applies the configuration's rules for stream items and change events to a sink that a program adds, and selects the
+/// blocks of its source if it takes them.
+pub(super) fn select_items(
     cluster: &ClusterConfig,
     (tree, name): (&str, &str),
     sink: &dyn Sink,
-    settings: &SinkSettings,
+    settings: &mut SinkSettings,
 ) -> Result<(), Error> {
     let mut described = SinkConfig::new(name, tree, sink.kind());
     described.streams.clone_from(&settings.streams);
@@ -64,7 +65,18 @@ pub(super) fn check_streams(
     if settings.on_position_lost == OnPositionLost::Resnapshot {
         described.on_position_lost = config::OnPositionLost::Resnapshot;
     }
-    match described.stream_conflicts(cluster.trees.iter().find(|known| known.name == tree)).first() {
+    if settings.start != Start::Beginning {
+        described.start = config::SinkStart::Now;
+    }
+    let tree = cluster.trees.iter().find(|known| known.name == tree);
+    let conflicts = match sink.block_source() {
+        Some(source) => {
+            settings.take_blocks_of(source);
+            described.event_conflicts(tree)
+        }
+        None => described.stream_conflicts(tree),
+    };
+    match conflicts.first() {
         Some((key, message)) => Err(Error::new(ErrorKind::Invalid, format!("sink {name}: {key} {message}"))),
         None => Ok(()),
     }

@@ -30,7 +30,11 @@ pub(super) fn status_of(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -
     };
     let at_once = role == Some(SinkRole::TakingOver);
     let waiting = wait_of(handle, status.state).filter(|(_, waited)| at_once || *waited >= SHOWN_AFTER);
-    let contents = if handle.stream_items().is_some() { "stream items to " } else { "" };
+    let contents = match handle.block_source() {
+        Some(_) => "change events to ",
+        None if handle.stream_items().is_some() => "stream items to ",
+        None => "",
+    };
     SinkStatus {
         name: name.to_string(),
         tree: tree.to_string(),
@@ -92,7 +96,7 @@ impl Cluster {
     pub(in crate::cluster) fn sink_streams(&self) -> BTreeMap<String, BTreeMap<String, Vec<String>>> {
         let mut by_tree = BTreeMap::<String, BTreeMap<String, Vec<String>>>::new();
         for ((tree, name), handle) in &*self.0.sinks.running.lock() {
-            if handle.stream_items().is_some() {
+            if handle.stream_items().is_some() && handle.block_source().is_none() {
                 by_tree
                     .entry(tree.to_string())
                     .or_default()

@@ -176,7 +176,8 @@ impl Cluster {
     }
 
     /// Makes a PostgreSQL source compare one table, or all of them, with the tree and write the rows that differ. Returns
-    /// once the request is stored. A halted source runs again, and a paused one stays paused.
+    /// once the request is stored. A halted source runs again, and a paused one stays paused. With `mode = "changes"`,
+    /// the source sends all rows of those tables again.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such source or table, and `Conflict` on a standby or for a source without tables.

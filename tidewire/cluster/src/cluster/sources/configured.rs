@@ -36,10 +36,10 @@ impl Cluster {
         self.add_source_with(&source.tree, &source.name, built, settings).await
     }
 
-    /// Refuses sources that would form a loop with a running sink that `wanted` does not list. Validation has checked
-    /// the listed ones.
-    pub(in crate::cluster) async fn check_source_loops(&self, wanted: &ClusterConfig) -> Result<(), Error> {
-        if wanted.sources.is_empty() {
+    /// Refuses sources that would form a loop with a running sink that `wanted` does not list, and sources or sinks whose
+    /// mode conflicts with one. Validation has checked the listed ones.
+    pub(in crate::cluster) async fn check_unlisted_sinks(&self, wanted: &ClusterConfig) -> Result<(), Error> {
+        if wanted.sources.is_empty() && wanted.sinks.is_empty() {
             return Ok(());
         }
         let mut sinks = self.running_sink_configs().await?;
@@ -47,7 +47,9 @@ impl Cluster {
             !wanted.sinks.iter().any(|new| (&new.tree, &new.name) == (&sink.tree, &sink.name))
         });
         sinks.extend_from_slice(&wanted.sinks);
-        let Some(problem) = wanted.source_loops(&sinks, &self.0.types).into_iter().next() else {
+        let circle = wanted.source_loops(&sinks, &self.0.types).first().map(ToString::to_string);
+        let mismatch = || Some(wanted.mode_mismatches(&sinks, &self.0.types).pop()?.message);
+        let Some(problem) = circle.or_else(mismatch) else {
             return Ok(());
         };
         let advice = "a sink that the file does not list runs until `tidewire sinks remove`";

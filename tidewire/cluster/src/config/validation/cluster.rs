@@ -328,7 +328,11 @@ impl ClusterConfig {
                 problems.push(Problem::new(at("key_prefixes"), message));
             }
             let tree = self.trees.iter().find(|tree| tree.name == sink.tree);
-            let conflicts = [sink.stream_conflicts(tree), sink.database_conflicts(tree)].concat();
+            let conflicts = if sink.takes_events() && !types.is_plugin_sink(&sink.kind) {
+                sink.event_conflicts(tree)
+            } else {
+                [sink.stream_conflicts(tree), sink.database_conflicts(tree)].concat()
+            };
             problems.extend(conflicts.into_iter().map(|(key, message)| Problem::new(at(key), message)));
             match types.sink(sink) {
                 Ok(mut built) if sink.failover_wait().is_some() => {

@@ -1,5 +1,6 @@
 //! The rules that a configuration must satisfy before a cluster opens.
 
+mod change_events;
 mod cluster;
 mod database_sinks;
 mod eviction;

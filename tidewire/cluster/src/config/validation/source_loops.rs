@@ -139,8 +139,10 @@ fn shares_database(source: &SourceConfig, sink: &SinkConfig) -> bool {
     source.tree == sink.tree && reads_database_of(source, sink)
 }
 
+/// Returns whether `source` stores the rows of the database that `sink` writes.
 fn reads_database_of(source: &SourceConfig, sink: &SinkConfig) -> bool {
     source.kind == "postgres"
+        && !source.sends_events()
         && sink.kind == "postgres"
         && database_of(&source.settings).is_some_and(|read| Some(read) == database_of(&sink.settings))
 }

@@ -46,6 +46,7 @@ impl ClusterConfig {
             }
         }
         problems.extend(self.source_loops(&self.sinks, types));
+        problems.extend(self.mode_mismatches(&self.sinks, types));
     }
 }
 

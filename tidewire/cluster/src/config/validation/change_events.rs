@@ -1,0 +1,111 @@
+//! The rules for `mode = "changes"` that involve general settings or several sections.
+//!
+//! A source and its sink may be on different sites, so neither needs the other in the same file.
+
+use crate::config::{
+    ClusterConfig, Consistency, OnPoison, OnPositionLost, OnStall, Problem, SinkConfig, SinkStart,
+    SourceConfig, TreeConfig, Types,
+};
+
+fn has_change_mode(settings: &toml::Table) -> bool {
+    settings.get("mode").and_then(toml::Value::as_str) == Some("changes")
+}
+
+impl SourceConfig {
+    /// Returns whether the source passes change events to a sink, instead of storing rows.
+    pub(super) fn sends_events(&self) -> bool {
+        self.kind == "postgres" && has_change_mode(&self.settings)
+    }
+}
+
+impl SinkConfig {
+    /// Returns whether the settings select change events, provided that the type is the built-in one.
+    pub(super) fn takes_events(&self) -> bool {
+        self.kind == "kafka" && has_change_mode(&self.settings)
+    }
+
+    /// Returns the tree and the name of the source whose tables a built-in sink delivers.
+    fn table_source(&self, types: &Types) -> Option<(&str, &str)> {
+        let name = self.settings.get("source")?.as_str()?;
+        (!types.is_plugin_sink(&self.kind)).then_some((&self.tree, name))
+    }
+
+    /// Returns each setting that conflicts with `mode = "changes"`, and why.
+    pub(crate) fn event_conflicts(&self, tree: Option<&TreeConfig>) -> Vec<(&'static str, &'static str)> {
+        const UNUSED: &str =
+            "cannot be combined with mode = \"changes\", which delivers only the source's events; remove it";
+        const SKIPS: &str = "must be \"stop\" with mode = \"changes\", so that no change is skipped";
+        let rules = [
+            (
+                self.owner.is_none(),
+                "mode",
+                "\"changes\" needs an owner, even on a single site; set owner to the cluster.id of the site that delivers",
+            ),
+            (
+                tree.is_some_and(|tree| {
+                    tree.consistency != Consistency::Causal || tree.on_stall != OnStall::Wait
+                }),
+                "mode",
+                "\"changes\" needs a tree with consistency = \"causal\" and on_stall = \"wait\"; set them",
+            ),
+            (
+                tree.is_some_and(|tree| !tree.interest.is_empty()),
+                "mode",
+                "\"changes\" needs the whole tree; remove the tree's interest, or run the sink on other sites",
+            ),
+            (
+                self.start != SinkStart::Beginning,
+                "start",
+                "cannot be combined with mode = \"changes\"; to leave out the existing rows, set first_copy = false in \
+                 the source",
+            ),
+            (!self.key_prefixes.is_empty(), "key_prefixes", UNUSED),
+            (!self.streams.is_empty(), "streams", UNUSED),
+            (self.expiry_deletes, "expiry_deletes", UNUSED),
+            (self.on_poison != OnPoison::Stop, "on_poison", SKIPS),
+            (self.on_position_lost != OnPositionLost::Stop, "on_position_lost", SKIPS),
+        ];
+        rules
+            .into_iter()
+            .filter(|(is_broken, ..)| *is_broken)
+            .map(|(_, key, message)| (key, message))
+            .collect()
+    }
+}
+
+impl ClusterConfig {
+    /// Returns a problem for each of `sinks` that has another mode than its source, or shares the events of one.
+    pub(crate) fn mode_mismatches(&self, sinks: &[SinkConfig], types: &Types) -> Vec<Problem> {
+        let mismatch = |(index, sink): (usize, &SinkConfig)| {
+            let (tree, name) = sink.table_source(types)?;
+            let source = self.sources.iter().find(|source| source.tree == tree && source.name == name);
+            let source = source.filter(|source| !types.is_plugin_source(&source.kind));
+            let fault = match (source.map(SourceConfig::sends_events), sink.takes_events()) {
+                (Some(true), false) => {
+                    "that source has mode = \"changes\", so it stores no rows and feeds only one Kafka sink with the \
+                     same mode; set the sink's mode, or give it a source with mode = \"rows\""
+                        .to_owned()
+                }
+                (Some(false), true) => {
+                    "mode = \"changes\" needs a PostgreSQL source with the same mode; set it in both sections or in \
+                     neither"
+                        .to_owned()
+                }
+                _ => {
+                    let rival = sinks[..index].iter().find(|other| {
+                        other.table_source(types) == Some((tree, name))
+                            && (other.takes_events() || source.is_none() && sink.takes_events())
+                    })?;
+                    format!(
+                        "sink {} already does, and mode = \"changes\" allows only one; add a second source with a slot \
+                         of its own",
+                        rival.name
+                    )
+                }
+            };
+            let message = format!("sink {} cannot deliver source {name}: {fault}", sink.name);
+            Some(Problem::new(format!("sinks[{index}].source"), message))
+        };
+        sinks.iter().enumerate().filter_map(mismatch).collect()
+    }
+}
