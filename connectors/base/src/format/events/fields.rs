@@ -13,8 +13,6 @@ use crate::format::table::fields::FieldType;
 use crate::format::table::{hidden_key, pointer_to};
 use crate::tables::{Datum, EventTable, TableDescription};
 
-const UNPUBLISH: &str = "remove the table from the publication";
-
 pub(super) struct EventField {
     /// The place of the column in a row.
     pub(super) index: usize,
@@ -26,6 +24,8 @@ pub(super) struct EventField {
     pub(super) label: String,
     /// The bytes for a null: the default if there is one, else null if the field is optional, else zero.
     missing: Vec<u8>,
+    /// The bytes for an unchanged large value, if the type has a placeholder.
+    unavailable: Option<Vec<u8>>,
 }
 
 enum Hiding {
@@ -68,7 +68,12 @@ impl EventField {
         let json = default.as_ref().and(String::from_utf8(json).ok());
         let schema = ConnectSchema { is_optional: !column.is_required, default: json, ..kind.schema() };
         let label = Encoding::Json.quote(&name) + ":";
-        let mut field = Self { index, name, schema, kind, hiding, label, missing: Vec::new() };
+        let mut field =
+            Self { index, name, schema, kind, hiding, label, missing: Vec::new(), unavailable: None };
+        let mut bytes = Vec::new();
+        let written =
+            write_unavailable(field.start(&mut encoding.output(&mut bytes)), &field.kind, column.is_required);
+        field.unavailable = written.and(Some(bytes));
         field.missing = encoding.render(|out| match (&default, &field.kind) {
             (None, _) if !column.is_required => out.null(),
             (None, ValueType::Common(FieldType::ZonedTimestamp { .. })) => out.string("1970-01-01T00:00:00Z"),
@@ -92,7 +97,7 @@ impl EventField {
         let written = match (datum, &self.hiding) {
             (_, Hiding::Everything) => write_value(self.start(out), &TEXT, "***"),
             (Datum::Null, _) => None,
-            (Datum::Unchanged, _) => write_unavailable(self.start(out), &self.kind, !self.schema.is_optional),
+            (Datum::Unchanged, _) => self.unavailable.as_ref().map(|bytes| out.raw(bytes)),
             (Datum::Text(text), Hiding::Nothing) => write_value(self.start(out), &self.kind, text),
             (Datum::Text(text), Hiding::Parts(redaction)) => {
                 let converted = if self.kind == ValueType::Hstore { hstore_json(text) } else { None };
@@ -156,9 +161,7 @@ fn visible_type(
     };
     let is_key = table.key.contains(&column.name);
     match (kind, hiding) {
-        (_, Hiding::Everything | Hiding::Parts(_)) if is_key => {
-            Err(hidden_key(table, &column.name, UNPUBLISH))
-        }
+        (_, Hiding::Everything | Hiding::Parts(_)) if is_key => Err(hidden_key(table, &column.name)),
         (kind, _) if kind.is_none() && !is_key || action == Some(Action::Exclude) => Ok(None),
         (_, Hiding::Everything) => Ok(Some((TEXT, Hiding::Everything))),
         (None | Some(ValueType::Unsupported), _) => {
@@ -177,10 +180,13 @@ fn visible_type(
 pub(super) fn unsendable(table: &TableDescription, index: usize, problem: &str) -> SinkError {
     let column = &table.columns[index].name;
     let advice = if table.key.contains(column) {
-        format!("it is part of the key, so {UNPUBLISH}")
+        "it is part of the key, so select other tables with key_prefixes".to_owned()
     } else {
-        format!("add {:?} to exclude_fields, and reload the configuration", pointer_to(column))
+        format!("add {:?} to exclude_fields", pointer_to(column))
     };
-    let message = format!("column {column:?} of table {:?} {problem}; {advice}", table.display_name());
+    let message = format!(
+        "column {column:?} of table {:?} {problem}; {advice}, and reload the configuration",
+        table.display_name()
+    );
     SinkError::new(SinkErrorKind::Config, message)
 }

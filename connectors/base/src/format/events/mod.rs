@@ -9,6 +9,8 @@ mod frame;
 mod names;
 mod output;
 mod schema;
+#[cfg(test)]
+mod tests;
 mod types;
 mod values;
 
@@ -169,10 +171,8 @@ impl EventEncoder {
 
     fn changes_key(&self, old: Row<'_>, new: Row<'_>) -> Result<bool, usize> {
         let Some((old, new)) = old.zip(new) else { return Ok(false) };
-        // The old row lacks a column of the key if the replica identity is another index.
-        let is_known = |field: &EventField| field.schema.is_optional || old[field.index] != Datum::Null;
         // Different text can give the same key, as 1.0 and 1.00 do.
-        Ok(self.key_fields.iter().any(|field| is_known(field) && old[field.index] != new[field.index])
+        Ok(self.key_fields.iter().any(|field| old[field.index] != new[field.index])
             && self.key_header(old, old)? != self.key_header(new, old)?)
     }
 

@@ -41,6 +41,7 @@ impl ValueType {
         if let Some(item) = base.element() {
             return match (item.is_builtin(), item.name.as_str()) {
                 (true, "money" | "name" | "interval" | "bit" | "varbit" | "xml" | "point") => None,
+                _ if item.base() != item && item.base().kind != TypeKind::Enum => None,
                 _ => Self::of(item, labels)
                     .map(|item| if item == Self::Unsupported { item } else { Self::Array(item.into()) }),
             };

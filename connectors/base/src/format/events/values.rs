@@ -10,9 +10,9 @@ use crate::format::row::write_text;
 use crate::format::table::fields::{FieldType, from_hex};
 use crate::format::table::times::{DateTime, MICROS_PER_DAY, as_number, time_of_day};
 
-/// Debezium's placeholder for a large value that PostgreSQL has not sent, and the UUID that is derived from it.
+/// Debezium's placeholder for a large value that PostgreSQL has not sent, and its form for an array of UUIDs.
 const UNAVAILABLE: &str = "__debezium_unavailable_value";
-const UNAVAILABLE_UUID: &str = "b68a35a7-17ad-35b3-af2a-ae46edb4545a";
+const UNAVAILABLE_UUIDS: &str = "{b68a35a7-17ad-35b3-af2a-ae46edb4545a}";
 
 pub(super) fn write_value(out: &mut Output<'_>, kind: &ValueType, text: &str) -> Option<()> {
     match kind {
@@ -31,6 +31,7 @@ pub(super) fn write_value(out: &mut Output<'_>, kind: &ValueType, text: &str) ->
             out.bytes(&text.trim_start_matches('0').as_bytes().rchunks(8).map(byte).collect::<Vec<u8>>());
         }
         ValueType::Interval => out.integer(interval_micros(text)?),
+        ValueType::ZonedTime if text == "24:00:00+00" => out.string("24:00:00Z"),
         ValueType::ZonedTime => write_zoned_time(out, text)?,
         ValueType::Hstore => out.string(&hstore_json(text)?),
         ValueType::Vector(item) => {
@@ -55,6 +56,9 @@ fn write_common(out: &mut Output<'_>, kind: FieldType, text: &str) -> Option<()>
         FieldType::Float => text.parse().ok().map(|number: f32| out.float(number, &number.to_le_bytes()))?,
         FieldType::Double => text.parse().ok().map(|number: f64| out.float(number, &number.to_le_bytes()))?,
         FieldType::Bytes => out.bytes(&from_hex(text.strip_prefix(r"\x")?)?),
+        // Debezium's infinite dates are days in June of the years 5,877,611 and -5,877,611.
+        FieldType::Date if text == "infinity" => out.integer(2_146_033_979),
+        FieldType::Date if text == "-infinity" => out.integer(-2_147_472_691),
         FieldType::Date | FieldType::Time { .. } | FieldType::Timestamp { .. } => {
             out.integer(as_number(kind, text)?)
         }
@@ -73,39 +77,31 @@ fn write_common(out: &mut Output<'_>, kind: FieldType, text: &str) -> Option<()>
 /// field gets the placeholder of the most similar type here.
 pub(super) fn write_unavailable(out: &mut Output<'_>, kind: &ValueType, is_required: bool) -> Option<()> {
     use FieldType::{Bytes, Date, Int32, Int64, Json, Text, Uuid};
-    let item = match kind {
-        ValueType::Array(item) if is_required => (**item).clone(),
-        ValueType::Array(item)
-            if matches!(**item, ValueType::Common(Text | Json | Uuid | Bytes | Int32 | Int64 | Date)) =>
+    use ValueType::{Array, Bits, Common, Hstore, Vector};
+    let numbers =
+        format!("{{{}}}", UNAVAILABLE.bytes().map(|byte| byte.to_string()).collect::<Vec<_>>().join(","));
+    match kind {
+        Hstore => write_value(out, kind, &format!("{UNAVAILABLE:?}=>{UNAVAILABLE:?}"))?,
+        Bits { .. } | Vector(_) if !is_required => return None,
+        Bits { .. } | Common(Bytes) => out.bytes(UNAVAILABLE.as_bytes()),
+        Vector(_) => write_value(out, kind, &numbers)?,
+        Array(item)
+            if is_required || matches!(**item, Common(Text | Json | Uuid | Bytes | Int32 | Int64 | Date)) =>
         {
-            (**item).clone()
+            match (&**item, item.schema().kind) {
+                (Common(Uuid), _) => write_value(out, kind, UNAVAILABLE_UUIDS)?,
+                (Common(Bytes), _) | (_, "string" | "array") => {
+                    out.array(iter::once(item), |out, item| {
+                        write_unavailable(start_item(out, item), item, true)
+                    })?;
+                }
+                (_, "int32" | "int64") => write_value(out, &Array(Common(Int64).into()), &numbers)?,
+                _ => write_value(out, kind, &numbers)?,
+            }
         }
-        ValueType::Vector(_) if is_required => {
-            return write_value(
-                out,
-                kind,
-                &UNAVAILABLE.bytes().map(|byte| format!("{byte},")).collect::<String>(),
-            );
-        }
-        ValueType::Hstore => return write_value(out, kind, &format!("{UNAVAILABLE:?}=>{UNAVAILABLE:?}")),
-        ValueType::Common(Bytes) | ValueType::Bits { .. } => {
-            out.bytes(UNAVAILABLE.as_bytes());
-            return Some(());
-        }
-        _ => return (kind.schema().kind == "string").then(|| out.string(UNAVAILABLE)),
-    };
-    let (carrier, texts) = match (&item, item.schema().kind) {
-        (ValueType::Common(Uuid), _) => (&item, vec![UNAVAILABLE_UUID.to_owned()]),
-        (ValueType::Common(Bytes), _) | (_, "string" | "array") => {
-            return out
-                .array(iter::once(&item), |out, item| write_unavailable(start_item(out, item), item, true));
-        }
-        (_, kind) => {
-            let carrier = if kind.starts_with("int") { &ValueType::Common(Int64) } else { &item };
-            (carrier, UNAVAILABLE.bytes().map(|byte| byte.to_string()).collect())
-        }
-    };
-    out.array(texts.iter(), |out, text| write_value(out.present(), carrier, text))
+        _ => (kind.schema().kind == "string").then(|| out.string(UNAVAILABLE))?,
+    }
+    Some(())
 }
 
 fn start_item<'a, 'b>(out: &'a mut Output<'b>, item: &ValueType) -> &'a mut Output<'b> {
@@ -210,16 +206,13 @@ fn array_items(text: &str) -> Option<impl Iterator<Item = Option<Cow<'_, str>>>>
 
 /// Removes a word or a quoted string from the start of `text`. Returns `None` for a null.
 fn take_item<'a>(text: &mut &'a str) -> Option<Cow<'a, str>> {
-    let item;
-    (item, *text) = match text.strip_prefix('"') {
-        Some(quoted) => split_quoted(quoted),
-        None => {
-            let word;
-            (word, *text) = text.split_at(text.find(',').unwrap_or(text.len()));
-            return (word != "NULL").then_some(word.into());
-        }
-    };
-    Some(item)
+    if let Some((item, rest)) = text.strip_prefix('"').map(split_quoted) {
+        *text = rest;
+        return Some(item);
+    }
+    let word;
+    (word, *text) = text.split_at(text.find(',').unwrap_or(text.len()));
+    (word != "NULL").then_some(word.into())
 }
 
 /// Returns the unescaped text before the closing quote of an array's item, and the text after it.
