@@ -14,13 +14,14 @@ use super::position::CopyProgress;
 use super::sender::{EventSender, allow_nulls, into_datums, row_bytes};
 use super::stream;
 use crate::names::quote_identifier;
+use crate::source::Session;
 use crate::source::copy::{
     BLOCKED_LIMIT, SHORT_BACKLOG_BYTES, STORE_INTERVAL, create_slot_sql, process_id, supervise, take_snapshot,
 };
 use crate::source::position::{Lsn, fingerprint};
 use crate::source::rows::Field;
 use crate::source::table_reader::{TableReader, parse_line};
-use crate::source::tables::{KeyColumn, Table};
+use crate::source::tables::{Column, KeyColumn, Table};
 use crate::source::wire::{self, ReplicationConnection, malformed};
 
 /// The longest key that a position holds. An index takes a longer one only if it compresses well.
@@ -64,7 +65,7 @@ pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) ->
         sender.position.advance(snapshot);
         sender.push(&TableEvent::Transaction(transaction)).await?;
         sender.flush().await?;
-        send_tables(sender, &mut connection, &tables, snapshot).await
+        send_tables(sender, &mut connection, tables, snapshot).await
     };
     supervise(session, &pid, blocked, copy).await
 }
@@ -72,15 +73,20 @@ pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) ->
 async fn send_tables(
     sender: &mut EventSender<'_>,
     connection: &mut ReplicationConnection,
-    tables: &[Table],
+    mut tables: Vec<Table>,
     snapshot: Lsn,
 ) -> Result<(), SourceError> {
     let mut stored_at = Instant::now();
-    for table in tables {
+    let progress = sender.position.copy.get_or_insert_default();
+    let names = || tables.iter().map(|table| (&table.name.schema, &table.name.table, table.oid));
+    progress.ends = progress.ends.or(names().min().zip(names().max()).map(|(first, last)| (first.2, last.2)));
+    tables.sort_by_key(|table| progress.rank(table.oid));
+    for table in &mut tables {
         let request = sender.requests.tables.get(&table.oid).map_or(0, |listed| listed.request);
         if !sender.position.is_copying(table.oid, request) {
             continue;
         }
+        add_generated_columns(sender.session, table).await?;
         let reader = TableReader::new(sender.session, connection, sender.ctx.reporter(), table);
         let mut copy =
             TableCopy { sender, reader, table, key: Vec::new(), key_hash: 0, rows: 0, estimated_rows: 0 };
@@ -97,6 +103,23 @@ async fn send_tables(
     sender.flush().await?;
     sender.store_tables();
     sender.ctx.reporter().set_table(None);
+    Ok(())
+}
+
+/// Adds the generated columns, which Debezium copies although the stream lacks them, unless a column list applies.
+async fn add_generated_columns(session: Session<'_>, table: &mut Table) -> Result<(), SourceError> {
+    let sql = "
+        SELECT attname, atttypid, atttypmod, attnum FROM pg_attribute
+        WHERE attrelid = $1 AND attgenerated <> '' AND NOT attisdropped AND has_column_privilege($1, attnum, 'SELECT')
+        AND NOT EXISTS (SELECT FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
+                        WHERE pubname = $2 AND prrelid = $1 AND prattrs IS NOT NULL)";
+    let publication = &session.config.publication;
+    for row in session.catalog.query(sql, &[(&table.oid, Type::OID), (publication, Type::TEXT)]).await? {
+        let (name, type_oid, modifier, number) = (row.get(0), row.get(1), row.get(2), row.get(3));
+        if let Err(place) = table.columns.binary_search_by_key(&number, |column| column.number) {
+            table.columns.insert(place, Column { name, type_oid, modifier, number, ..Column::default() });
+        }
+    }
     Ok(())
 }
 
@@ -211,7 +234,8 @@ impl TableCopy<'_, '_> {
             (last_line, operation) = (line, RowOperation::Copy);
         }
         self.sender.mark_last(RowOperation::CopyLastOfTable);
-        (self.progress().finished, self.progress().last_key) = (table.oid, None);
+        let progress = self.progress();
+        (progress.finished, progress.last_key) = (progress.rank(table.oid), None);
         self.sender.requests.tables.entry(table.oid).and_modify(|listed| listed.rows = self.rows);
         tracing::info!(source = self.sender.ctx.name(), table = %table.name, rows = self.rows, "copied a table from PostgreSQL");
         Ok(())

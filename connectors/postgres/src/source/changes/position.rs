@@ -37,7 +37,7 @@ pub(in crate::source) struct EventPosition {
     pub(super) copy: Option<CopyProgress>,
 }
 
-/// An unfinished copy. It reads the tables in the order of their OIDs.
+/// An unfinished copy.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct CopyProgress {
@@ -46,10 +46,23 @@ pub(super) struct CopyProgress {
     pub(super) has_all_tables: bool,
     /// Whether it has sent any row.
     pub(super) has_rows: bool,
-    /// The OID of the last table that is complete.
+    /// The OIDs of the first and the last table by name. Debezium's copies start and end with their rows.
+    pub(super) ends: Option<(u32, u32)>,
+    /// The [rank](Self::rank) of the last table that is complete.
     pub(super) finished: u32,
     /// A hash of the unfinished table and of its primary key's definition, and the last key that has been sent.
     pub(super) last_key: Option<(u32, Vec<String>)>,
+}
+
+impl CopyProgress {
+    /// Returns a table's place in the copy. An order by name would miss a table that is renamed in the meantime.
+    pub(super) fn rank(&self, oid: u32) -> u32 {
+        match self.ends {
+            Some((first, _)) if oid == first => 1,
+            Some((_, last)) if oid == last => u32::MAX,
+            _ => oid,
+        }
+    }
 }
 
 impl EventPosition {
@@ -91,7 +104,8 @@ impl EventPosition {
     /// Returns whether the unfinished copy has yet to complete a table, whose own last request is `request`.
     pub(super) fn is_copying(&self, oid: u32, request: u64) -> bool {
         self.copy.as_ref().is_some_and(|copy| {
-            oid > copy.finished && (copy.has_all_tables || self.served < request && request <= copy.request)
+            copy.rank(oid) > copy.finished
+                && (copy.has_all_tables || self.served < request && request <= copy.request)
         })
     }
 }

@@ -190,6 +190,7 @@ impl StoredTable {
                     && relation.columns.iter().all(|other| other.name != now.name)
             };
             let now = current.iter().find(|now| now.number == column.later_number.unwrap_or(column.number));
+            let now = now.or_else(|| current.iter().find(|now| now.name == column.name));
             let now = now.or_else(|| current.get(index).filter(is_renamed));
             if let Some(now) = now {
                 (column.is_required, column.is_generated) = (now.is_required, now.is_generated);

@@ -67,7 +67,8 @@ pub(super) async fn follow(sender: &mut EventSender<'_>, stop_at: Option<Lsn>) -
         let bytes = delivered.get().filter(|bytes| !outdated.contains(bytes));
         bytes.map(|bytes| EventPosition::decode(&bytes).map(|position| position.lsn)).transpose()
     };
-    let written = (lsn, Instant::now());
+    // An adopted slot gets no position at first, so Debezium can still continue if the stream fails at once.
+    let written = (Lsn::default(), Instant::now());
     let mut stream =
         EventStream { sender, relations: BTreeMap::new(), transaction: None, due_at: None, written };
     tokio::select! {

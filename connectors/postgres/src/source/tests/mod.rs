@@ -6,6 +6,7 @@ mod changes;
 mod consistency;
 mod database;
 mod descriptions;
+mod events;
 mod failover;
 mod gaps;
 mod history;
