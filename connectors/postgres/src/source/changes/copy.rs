@@ -37,8 +37,9 @@ const PRIMARY_KEY: &str = "
     FROM pg_index, generate_series(0, indnkeyatts - 1) k, pg_attribute, pg_opclass o
     WHERE indrelid = $1 AND indisprimary AND attrelid = $1 AND attnum = indkey[k] AND o.oid = indclass[k] ORDER BY k";
 
-/// Completes the position's copy, unless open transactions prevent a snapshot. Creates the slot if it is missing.
-pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) -> Result<(), SourceError> {
+/// Continues the position's copy, and creates the slot if it is missing. Returns `false` if open transactions or an
+/// unreadable table keep it from completing, in which case the stream continues for a while.
+pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) -> Result<bool, SourceError> {
     let (session, reporter) = (sender.session, sender.ctx.reporter());
     let end = session.catalog.log_end().await?;
     if has_slot && end.0.saturating_sub(sender.position.lsn.0) > SHORT_BACKLOG_BYTES {
@@ -50,7 +51,7 @@ pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) ->
     let copy = async {
         let sql = create_slot_sql(session, &pid, has_slot);
         let Some(snapshot) = take_snapshot(session, &mut connection, &reporter, &sql, has_slot).await? else {
-            return Ok(());
+            return Ok(false);
         };
         let facts = connection.query(SNAPSHOT_FACTS).await?;
         let fact =
@@ -75,7 +76,7 @@ async fn send_tables(
     connection: &mut ReplicationConnection,
     mut tables: Vec<Table>,
     snapshot: Lsn,
-) -> Result<(), SourceError> {
+) -> Result<bool, SourceError> {
     let mut stored_at = Instant::now();
     let progress = sender.position.copy.get_or_insert_default();
     let names = || tables.iter().map(|table| (&table.name.schema, &table.name.table, table.oid));
@@ -90,10 +91,13 @@ async fn send_tables(
         let reader = TableReader::new(sender.session, connection, sender.ctx.reporter(), table);
         let mut copy =
             TableCopy { sender, reader, table, key: Vec::new(), key_hash: 0, rows: 0, estimated_rows: 0 };
-        match copy.start().await {
-            Ok(described) => copy.send_rows(described, snapshot, &mut stored_at).await?,
-            // The finished tables need not be read again.
-            Err(error) => return sender.flush().await.and(Err(error)),
+        match copy.send_rows(snapshot, &mut stored_at).await {
+            // A new run would move the position again, so the failures would never count as a problem.
+            Err(error) if error.is_retryable() && copy.rows == 0 => {
+                sender.ctx.reporter().set_problem(Some(format!("cannot copy table {}: {error}", table.name)));
+                return sender.flush().await.map(|()| false);
+            }
+            result => result?,
         }
     }
     // A block is only cut before a row, so the last row is still at hand, even if empty tables have followed it.
@@ -103,7 +107,8 @@ async fn send_tables(
     sender.flush().await?;
     sender.store_tables();
     sender.ctx.reporter().set_table(None);
-    Ok(())
+    sender.ctx.reporter().set_problem(None);
+    Ok(true)
 }
 
 /// Adds the generated columns, which Debezium copies although the stream lacks them, unless a column list applies.
@@ -192,13 +197,8 @@ impl TableCopy<'_, '_> {
     }
 
     /// Sends the rows. `stored_at` is the time at which the list of the tables was last stored.
-    async fn send_rows(
-        &mut self,
-        mut described: EventTable,
-        snapshot: Lsn,
-        stored_at: &mut Instant,
-    ) -> Result<(), SourceError> {
-        let (table, mut last_line) = (self.table, Bytes::new());
+    async fn send_rows(&mut self, snapshot: Lsn, stored_at: &mut Instant) -> Result<(), SourceError> {
+        let (mut described, table, mut last_line) = (self.start().await?, self.table, Bytes::new());
         let mut operation = match self.progress() {
             CopyProgress { last_key: Some(_), .. } => RowOperation::Copy,
             CopyProgress { has_rows: true, .. } => RowOperation::CopyFirstOfTable,
@@ -210,6 +210,7 @@ impl TableCopy<'_, '_> {
             row.truncate(table.columns.len());
             let (bytes, is_new) = (row_bytes(&row), allow_nulls(&mut described, &row) || self.rows == 0);
             if is_new {
+                self.sender.ctx.reporter().set_problem(None);
                 self.note_key(&last_line)?;
                 self.sender.push_table(&described).await?;
             }

@@ -54,11 +54,12 @@ pub(super) async fn run(source: &PostgresSource, ctx: &mut SourceContext) -> Res
         let mut sender = EventSender::new(session, ctx, writer, schemas, requests, &age);
         let mut has_slot = find_start(&mut sender, system).await?;
         loop {
-            while sender.position.copy.is_some() && !session.snapshot_wait.is_blocked(&catalog).await? {
-                Box::pin(copy::copy_tables(&mut sender, has_slot)).await?;
-                has_slot = true;
+            let can_copy =
+                sender.position.copy.is_some() && !session.snapshot_wait.is_blocked(&catalog).await?;
+            if !can_copy || !Box::pin(copy::copy_tables(&mut sender, has_slot)).await? {
+                Box::pin(stream::follow(&mut sender, None)).await?;
             }
-            Box::pin(stream::follow(&mut sender, None)).await?;
+            has_slot = true;
         }
     };
     tokio::select! {

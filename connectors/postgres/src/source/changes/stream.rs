@@ -76,7 +76,6 @@ pub(super) async fn follow(sender: &mut EventSender<'_>, stop_at: Option<Lsn>) -
         Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => return Err(error),
         result = stream.read(&mut connection.reader, stop_at) => result?,
     }
-    reporter.set_problem(None);
     stream.flush().await
 }
 

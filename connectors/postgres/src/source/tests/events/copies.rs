@@ -2,7 +2,7 @@
 
 use tidewire_connectors_base::internal::RowOperation;
 
-use super::{PUBLISH, Pipe, TABLE};
+use super::{PUBLISH, Pipe, TABLE, says};
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
@@ -94,5 +94,24 @@ async fn needs_stores_each_command_copies_once_across_restarts() {
         pipe.expect(&["u t 1,-"]).await;
         pipe.settle().await;
     }
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_an_unreadable_table_is_reported_while_the_stream_continues() {
+    let mut pipe = Pipe::streaming(&format!("{TABLE} {PUBLISH}")).await;
+    let role = "CREATE ROLE $SLOT REPLICATION; ALTER DATABASE $SLOT SET role = '$SLOT'";
+    pipe.interrupt(role).await;
+    pipe.rig.handle().resync(None).await.unwrap();
+    pipe.deliver_until(async |pipe| {
+        pipe.rig.report().problem.is_some() && says(&pipe.rig.report(), "cannot copy")
+    })
+    .await;
+    pipe.database.run("INSERT INTO t VALUES (1)").await;
+    pipe.expect(&["c t 1,-"]).await;
+    pipe.database.run("GRANT SELECT ON t TO $SLOT").await;
+    pipe.expect(&["r t 1,-"]).await;
+    assert!(!says(&pipe.rig.report(), "cannot copy"));
     pipe.finish().await;
 }
