@@ -6,6 +6,7 @@
 
 mod appends;
 mod arrivals;
+mod change_events;
 mod client;
 mod clock;
 mod counters;
@@ -34,6 +35,7 @@ use std::ops::Range;
 use std::pin::Pin;
 
 pub use appends::{Appends, CONTESTED, Items, stream_items};
+pub use change_events::EventPipeline;
 pub use client::Client;
 pub use clock::SimClock;
 pub use history::{Entry, History};

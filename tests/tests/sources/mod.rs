@@ -1,5 +1,6 @@
 //! A source with an owner on three sites.
 
+mod change_events;
 mod scenarios;
 mod steps;
 

@@ -1,0 +1,101 @@
+//! Each change event arrives once and in order, the slot never passes the topic, and the log stays bounded.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tidewire_cluster::Limits;
+use tidewire_cluster::config::ValueStorage;
+use tidewire_cluster::status::problem_kinds::SOURCE_STALLED;
+use tidewire_tests::{
+    CoveringSeeds, EventPipeline, ProblemQueries, enough_seeds, forgetful, seeds, virtual_time,
+};
+use tokio::time::sleep;
+
+const SEEDS: u64 = 8;
+const SITUATIONS: [&str; 5] =
+    ["resumed copy", "resumed transaction", "dropped block", "fenced commit", "seed"];
+
+async fn disturb_and_recover(pipeline: &mut EventPipeline, steps: u32) {
+    for _ in 0..steps {
+        pipeline.transact().await;
+        pipeline.disturb().await;
+    }
+    pipeline.demand_recovery().await;
+}
+
+async fn run_schedule(seed: u64) -> BTreeSet<&'static str> {
+    let mut pipeline = EventPipeline::new(seed, &forgetful(), 200, seed % 3 == 2);
+    let (settings, random) = (&mut pipeline.sink.options.settings, pipeline.world.random.clone());
+    if seed.is_multiple_of(2) {
+        settings.min_replicas = 2;
+        settings.failover_after = random.chance(0.5).then_some(Duration::from_secs(3));
+    }
+    if random.chance(0.25) {
+        pipeline.world.sites.iter_mut().for_each(|site| site.store_values(ValueStorage::Disk));
+    }
+    pipeline.heal().await;
+    disturb_and_recover(&mut pipeline, 20).await;
+    if seed % 4 < 2 {
+        pipeline.lose_site().await;
+        disturb_and_recover(&mut pipeline, 5).await;
+    }
+    pipeline.occurred()
+}
+
+#[test]
+fn change_events_arrive_once_and_in_order_among_faults() {
+    let (mut seeds, mut missing) = (CoveringSeeds::new(SEEDS), BTreeSet::from(SITUATIONS));
+    while let Some(seed) = seeds.next_seed(!missing.is_empty()) {
+        let occurred = virtual_time(run_schedule(seed));
+        println!("{occurred:?}");
+        missing.retain(|situation| !occurred.contains(situation));
+    }
+    assert!(missing.is_empty() || !enough_seeds(SEEDS), "these never occurred: {missing:?}");
+}
+
+#[test]
+fn change_events_wait_in_the_database_while_the_broker_is_down() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut pipeline = EventPipeline::new(seed, &forgetful(), 10, false);
+            pipeline.demand_recovery().await;
+            pipeline.suspend_broker();
+            for _ in 0..20 {
+                pipeline.transact().await;
+                sleep(Duration::from_secs(5)).await;
+            }
+            pipeline.world.sites[0].cluster().expect("it runs").demand_problem(SOURCE_STALLED, &["its sink"]);
+            pipeline.demand_recovery().await;
+        });
+    }
+}
+
+#[test]
+fn a_copy_of_change_events_pauses_while_a_peer_retains_the_log() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            // With these limits, the collector runs only once an hour by itself.
+            let mut pipeline = EventPipeline::new(seed, &Limits::tiny(), 2_000, false);
+            pipeline.heal().await;
+            sleep(Duration::from_secs(2)).await;
+            pipeline.world.isolate(2);
+            let tree = pipeline.world.tree(0);
+            let demand_bound = || {
+                let bytes = tree.bounds().retained_bytes;
+                assert!(bytes < EventPipeline::COPY_LOG_BYTES * 5 / 4, "the log has {bytes} bytes");
+            };
+            sleep(Duration::from_secs(120)).await;
+            demand_bound();
+            pipeline.world.sites[0]
+                .cluster()
+                .expect("it runs")
+                .demand_problem(SOURCE_STALLED, &["copy is paused"]);
+            pipeline.heal().await;
+            let is_copied = || {
+                demand_bound();
+                pipeline.is_delivered()
+            };
+            pipeline.until("the copy is complete", is_copied).await;
+        });
+    }
+}
