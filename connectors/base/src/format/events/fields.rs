@@ -58,7 +58,8 @@ impl EventField {
 
     fn new(table: &EventTable, index: usize, kind: ValueType, hiding: Hiding, encoding: Encoding) -> Self {
         let column = &table.description.columns[index];
-        let name = if encoding == Encoding::Avro { avro_name(&column.name) } else { column.name.clone() };
+        let name =
+            if encoding == Encoding::Avro { avro_name(&column.name, b"") } else { column.name.clone() };
         // The default of a hidden column is the value of many rows, so the schema must not show it.
         let expression = table.defaults.get(&column.name).filter(|_| matches!(hiding, Hiding::Nothing));
         let mut json = Vec::new();

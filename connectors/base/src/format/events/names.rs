@@ -21,13 +21,13 @@ pub fn event_topic_prefix(template: &str) -> &str {
 /// Returns the start of the names of a table's schemas. As after Debezium's routing transforms, it may differ from the topic.
 pub(super) fn namespace(topic_prefix: &str, table: &TableDescription, is_avro: bool) -> String {
     let name = event_topic(format!("{topic_prefix}.{{schema}}.{{table}}").trim_start_matches('.'), table);
-    if is_avro { name.split('.').map(avro_name).collect::<Vec<_>>().join(".") } else { name }
+    if is_avro { avro_name(&name, b".") } else { name }
 }
 
-/// Makes a name valid in Avro, like Debezium's adjustment mode `avro`.
-pub(super) fn avro_name(name: &str) -> String {
+/// Adjusts a name like Debezium's mode `avro`, keeping `punctuation`.
+pub(super) fn avro_name(name: &str, punctuation: &[u8]) -> String {
     let start = if name.starts_with(|first: char| !first.is_ascii_digit()) { "" } else { "_" };
-    start.to_owned() + &with_underscores(name, b"")
+    start.to_owned() + &with_underscores(name, punctuation)
 }
 
 /// Keeps ASCII letters, digits and `punctuation`. Java counts in UTF-16, so an emoji becomes two underscores.

@@ -41,7 +41,9 @@ impl ValueType {
         if let Some(item) = base.element() {
             return match (item.is_builtin(), item.name.as_str()) {
                 (true, "money" | "name" | "interval" | "bit" | "varbit" | "xml" | "point") => None,
-                _ if item.base() != item && item.base().kind != TypeKind::Enum => None,
+                // Among arrays of domains, Debezium sends only those of enums, and without their labels.
+                _ if matches!(item.kind, TypeKind::Domain(_)) => (item.base().kind == TypeKind::Enum)
+                    .then(|| Self::Array(Self::Enum(String::new()).into())),
                 _ => Self::of(item, labels)
                     .map(|item| if item == Self::Unsupported { item } else { Self::Array(item.into()) }),
             };
@@ -79,7 +81,7 @@ impl ValueType {
 
     /// Returns the schema of a required value without a default.
     pub(super) fn schema(&self) -> ConnectSchema {
-        let logical = |kind, name| ConnectSchema::logical(kind, Some(name));
+        let logical = |kind, name: &str| ConnectSchema::logical(kind, Some(name));
         let decimal = || ConnectSchema {
             name: Some(DECIMAL.to_owned()),
             version: Some(1),
@@ -90,7 +92,7 @@ impl ValueType {
                 let (kind, name) = connect_type(*common);
                 ConnectSchema::logical(kind, name)
             }
-            Self::Named(name) => logical("string", *name),
+            Self::Named(name) => logical("string", name),
             Self::Enum(labels) => logical("string", "data.Enum").with("allowed", labels),
             Self::Decimal { precision, scale } => decimal().with("scale", scale).with(PRECISION, precision),
             Self::VariableDecimal => {
@@ -153,6 +155,7 @@ impl ValueType {
             {
                 return None;
             }
+            "date" | "timestamp" | "timestamptz" if expression.contains("infinity") => return None,
             "json" | "jsonb" => "{}",
             "uuid" => "00000000-0000-0000-0000-000000000000",
             "bool" | "bit" | "varbit" | "int2" | "int4" | "int8" | "float4" | "float8" | "numeric"
