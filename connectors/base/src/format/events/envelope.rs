@@ -2,7 +2,7 @@
 
 use super::output::{Encoding, Output};
 use super::schema::ConnectSchema;
-use super::types::ValueType;
+use super::value_type::ValueType;
 use crate::format::debezium::VERSION;
 use crate::format::row::write_json;
 use crate::tables::{EventTable, EventTransaction, RowEvent, RowOperation};

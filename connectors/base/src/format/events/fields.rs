@@ -5,7 +5,7 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use super::names::avro_name;
 use super::output::{Encoding, Output};
 use super::schema::ConnectSchema;
-use super::types::{TEXT, ValueType};
+use super::value_type::{TEXT, ValueType};
 use super::values::{hstore_json, write_unavailable, write_value};
 use crate::format::pointer::Segment;
 use crate::format::redaction::{Action, Redaction};

@@ -11,7 +11,7 @@ mod output;
 mod schema;
 #[cfg(test)]
 mod tests;
-mod types;
+mod value_type;
 mod values;
 
 use bytes::Bytes;

@@ -278,7 +278,7 @@ fn long_decimals_have_the_shortest_twos_complement() {
         .flat_map(|bits| [(1_i128 << bits) - 1, 1 << bits])
         .flat_map(|number| [number, -number, !number])
     {
-        let kind = types::ValueType::Decimal { precision: 40, scale: 0 };
+        let kind = value_type::ValueType::Decimal { precision: 40, scale: 0 };
         let found =
             Encoding::Avro.render(|out| values::write_value(out, &kind, &number.to_string()).unwrap());
         assert_eq!(

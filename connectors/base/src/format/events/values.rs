@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::iter;
 
 use super::output::{Encoding, Output};
-use super::types::ValueType;
+use super::value_type::ValueType;
 use crate::format::avro_binary::decimal_length;
 use crate::format::row::write_text;
 use crate::format::table::fields::{FieldType, from_hex};
