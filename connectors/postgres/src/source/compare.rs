@@ -8,11 +8,11 @@ use bytes::Bytes;
 use tidewire_core::tree::ValueType;
 use tidewire_source::{BatchLimits, SourceBatch, SourceContext, SourceError, SourceReporter, SourceTable};
 
+use super::copy::table_reader::{TableReader, parse_line};
 use super::drift::has_stored_rows;
 use super::fingerprints::{Fingerprint, PRECAUTION};
 use super::ledger::Ledger;
 use super::rows::{check_size, put_row};
-use super::table_reader::{TableReader, parse_line};
 use super::tables::{Column, Table};
 use super::wire::{self, ReplicationConnection};
 use super::{OnLargeRow, Session};

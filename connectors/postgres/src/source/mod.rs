@@ -24,7 +24,6 @@ mod shapes;
 mod snapshot_wait;
 mod standbys;
 mod stream;
-mod table_reader;
 mod tables;
 #[cfg(test)]
 mod tests;

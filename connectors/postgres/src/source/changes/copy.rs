@@ -15,12 +15,12 @@ use super::sender::{EventSender, allow_nulls, into_datums, row_bytes};
 use super::stream;
 use crate::names::quote_identifier;
 use crate::source::Session;
+use crate::source::copy::table_reader::{TableReader, parse_line};
 use crate::source::copy::{
     BLOCKED_LIMIT, SHORT_BACKLOG_BYTES, STORE_INTERVAL, create_slot_sql, process_id, supervise, take_snapshot,
 };
 use crate::source::position::{Lsn, fingerprint};
 use crate::source::rows::Field;
-use crate::source::table_reader::{TableReader, parse_line};
 use crate::source::tables::{Column, KeyColumn, Table};
 use crate::source::wire::{self, ReplicationConnection, malformed};
 

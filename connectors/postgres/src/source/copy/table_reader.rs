@@ -6,22 +6,22 @@ use bytes::Bytes;
 use postgres_protocol::escape::escape_literal;
 use tidewire_source::{SourceError, SourceReporter};
 
-use super::oversized::COPY_MARKER;
-use super::rows::Field;
-use super::tables::{Column, Table};
-use super::wire::{self, ReplicationConnection, malformed};
-use super::{PATIENCE, Session, report_if_slow};
 use crate::names::quote_identifier;
+use crate::source::oversized::COPY_MARKER;
+use crate::source::rows::Field;
+use crate::source::tables::{Column, Table};
+use crate::source::wire::{self, ReplicationConnection, malformed};
+use crate::source::{PATIENCE, Session, report_if_slow};
 
-pub(super) struct TableReader<'a> {
+pub(in crate::source) struct TableReader<'a> {
     session: Session<'a>,
-    pub(super) connection: &'a mut ReplicationConnection,
+    pub(in crate::source) connection: &'a mut ReplicationConnection,
     reporter: SourceReporter,
     table: &'a Table,
 }
 
 impl<'a> TableReader<'a> {
-    pub(super) fn new(
+    pub(in crate::source) fn new(
         session: Session<'a>,
         connection: &'a mut ReplicationConnection,
         reporter: SourceReporter,
@@ -32,7 +32,7 @@ impl<'a> TableReader<'a> {
 
     /// Locks the table, and checks that the snapshot can still read it. Rows come from the snapshot, but files and names
     /// from today's catalog, so a table that was rewritten or replaced in between looks empty.
-    pub(super) async fn lock(&mut self) -> Result<(), SourceError> {
+    pub(in crate::source) async fn lock(&mut self) -> Result<(), SourceError> {
         let Table { oid, name, rows, .. } = self.table;
         // Unlike LOCK TABLE, a query needs no right beyond that to the published columns.
         let (sql, problem) =
@@ -59,7 +59,11 @@ impl<'a> TableReader<'a> {
     }
 
     /// Asks for the published rows. `clauses` continue the condition that selects them.
-    pub(super) async fn start_copy(&mut self, columns: &[Column], clauses: &str) -> Result<(), SourceError> {
+    pub(in crate::source) async fn start_copy(
+        &mut self,
+        columns: &[Column],
+        clauses: &str,
+    ) -> Result<(), SourceError> {
         let columns: Vec<_> = columns.iter().map(|column| quote_identifier(&column.name)).collect();
         let sql = format!("COPY (SELECT {} {}{clauses}) TO STDOUT", columns.join(", "), self.table.rows);
         let (timeout, problem) = (self.session.config.timeout.get(), self.silence());
@@ -75,7 +79,7 @@ impl<'a> TableReader<'a> {
         )
     }
 
-    pub(super) async fn next_line(&mut self) -> Result<Option<Bytes>, SourceError> {
+    pub(in crate::source) async fn next_line(&mut self) -> Result<Option<Bytes>, SourceError> {
         if let Some(line) = self.connection.reader.buffered_data() {
             return Ok(Some(line));
         }
@@ -91,7 +95,7 @@ impl<'a> TableReader<'a> {
 }
 
 /// Splits a line of COPY's text format into its fields, of which `count` are expected.
-pub(super) fn parse_line(line: &str, count: usize) -> Vec<Field<'_>> {
+pub(in crate::source) fn parse_line(line: &str, count: usize) -> Vec<Field<'_>> {
     let (mut row, fields) = (Vec::with_capacity(count), line.strip_suffix('\n').unwrap_or(line).split('\t'));
     let has_escapes = line.contains('\\');
     row.extend(fields.map(|field| match field {

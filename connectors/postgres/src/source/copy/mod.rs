@@ -5,6 +5,8 @@
 //! table is compared there. A snapshot cannot outlive its connection, so after a crash the unfinished tables start over.
 //! If open transactions prevent a snapshot, the tables stay due, and the stream starts a new run once those have ended.
 
+pub(super) mod table_reader;
+
 use std::time::Duration;
 
 use tidewire_source::{SourceContext, SourceError, SourcePhase, SourceReporter};
