@@ -45,7 +45,7 @@ fn settings_that_do_not_suit_change_events_are_refused() {
         (with("start = 'now'"), Some("first_copy = false")),
         (with("on_poison = 'dead_letter'"), Some("sinks[0].on_poison")),
         (with("on_position_lost = 'resnapshot'"), Some("sinks[0].on_position_lost")),
-        (with("key_prefixes = ['a/']"), Some("sinks[0].key_prefixes")),
+        (with("key_prefixes = ['a/']"), None),
         (with("expiry_deletes = true"), Some("sinks[0].expiry_deletes")),
         (with("streams = ['**']"), Some("sinks[0].streams")),
         (in_tree("consistency = 'eventual'"), Some("causal")),

@@ -59,7 +59,6 @@ impl SinkConfig {
                 "cannot be combined with mode = \"changes\"; to leave out the existing rows, set first_copy = false in \
                  the source",
             ),
-            (!self.key_prefixes.is_empty(), "key_prefixes", UNUSED),
             (!self.streams.is_empty(), "streams", UNUSED),
             (self.expiry_deletes, "expiry_deletes", UNUSED),
             (self.on_poison != OnPoison::Stop, "on_poison", SKIPS),
