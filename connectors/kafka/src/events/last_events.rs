@@ -75,7 +75,7 @@ pub(super) fn read_last_events(
         let mut places = Vec::new();
         for (topic, last) in &mut found {
             last.pending.retain(|partition, held| {
-                places.push((topic.clone(), *partition, held.start.max(held.end - tail)));
+                places.push((topic.clone(), *partition, held.start.max(held.end - tail)..held.end));
                 held.start < held.end - tail
             });
         }
@@ -97,23 +97,35 @@ pub(super) fn read_last_events(
     }
 }
 
-/// Reads partitions from the given offsets on. Returns false if the user may not read one of them.
+/// Reads at least the given offsets of partitions. Returns false if the user may not read one of them.
 fn read_to_ends(
     client: &TopicReader<'_>,
-    places: &[(Arc<str>, i32, i64)],
+    places: &[(Arc<str>, i32, Range<i64>)],
     found: &mut BTreeMap<Arc<str>, LastEvents>,
 ) -> Result<bool, SinkError> {
-    client.start_all(places)?;
-    let mut open = places.len();
-    while open > 0 {
-        match client.next() {
-            Ok(PartitionRead::Message(message)) => {
-                found.get_mut(message.topic()).into_iter().for_each(|last| last.add(&message));
+    let mut unread: BTreeMap<_, _> =
+        places.iter().map(|(topic, at, offsets)| ((topic.clone(), *at), offsets)).collect();
+    // Debezium may still be writing. A partition that grows reports its end several times, and the bindings do not say
+    // whose end it is. The other partitions are therefore read again without it.
+    loop {
+        client.start_all(unread.iter().map(|((topic, at), offsets)| (&**topic, *at, offsets.start)))?;
+        let (assigned, mut ends) = (unread.len(), 0);
+        while ends < unread.len() {
+            match client.next() {
+                Ok(PartitionRead::Message(message)) => {
+                    found.get_mut(message.topic()).into_iter().for_each(|last| last.add(&message));
+                    let place = (message.topic().into(), message.partition());
+                    if unread.get(&place).is_some_and(|offsets| offsets.end <= message.offset()) {
+                        unread.remove(&place);
+                    }
+                }
+                Ok(PartitionRead::End) => ends += 1,
+                Err(ReadFailure::Forbidden) => return Ok(false),
+                Err(ReadFailure::Failed(error)) => return Err(error),
             }
-            Ok(PartitionRead::End) => open -= 1,
-            Err(ReadFailure::Forbidden) => return Ok(false),
-            Err(ReadFailure::Failed(error)) => return Err(error),
+        }
+        if unread.len() == assigned {
+            return Ok(true);
         }
     }
-    Ok(true)
 }

@@ -692,12 +692,13 @@ impl<'a> TopicReader<'a> {
     }
 
     /// Like [`start`](Self::start), for partitions of any topics.
-    pub(crate) fn start_all(&self, places: &[(Arc<str>, i32, i64)]) -> Result<(), SinkError> {
+    pub(crate) fn start_all<'t>(
+        &self,
+        mut places: impl Iterator<Item = (&'t str, i32, i64)>,
+    ) -> Result<(), SinkError> {
         let mut list = TopicPartitionList::new();
-        let added = places.iter().try_for_each(|(topic, at, from)| {
-            list.add_partition(topic, *at).set_offset(Offset::Offset(*from))
-        });
-        added
+        places
+            .try_for_each(|(topic, at, from)| list.add_partition(topic, at).set_offset(Offset::Offset(from)))
             .and_then(|()| self.consumer.assign(&list))
             .map_err(|error| faults::refused("reading topics", &error))
     }
