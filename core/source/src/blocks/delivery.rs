@@ -58,8 +58,8 @@ impl Delivery {
         reports.retain(|report| report.site == *host.here() || writers.contains(&report.site.tag()));
         let Some(newest) = reports.iter().max_by_key(|report| OwnerRank::new(report.epoch, &report.site))
         else {
-            let reason = "waiting for its sink, which needs mode = \"changes\" and must run here or on a peer that \
-                          writes to this site; see `tidewire sinks list`";
+            let reason = "waiting for its sink to start; it needs mode = \"changes\" and must run here or on a \
+                          peer that writes to this site; see `tidewire sinks list`";
             return (None, reason.to_owned());
         };
         let (sink, site) = (&newest.sink, &newest.site);

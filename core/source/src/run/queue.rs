@@ -34,6 +34,8 @@ const PIPELINES: usize = 2;
 /// With values on disk, a pipeline has at most this fraction of the memory limit. It becomes one group of the log, and
 /// the queue, the log, the state and every sink each hold several whole groups.
 const MEMORY_DIVISOR: u64 = 256;
+/// The size of a pipeline of change events. Those groups are nearly all the memory that their tree needs.
+const BLOCK_PIPELINE_BYTES: usize = 1 << 20;
 
 struct QueuedBatch {
     write: Arc<SourceWrite>,
@@ -125,6 +127,9 @@ impl BatchQueue {
 
     /// Returns the size up to which batches are stored together. A larger batch is stored alone.
     pub(crate) fn pipeline_bytes(&self) -> usize {
+        if self.shared.status.lock().writes_blocks {
+            return self.limits.batch_bytes.min(BLOCK_PIPELINE_BYTES);
+        }
         let share = self.host().limits().memory.most() / MEMORY_DIVISOR;
         if share == 0 || !self.tree().has_values_on_disk() {
             return self.limits.batch_bytes;
