@@ -106,7 +106,7 @@ class Sites:
             command(other, "peers", "retire", owner.name)
         else:
             self.pipeline.broker.script("stop", None, "-9")
-            self.pipeline.broker.script("start")
+            self.pipeline.broker.script("restart")
 
 
 def write(pipeline: Pipeline, seed: int, stopping: threading.Event) -> None:
