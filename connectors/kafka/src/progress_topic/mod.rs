@@ -137,7 +137,7 @@ impl<'a> ProgressTopic<'a> {
         let (first, stable) = self.reader.stable_bounds(PARTITION, end)?;
         let mut from = first.max(stable - TAIL);
         while from < stable {
-            let last = self.last_from(from, stable)?;
+            let last = self.reader.alone(|| self.last_from(from, stable))?;
             if last.is_some() || from == first {
                 return Ok(last);
             }

@@ -134,7 +134,8 @@ impl<'a> TopicReader<'a> {
         caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
-        client.set("isolation.level", "read_committed");
+        // It reads only up to a known end, and its next request waits behind the fetch that finds nothing there.
+        client.set("isolation.level", "read_committed").set("fetch.wait.max.ms", "10");
         Self::fetching(client, config, topic, caller)
     }
 
@@ -233,7 +234,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// Runs `read` while no other thread reads with this client, and then stops fetching.
-    pub(super) fn alone<T>(&self, read: impl FnOnce() -> Result<T, SinkError>) -> Result<T, SinkError> {
+    pub(crate) fn alone<T>(&self, read: impl FnOnce() -> Result<T, SinkError>) -> Result<T, SinkError> {
         let _turn = self.consumer.context().reads.turn.lock();
         let (result, stopped) = (read(), self.assign([]));
         result.and_then(|found| stopped.map(|()| found))
