@@ -14,6 +14,7 @@ use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
 use tokio::time::Instant;
 
 use super::config::KafkaConfig;
+use super::events::BlockContents;
 use super::late::LateRequests;
 use super::run::KafkaRun;
 use super::topic::audit::TopicAudits;
@@ -53,6 +54,8 @@ pub struct KafkaSink {
     /// When a newer process last fenced this sink.
     fenced: Option<Instant>,
     pace: TransactionPace,
+    /// The change events that the last run has left undelivered.
+    undelivered: BlockContents,
     late: Arc<LateRequests>,
     /// How far each topic must be readable for a listing of its keys.
     listing_ends: BTreeMap<Arc<str>, AwaitedEnds>,
@@ -78,6 +81,7 @@ impl KafkaSink {
             audit: Arc::default(),
             fenced: None,
             pace: TransactionPace::default(),
+            undelivered: BlockContents::default(),
             late: Arc::default(),
             listing_ends: BTreeMap::new(),
             placement: None,
@@ -105,6 +109,7 @@ impl KafkaSink {
     /// Creates a run that continues with what the earlier ones have learned.
     fn new_run(&mut self, ctx: &SinkContext) -> &mut KafkaRun {
         let run = self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone()));
+        run.events.failed = self.undelivered;
         run.late.shared = self.late.clone();
         if let Some(exactly_once) = &mut run.exactly_once {
             exactly_once.pace = self.pace;
@@ -214,6 +219,7 @@ impl Sink for KafkaSink {
         // Messages that have not arrived are dropped from the queue, and sent again in the next run.
         if let Some(mut run) = self.run.take() {
             self.pace = run.next_pace().unwrap_or_default();
+            self.undelivered = run.events.undelivered();
             run.stop().await;
             if let Some(bytes) = run.refused_batch() {
                 client::shrink_batches(&mut self.config, bytes);

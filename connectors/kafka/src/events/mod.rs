@@ -8,6 +8,7 @@ mod last_events;
 mod routes;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::format::Message;
@@ -32,6 +33,15 @@ pub(crate) struct EventProgress {
     adopted: BTreeSet<u32>,
 }
 
+/// The most demanding contents of some blocks. A sink has recovered once it delivers such contents as it failed at.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum BlockContents {
+    #[default]
+    Position,
+    Descriptions,
+    Changes,
+}
+
 /// The state of a run that delivers change events.
 #[derive(Default)]
 pub(crate) struct EventDelivery {
@@ -41,9 +51,25 @@ pub(crate) struct EventDelivery {
     sent: Option<BlockProgress>,
     adopted: BTreeSet<u32>,
     routes: TableRoutes,
+    /// The contents at which earlier runs have failed, those of the open transaction, and those of the current block.
+    pub(crate) failed: BlockContents,
+    open: BlockContents,
+    current: BlockContents,
 }
 
 impl EventDelivery {
+    /// Notes that the brokers have all messages of the open transaction.
+    pub(crate) fn note_arrival(&mut self) {
+        if std::mem::take(&mut self.open) >= self.failed {
+            self.failed = BlockContents::Position;
+        }
+    }
+
+    /// Returns the contents that the source sends again if the run ends now.
+    pub(crate) fn undelivered(&self) -> BlockContents {
+        self.failed.max(self.open).max(self.current)
+    }
+
     /// Returns the progress to commit with the messages that were sent so far.
     pub(crate) fn progress(&self) -> EventProgress {
         EventProgress {
@@ -69,6 +95,7 @@ impl KafkaRun {
     /// Lets the source confirm the blocks that were sent. They must all be committed.
     pub(crate) fn report_blocks(&self) {
         if let Some((tenure, committed)) = self.tenure().zip(self.events.sent.as_ref()) {
+            tenure.is_retrying_events.store(self.events.failed > BlockContents::Position, Ordering::Relaxed);
             tenure.report_blocks(committed);
         }
     }
@@ -93,7 +120,13 @@ impl KafkaRun {
     }
 
     async fn write_block(&mut self, block: &EventBlock) -> Result<(), SinkError> {
-        let events = self.events.routes.read(block, &self.config, &self.ctx, &self.topic)?;
+        let events = self.events.routes.read(block, &self.config, &self.ctx, &self.topic);
+        self.events.current = match &events {
+            Ok(events) if !events.is_empty() => BlockContents::Changes,
+            Ok(_) if self.events.routes.added.is_empty() => BlockContents::Position,
+            _ => BlockContents::Descriptions,
+        };
+        let events = events?;
         let closed = self.events.routes.closed_among(&events);
         let unchecked = self.unchecked_routes(&closed);
         if !closed.is_empty() || !unchecked.is_empty() {
@@ -118,6 +151,7 @@ impl KafkaRun {
             tokio::task::coop::consume_budget().await;
         }
         self.events.sent = self.events.follower.as_ref().map(BlockFollower::progress);
+        self.events.open = self.events.open.max(std::mem::take(&mut self.events.current));
         self.end_block();
         let arrived = self.progress.counts().prefix;
         self.topics.iter().for_each(|topic| topic.tracker.trim(arrived));
@@ -173,4 +207,21 @@ impl KafkaRun {
 fn unreadable(what: &str) -> SinkError {
     let message = format!("{what} is damaged or from a newer release; upgrade this site");
     SinkError::new(SinkErrorKind::Config, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::BlockContents::{Changes, Descriptions, Position};
+    use super::*;
+
+    #[test]
+    fn only_delivered_changes_end_a_failure_at_changes() {
+        let failed = EventDelivery { current: Changes, ..EventDelivery::default() }.undelivered();
+        let mut next_run = EventDelivery { failed, ..EventDelivery::default() };
+        for (open, expected) in [(Position, Changes), (Descriptions, Changes), (Changes, Position)] {
+            next_run.open = open;
+            next_run.note_arrival();
+            assert_eq!(next_run.undelivered(), expected);
+        }
+    }
 }

@@ -374,6 +374,7 @@ impl KafkaRun {
                 TransactionStage::Sealed(end) => {
                     let end = *end;
                     self.arrive(end).await?;
+                    self.events.note_arrival();
                     self.commit(end);
                 }
                 TransactionStage::Committing(end, commit) => {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -33,6 +34,10 @@ pub struct SinkTenure {
     ledger: Mutex<ProgressLedger>,
     /// The incarnation of each origin's log.
     incarnations: Mutex<SmallMap<OriginTag, Incarnation>>,
+    /// Set by a sink of blocks until it has delivered the events at which it failed. Every run first commits an empty
+    /// block, which must not pass for a recovery.
+    #[doc(hidden)]
+    pub is_retrying_events: AtomicBool,
 }
 
 impl std::fmt::Debug for SinkTenure {
@@ -50,7 +55,14 @@ impl SinkTenure {
         inherited: Option<Inherited>,
     ) -> Arc<Self> {
         let ledger = Mutex::new(ProgressLedger::new(from, progress));
-        Arc::new(Self { owned, ownership, inherited, ledger, incarnations: Mutex::default() })
+        Arc::new(Self {
+            owned,
+            ownership,
+            inherited,
+            ledger,
+            incarnations: Mutex::default(),
+            is_retrying_events: false.into(),
+        })
     }
 
     /// Returns this site as the owner, and the facts from which to derive names at the destination.

@@ -1,5 +1,6 @@
 //! Maintains the parts of a pump's status that show whether its destination works.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -12,7 +13,9 @@ impl PumpWorker {
     /// Ends a series of failures. Call it after every completed delivery, whether or not the position has moved.
     pub(super) fn clear_failures(&mut self) {
         let failures = self.backoff.failures();
-        if failures > 0 {
+        if failures > 0
+            && !self.tenure().is_some_and(|tenure| tenure.is_retrying_events.load(Ordering::Relaxed))
+        {
             tracing::info!(consumer = self.pump.name, failures, "delivering again");
             self.backoff.reset();
             self.retries.succeeded();

@@ -192,6 +192,10 @@ impl PumpWorker {
                  from its peers",
                 fault.text()
             )),
+            RunFault::Sink(error) if error.is_destination_changed() && self.takes_blocks() => Some(format!(
+                "{error}; restore the destination, or continue without the events that it has lost with {accept}, and \
+                 then resync the source if consumers need their rows"
+            )),
             fault if fault.is_destination_gone() => Some(format!(
                 "{}; restore the destination, continue with the next item with {accept}, or deliver the retained items \
                  again with `tidewire sinks reset {name} --to beginning`",
