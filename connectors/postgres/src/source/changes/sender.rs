@@ -156,11 +156,17 @@ impl<'a> EventSender<'a> {
 
     /// Sends the descriptions of `tables` without moving the position, and waits until the sink has accepted them.
     pub(super) async fn announce(&mut self, tables: &[Table]) -> Result<(), SourceError> {
+        let position = self.writer.position().unwrap_or_default();
         for table in tables {
-            let described = self.describe(&table.relation(), None).await?;
+            let (described, mut bytes) = (self.describe(&table.relation(), None).await?, Vec::new());
+            TableEvent::Table(Box::new(described.clone())).write(&mut bytes);
+            // The sink checks the topics of one block together.
+            if self.is_full(bytes.len()) {
+                self.write(position.clone()).await?;
+            }
             self.push_table(&described).await?;
-            self.write(self.writer.position().unwrap_or_default()).await?;
         }
+        self.write(position).await?;
         self.writer.flush().await;
         Ok(())
     }
