@@ -28,7 +28,7 @@ class Servers:
         url = urlsplit(self.postgres.url)
         self.user, self.port, self.password = url.username, url.port, self.postgres.password_file.read_text().strip()
         login = {"PGHOST": "127.0.0.1", "PGPORT": str(self.port), "PGUSER": str(self.user), "PGPASSWORD": self.password}
-        self.environment = os.environ | login | {"PGDATABASE": "postgres", "PGCLIENTENCODING": "UTF8", "PGTZ": "UTC"}
+        self.environment = os.environ | login | {"PGDATABASE": "postgres", "PGCLIENTENCODING": "UTF8", "PGSSLMODE": "disable"}
 
     def psql(self, *arguments: str) -> str:
         command = ["psql", "--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1", *arguments]

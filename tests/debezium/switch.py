@@ -12,14 +12,15 @@ from connect import Settings, Worker, converters
 from servers import WORKLOAD, Servers, slot_of
 from topics import Topics, as_text
 
-# The rows of the source, and of the tables that the consumers make of them.
+PGBENCH = ["pgbench", "--no-vacuum", "--client=4", f"--file={WORKLOAD / 'transfer.sql'}"]
+# The columns to compare, their table, and the tables that the consumers make of it.
 COPIES = {
-    "bid, bbalance FROM {}": ("pgbench_branches", "pgbench_branches"),
-    "tid, bid, tbalance FROM {}": ("pgbench_tellers", "pgbench_tellers"),
-    "aid, bid, abalance, filler::char(84) FROM {}": ("pgbench_accounts", "pgbench_accounts", "unwrapped"),
-    "aid, amount, placed FROM {}": ("holds", "holds"),
-    "tid, bid, aid, delta, mtime FROM {}": ("pgbench_history", "history"),
-    "aid, mtime::timestamp FROM {}": ("pgbench_history", "routed"),
+    "bid, bbalance": ("pgbench_branches", "pgbench_branches"),
+    "tid, bid, tbalance": ("pgbench_tellers", "pgbench_tellers"),
+    "aid, bid, abalance, filler::char(84)": ("pgbench_accounts", "pgbench_accounts", "unwrapped"),
+    "aid, amount, placed": ("holds", "holds"),
+    "tid, bid, aid, delta, mtime": ("pgbench_history", "history"),
+    "aid, mtime::timestamp": ("pgbench_history", "routed"),
 }
 
 
@@ -55,7 +56,7 @@ class Pipeline:
         for name, (tables, settings) in consumers.items():
             common = converters(self.encoding, self.servers.registry) | {
                 "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
-                "connection.url": f"jdbc:postgresql://127.0.0.1:{self.servers.port}/{self.database}",
+                "connection.url": f"jdbc:postgresql://127.0.0.1:{self.servers.port}/{self.database}?sslmode=disable",
                 "connection.username": self.servers.user,
                 "connection.password": self.servers.password,
                 "connection.pool.min_size": 1,
@@ -71,8 +72,6 @@ class Pipeline:
         return self.servers.sql(statement, self.database)
 
     def stop_debezium(self) -> None:
-        for table in (table for _, *copies in COPIES.values() for table in copies):
-            wait_for(f"{self.database}.{table}", lambda table=table: self.query(f"SELECT to_regclass('{table}')"))
         if self.appends:
             # Debezium's last transaction is always repeated, so make it one that does not touch these two tables.
             with blocked_writes(self.servers, "pgbench_history, outbox"):
@@ -90,8 +89,9 @@ class Pipeline:
 
     def check_tables(self) -> None:
         for columns, (source, *copies) in COPIES.items():
-            digest = f"SELECT count(*), sum(hashtextextended(t::text, 0)) FROM (SELECT {columns}) t"
+            digest = f"SELECT count(*), sum(hashtextextended(t::text, 0)) FROM (SELECT {columns} FROM {{}}) t"
             for copy in copies:
+                wait_for(f"{self.database}.{copy}", lambda copy=copy: self.query(f"SELECT to_regclass('{copy}')"))
                 query, expected = digest.format(copy), self.servers.sql(digest.format(source))
                 wait_for(f"{self.database}.{copy} to equal its source", lambda query=query, rows=expected: self.query(query) == rows)
 
@@ -127,14 +127,20 @@ def blocked_writes(servers: Servers, tables: str) -> Iterator[None]:
 
 @contextmanager
 def transfers(servers: Servers) -> Iterator[None]:
-    command = ["pgbench", "--no-vacuum", "--client=4", "--rate=15", "--time=1500", f"--file={WORKLOAD / 'transfer.sql'}"]
-    with subprocess.Popen(command, env=servers.environment, stdout=subprocess.DEVNULL) as pgbench:
+    # Twelve consumers have to keep up, and each flushes whenever deletes and other changes alternate.
+    with subprocess.Popen([*PGBENCH, "--rate=8", "--time=1500"], env=servers.environment, stdout=subprocess.DEVNULL) as pgbench:
         try:
             yield
             assert pgbench.poll() is None, "pgbench has failed"
         finally:
             pgbench.kill()
     wait_for("pgbench to disconnect", lambda: not servers.sql("SELECT pid FROM pg_stat_activity WHERE application_name = 'pgbench'"))
+
+
+def wait_for_transfers(servers: Servers) -> None:
+    count = "SELECT count(*) FROM pgbench_history"
+    enough = int(servers.sql(count)) + 50
+    wait_for("more transfers", lambda: int(servers.sql(count)) >= enough)
 
 
 def check_other_keys_halt(servers: Servers, binary: Path, pipelines: list[Pipeline]) -> None:
@@ -159,18 +165,19 @@ def switch(servers: Servers, binary: Path) -> None:
     servers.psql("--file=bank.sql")
     kinds = ("json", False), ("avro", False), ("json", True)
     pipelines = [Pipeline(servers, worker, topics, encoding, appends=appends) for encoding, appends in kinds]
+    subprocess.run([*PGBENCH, "--transactions=10"], env=servers.environment, capture_output=True, check=True)
+    for pipeline in pipelines:
+        pipeline.add_consumers()
+        pipeline.check_tables()
     with transfers(servers):
-        for pipeline in pipelines:
-            pipeline.add_consumers()
+        wait_for_transfers(servers)
         for pipeline in pipelines:
             pipeline.stop_debezium()
         check_other_keys_halt(servers, binary, pipelines)
         site = servers.start_site(binary, "".join(pipeline.sections(pipeline.encoding) for pipeline in pipelines))
         slots = [pipeline.slot for pipeline in pipelines]
         servers.wait_until_delivered(site, slots)
-        count = "SELECT count(*) FROM pgbench_history"
-        enough = int(servers.sql(count)) + 100
-        wait_for("more transfers", lambda: int(servers.sql(count)) >= enough)
+        wait_for_transfers(servers)
     servers.wait_until_delivered(site, slots)
     for pipeline in pipelines:
         pipeline.check_tables()

@@ -1,5 +1,5 @@
 -- A transaction for pgbench: a transfer, an event that is deleted at once, and rows that come, change their keys and go.
-\set account random(1, 500)
+\set account random(1, 100)
 \set branch random(1, 10)
 \set amount random(-999, 999)
 BEGIN;
