@@ -32,7 +32,7 @@ def converters(encoding: str, registry: str = "") -> Settings:
 
 
 class Worker:
-    def __init__(self, folder: Path, brokers: str) -> None:
+    def __init__(self, folder: Path, brokers: str, java: list[str] = JAVA) -> None:
         self.folder, self.port = folder, free_port()
         settings = converters("json") | {
             "bootstrap.servers": brokers,
@@ -47,7 +47,7 @@ class Worker:
         }
         folder.mkdir()
         (folder / "worker.properties").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-        command = [*JAVA, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", os.environ["CONNECT_CLASSPATH"]]
+        command = [*java, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", os.environ["CONNECT_CLASSPATH"]]
         command += ["org.apache.kafka.connect.cli.ConnectStandalone", "worker.properties"]
         with (folder / "log").open("w") as log:
             self.process = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)

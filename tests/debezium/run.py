@@ -8,9 +8,16 @@ from pathlib import Path
 
 from compare import compare_with_debezium, compare_with_recording, record
 from servers import Servers
+from speed import measure_speed
 from switch import switch
 
-SCENARIOS = {"record": record, "recorded": compare_with_recording, "compare": compare_with_debezium, "switch": switch}
+SCENARIOS = {
+    "record": record,
+    "recorded": compare_with_recording,
+    "compare": compare_with_debezium,
+    "switch": switch,
+    "speed": measure_speed,
+}
 
 
 def main(scenario: str, *binaries: str) -> None:
