@@ -135,11 +135,17 @@ impl Sink for TopicSink {
             run.ctx.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)?
         {
             let block = EventBlock::decode(change.value)?;
+            let mut systems = self.systems.lock();
+            if std::mem::take(&mut systems.loses_block) {
+                continue;
+            }
+            let is_described = block.is_first || block.run == run.follower.progress().source_run;
             if run.follower.accept(&block) {
+                systems.check(is_described, "a run was followed without its table descriptions");
                 run.open.extend(block.events.chunks(EVENT_BYTES).map(Event::read));
                 run.due.get_or_insert(Instant::now() + Duration::from_millis(run.ctx.random.below(400)));
             } else {
-                self.systems.lock().occurred.insert("dropped block");
+                systems.occurred.insert("dropped block");
             }
         }
         run.within_group = batch.ends_within_group();

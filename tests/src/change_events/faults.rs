@@ -52,7 +52,7 @@ impl EventPipeline {
     pub async fn disturb(&mut self) {
         let Some(at) = self.victim() else { return self.heal().await };
         let other = self.pick(|other| other != at).expect("two sites remain");
-        let (random, kind) = (self.world.random.clone(), self.world.random.below(18));
+        let (random, kind) = (self.world.random.clone(), self.world.random.below(19));
         self.world.trace.push(format!("step {kind} {at} {other}"));
         match kind {
             0 => self.world.sites[at].crash().await,
@@ -84,6 +84,7 @@ impl EventPipeline {
             }
             13 => self.systems.lock().outage = Some(Outage::LosesResponse),
             14 => _ = timeout(Duration::from_secs(1), self.cluster(at).accept_sink(TREE, SINK)).await,
+            15 => self.lose_next_block(),
             _ => {
                 self.heal().await;
                 sleep(Duration::from_secs(random.below(5))).await;

@@ -90,6 +90,11 @@ impl EventPipeline {
         self.systems.lock().outage = Some(Outage::Hangs);
     }
 
+    /// Makes the next block disappear, without a restart of the sink.
+    pub fn lose_next_block(&self) {
+        self.systems.lock().loses_block = true;
+    }
+
     /// Commits a few transactions, of which some exceed the budget, and lets a moment pass.
     pub async fn transact(&self) {
         let random = &self.world.random;

@@ -88,6 +88,8 @@ pub(super) struct Systems {
     /// The bytes of events that each site has written since the broker last committed a block.
     backlogs: [u64; 3],
     pub(super) outage: Option<Outage>,
+    /// Whether the next block disappears before the sink sees it.
+    pub(super) loses_block: bool,
     /// The site whose source and sink are suspended.
     pub(super) frozen: Option<usize>,
     pub(super) occurred: BTreeSet<&'static str>,
@@ -109,7 +111,7 @@ impl Systems {
         }
     }
 
-    fn check(&mut self, holds: bool, violation: &str) {
+    pub(super) fn check(&mut self, holds: bool, violation: &str) {
         if !holds && self.violation.is_none() {
             self.violation = Some(format!("{violation}; {}", self.describe()));
         }

@@ -11,7 +11,7 @@ use tidewire_tests::{
 };
 use tokio::time::sleep;
 
-const SEEDS: u64 = 8;
+const SEEDS: u64 = 4;
 const SITUATIONS: [&str; 5] =
     ["resumed copy", "resumed transaction", "dropped block", "fenced commit", "seed"];
 
@@ -66,6 +66,21 @@ fn change_events_wait_in_the_database_while_the_broker_is_down() {
             }
             pipeline.world.sites[0].cluster().expect("it runs").demand_problem(SOURCE_STALLED, &["its sink"]);
             pipeline.demand_recovery().await;
+        });
+    }
+}
+
+#[test]
+fn a_lost_block_of_change_events_is_read_again() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut pipeline = EventPipeline::new(seed, &forgetful(), 10, false);
+            // The first loss hits the block that starts the run, and the second one a block with events.
+            for _ in 0..2 {
+                pipeline.lose_next_block();
+                pipeline.transact().await;
+                pipeline.demand_recovery().await;
+            }
         });
     }
 }

@@ -207,6 +207,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "tidewire-shipper",
             "tidewire-applier",
             "tidewire-site",
+            "tidewire-source",
             "tidewire-connectors",
         ],
     ),
