@@ -180,6 +180,8 @@ impl StoredTable {
     /// Adds the key, and all else that the stream does not say about the columns.
     fn complete(&mut self, relation: &Relation, current: &[CatalogColumn], stored: Option<&Self>) {
         let (table, mut key) = (&mut self.description, BTreeMap::new());
+        // The catalog no longer tells the key if the table or a column of its key has been dropped.
+        let mut has_lost_key = current.is_empty();
         let is_identity = |name: &String| relation.identity.iter().flatten().any(|part| part == name);
         for (index, (column, sent)) in table.columns.iter_mut().zip(&relation.columns).enumerate() {
             // A column that has since been renamed is found by its number, or else by its place.
@@ -195,6 +197,8 @@ impl StoredTable {
             if let Some(now) = now {
                 (column.is_required, column.is_generated) = (now.is_required, now.is_generated);
                 key.extend(now.place_in_key.map(|place| (place, column.name.clone())));
+            } else {
+                has_lost_key |= stored.is_some_and(|old| old.description.key.contains(&column.name));
             }
             column.is_required |= is_identity(&column.name);
             let name = &column.name;
@@ -206,8 +210,8 @@ impl StoredTable {
             self.defaults.extend(default.map(|default| (name.clone(), default.clone())));
             table.definitions.extend(definition.map(|definition| (name.clone(), definition.clone())));
         }
-        let is_whole = !current.is_empty()
-            && key.len() == current.iter().filter(|now| now.place_in_key.is_some()).count();
+        let is_whole =
+            !has_lost_key && key.len() == current.iter().filter(|now| now.place_in_key.is_some()).count();
         let key: Vec<_> = key.into_values().collect();
         let sent_name = |name: &String| {
             let renamed = || table.columns.iter().find(|column| is_known_as(column, name));
