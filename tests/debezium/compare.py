@@ -64,9 +64,9 @@ class Debezium:
         self.worker = servers.start_worker(self.topics.brokers)
         for prefix, encoding in PREFIXES.items():
             settings = {
-                # Debezium's snapshot ignores the publication. It would send a generated column, and partitions under their root too.
+                # Debezium's snapshot ignores the publication. It would send the rows of partitions under their root too.
                 "table.exclude.list": r"work\..*,public\.parted",
-                "column.exclude.list": r".*\.twice,.*\.location",
+                "column.exclude.list": r".*\.location",
                 "skipped.operations": "t" if encoding == "plain" else "none",
             }
             self.worker.add(prefix, servers.debezium(prefix, encoding) | settings)

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from brokers import wait_for
+from confluent_kafka import Message
 from connect import Settings, Worker, converters
 from servers import WORKLOAD, Servers, slot_of
 from topics import Topics, as_text
@@ -31,7 +32,6 @@ class Pipeline:
         self.servers, self.worker, self.topics, self.encoding, self.appends = servers, worker, topics, encoding, appends
         self.prefix = f"{encoding}-{'append' if appends else 'upsert'}"
         self.slot = self.database = slot_of(self.prefix)
-        self.debeziums_ends: dict[tuple[str, int], int] = {}
         self.last_transaction = 0
         servers.sql(f"CREATE DATABASE {self.database}")
         worker.add(self.prefix, servers.debezium(self.prefix, encoding))
@@ -80,9 +80,8 @@ class Pipeline:
                 self.worker.stop(self.prefix)
         else:
             self.worker.stop(self.prefix)
-        wait_for("the slot", lambda: self.query(f"SELECT active FROM pg_replication_slots WHERE slot_name = '{self.slot}'") == "f")
         offset = self.worker.request("GET", f"/connectors/{self.prefix}/offsets")["offsets"][0]["offset"]
-        self.debeziums_ends, self.last_transaction = self.topics.ends(self.prefix + "."), offset["txId"]
+        self.last_transaction = offset["txId"]
 
     def sections(self, encoding: str) -> str:
         return self.servers.tidewire(self.prefix, encoding, {"slot": self.slot, "first_copy": False}, {"brokers": self.topics.brokers})
@@ -108,8 +107,12 @@ class Pipeline:
                 changes[event["source"]["txId"], event["source"]["lsn"], event["op"]] += 1
         repeated = [transaction for (transaction, *_), count in changes.items() if count > 1]
         assert set(repeated) <= {self.last_transaction} and max(changes.values()) <= 2, f"repeated transactions: {set(repeated)}"
-        before = sum(self.debeziums_ends.values())
+        before = sum(map(is_debeziums, messages))
         print(f"{self.prefix}: {before} messages from Debezium and {len(messages) - before} from Tidewire; {len(repeated)} repeated")
+
+
+def is_debeziums(message: Message) -> bool:
+    return "__debezium.context.runId" in dict(message.headers() or [])
 
 
 def transform(kind: str, settings: Settings) -> Settings:
@@ -153,7 +156,7 @@ def check_other_keys_halt(servers: Servers, binary: Path, pipelines: list[Pipeli
     wait_for("the sinks with the wrong encoding to halt", have_halted)
     site.close()
     for pipeline in pipelines:
-        assert pipeline.topics.ends(pipeline.prefix + ".") == pipeline.debeziums_ends, f"{pipeline.prefix} wrote before it halted"
+        assert all(map(is_debeziums, pipeline.topics.read(pipeline.prefix + "."))), f"{pipeline.prefix} wrote before it halted"
     print("sinks with another encoding of keys halted before they wrote anything")
 
 
@@ -171,10 +174,13 @@ def switch(servers: Servers, binary: Path) -> None:
         pipeline.check_tables()
     with transfers(servers):
         wait_for_transfers(servers)
-        for pipeline in pipelines:
-            pipeline.stop_debezium()
+        # One slot is free when Tidewire starts. It checks the other topics while Debezium is still writing to them.
+        pipelines[0].stop_debezium()
         check_other_keys_halt(servers, binary, pipelines)
         site = servers.start_site(binary, "".join(pipeline.sections(pipeline.encoding) for pipeline in pipelines))
+        wait_for_transfers(servers)
+        for pipeline in pipelines[1:]:
+            pipeline.stop_debezium()
         slots = [pipeline.slot for pipeline in pipelines]
         servers.wait_until_delivered(site, slots)
         wait_for_transfers(servers)
