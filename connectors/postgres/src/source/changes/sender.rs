@@ -115,7 +115,9 @@ impl<'a> EventSender<'a> {
 
     /// Replaces the operation of the block's last change, which is its first byte.
     pub(super) fn mark_last(&mut self, operation: RowOperation) {
-        if let Some(offset) = self.last_change {
+        let Some(offset) = self.last_change else { return };
+        // As in Debezium, the start of the whole copy takes precedence over the end of a table.
+        if operation == RowOperation::CopyLast || self.events[offset] != RowOperation::CopyFirst as u8 {
             self.events[offset] = operation as u8;
         }
     }

@@ -27,6 +27,18 @@ async fn needs_stores_a_copy_marks_its_rows_and_obeys_the_publication() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_the_only_row_of_the_first_table_starts_the_copy() {
+    let mut pipe = Pipe::streaming(
+        "CREATE TABLE a AS SELECT 1 AS id; CREATE TABLE b (); CREATE TABLE c AS TABLE a; CREATE PUBLICATION p FOR TABLE a, b, c",
+    )
+    .await;
+    let marks: Vec<_> = pipe.expect(&["r a 1", "r c 1"]).await.iter().map(|row| row.operation).collect();
+    assert_eq!(marks, [RowOperation::CopyFirst, RowOperation::CopyLast]);
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_an_interrupted_copy_continues_after_keys_of_any_kind() {
     // Each row fills a block, so the copy is interrupted after every key.
     let mut pipe = Pipe::new(&format!(
