@@ -142,6 +142,7 @@ impl KafkaRun {
             let encoder = Encoder::new(&self.config.format(), &identity, self.ctx.changes.clone());
             let encoder = encoder.with_tombstones().with_tree_header(&identity);
             self.topics.push(SinkTopic::new(self.progress.add_topic(name), encoder));
+            self.topics[at].tracker.set_removed(self.events.removed.names.contains(name));
             self.watch_topic(at, None);
             at
         })

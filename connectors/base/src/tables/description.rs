@@ -207,6 +207,11 @@ impl TypeDescription {
         Self { schema: "pg_catalog".to_owned(), name: name.to_owned(), modifier, kind: TypeKind::Plain }
     }
 
+    /// Describes a type that was dropped before a source of change events could look it up.
+    pub fn unknown() -> Self {
+        Self::builtin("unknown", None)
+    }
+
     /// Returns the type that remains when all domains are resolved.
     pub fn base(&self) -> &Self {
         match &self.kind {

@@ -22,6 +22,7 @@ use crate::faults;
 use crate::partitioner::partition_of;
 use crate::progress_topic::record::ProgressRecord;
 use crate::run::KafkaRun;
+use crate::tables::removed::RemovedTopics;
 use crate::topic::marks::fingerprint;
 
 /// The part of a progress record that belongs to change events.
@@ -51,6 +52,7 @@ pub(crate) struct EventDelivery {
     sent: Option<BlockProgress>,
     adopted: BTreeSet<u32>,
     routes: TableRoutes,
+    pub(crate) removed: RemovedTopics,
     /// The contents at which earlier runs have failed, those of the open transaction, and those of the current block.
     pub(crate) failed: BlockContents,
     open: BlockContents,
@@ -102,6 +104,7 @@ impl KafkaRun {
 
     /// Hands the blocks of a batch to the client, except for those that do not continue the delivered ones.
     pub(crate) async fn write_blocks(&mut self, batch: &Batch) -> Result<(), SinkError> {
+        self.release_removed_topics();
         let changes = self.ctx.changes.try_decode(batch, batch.start().lsn);
         for change in changes.map_err(SinkError::unreadable_value)? {
             self.prepare().await?;
@@ -170,7 +173,7 @@ impl KafkaRun {
             self.events.adopted.insert(adoption::hash_of(&self.config, &name));
             topics.insert(at);
         }
-        self.open_topics(&Vec::from_iter(topics)).await
+        self.check_and_open(topics).await
     }
 
     /// Gives a route's encoder the IDs of its schemas. Unless `may_register` is set, a new schema gets no valid ID.

@@ -4,6 +4,7 @@
 
 pub(super) mod catalog;
 pub(super) mod names;
+pub(super) mod removed;
 mod state;
 
 use std::collections::BTreeSet;
@@ -29,7 +30,11 @@ impl KafkaRun {
 
     /// Adds the descriptions that the tree has now.
     pub(crate) fn read_tables(&mut self) -> Result<(), SinkError> {
-        if !self.has_tables() || self.config.has_events() {
+        if self.config.has_events() {
+            self.release_removed_topics();
+            return Ok(());
+        }
+        if !self.has_tables() {
             return Ok(());
         }
         let Some(sources) = self.ctx.changes.sources() else {
@@ -109,6 +114,11 @@ impl KafkaRun {
             self.end_transaction().await?;
         }
         self.send_held().await?;
+        self.check_and_open(needed).await
+    }
+
+    /// Opens topics, after any checks that were put off because their tables were removed.
+    pub(crate) async fn check_and_open(&mut self, needed: BTreeSet<usize>) -> Result<(), SinkError> {
         let unchecked = needed.iter().filter(|at| self.topics[**at].is_unchecked);
         let checks =
             unchecked.map(|at| (*at, self.topics[*at].tracker.with_marks(|marks| marks.all()))).collect();

@@ -11,7 +11,7 @@ use crate::format::pointer::Segment;
 use crate::format::redaction::{Action, Redaction};
 use crate::format::table::fields::FieldType;
 use crate::format::table::{hidden_key, pointer_to};
-use crate::tables::{Datum, EventTable, TableDescription};
+use crate::tables::{Datum, EventTable, TableDescription, TypeDescription};
 
 pub(super) struct EventField {
     /// The place of the column in a row.
@@ -149,11 +149,14 @@ fn visible_type(
     let column = &table.columns[index];
     let labels = table.definitions.get(&column.name).and_then(|definition| definition.enums.first());
     let kind = ValueType::of(&column.data_type, labels.map_or(&[], |(.., labels)| labels));
+    let is_unknown = column.data_type == TypeDescription::unknown();
+    let kind = if is_unknown { Some(TEXT) } else { kind };
     let action = redaction.action_at(&[Segment::named(&column.name)]).map(|(action, _)| action);
     let inner = redaction.within(&column.name);
     let hiding = match &kind {
         _ if action.is_some() || redaction.is_invalid => Hiding::Everything,
         _ if inner.is_empty() => Hiding::Nothing,
+        _ if is_unknown => Hiding::Everything,
         Some(kind) if kind.is_json() => Hiding::Parts(inner),
         // The items of an array share one type, so it is masked as a whole.
         Some(ValueType::Array(item)) if item.is_json() => Hiding::Everything,
@@ -162,7 +165,10 @@ fn visible_type(
     };
     let is_key = table.key.contains(&column.name);
     match (kind, hiding) {
-        (_, Hiding::Everything | Hiding::Parts(_)) if is_key => Err(hidden_key(table, &column.name)),
+        // The position of a copy contains a key, even if `key_prefixes` leaves its table out.
+        (_, Hiding::Everything | Hiding::Parts(_)) if is_key => {
+            Err(hidden_key(table, &column.name, "remove the table from the publication"))
+        }
         (kind, _) if kind.is_none() && !is_key || action == Some(Action::Exclude) => Ok(None),
         (_, Hiding::Everything) => Ok(Some((TEXT, Hiding::Everything))),
         (None | Some(ValueType::Unsupported), _) => {
@@ -175,6 +181,17 @@ fn visible_type(
         }
         (Some(kind), hiding) => Ok(Some((kind, hiding))),
     }
+}
+
+/// Checks that the rows have all columns of the key.
+pub(super) fn check_key(table: &TableDescription) -> Result<(), SinkError> {
+    let Some(column) = table.key.iter().find(|name| table.column(name).is_none()) else { return Ok(()) };
+    let message = format!(
+        "column {column:?} is part of the key of table {:?}, but it is generated and PostgreSQL does not publish it; \
+         select other tables with key_prefixes, and reload the configuration",
+        table.display_name()
+    );
+    Err(SinkError::new(SinkErrorKind::Config, message))
 }
 
 /// Returns the error for a column that cannot be sent. Its kind is `Config`, which `on_poison` cannot skip.

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
 use self::envelope::Envelope;
-use self::fields::{EventField, unsendable, write_row};
+use self::fields::{EventField, check_key, unsendable, write_row};
 use self::frame::Frame;
 pub use self::names::{event_topic, event_topic_prefix};
 use self::output::Encoding;
@@ -52,7 +52,7 @@ impl EventEncoder {
     /// Derives the schemas. For Avro, call [`set_schema_ids`](Self::set_schema_ids) before encoding or comparing.
     ///
     /// # Errors
-    /// Returns a `Config` error for an unsupported type, and for a hidden column that is part of the key or was renamed.
+    /// Returns a `Config` error for an unsupported type, an incomplete or hidden key, and a renamed hidden column.
     pub fn new(
         settings: &FormatSettings,
         topic_prefix: &str,
@@ -61,6 +61,7 @@ impl EventEncoder {
     ) -> Result<Self, SinkError> {
         let (description, redaction) = (&table.description, settings.redaction());
         RenameGuard::check_columns(redaction.clone(), description)?;
+        check_key(description)?;
         let encoding = if is_avro { Encoding::Avro } else { Encoding::Json };
         let index_of = |name: &String| description.columns.iter().position(|column| column.name == *name);
         let key_in = |encoding| {

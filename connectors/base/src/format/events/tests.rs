@@ -207,6 +207,21 @@ fn no_part_of_a_key_can_be_hidden() {
 }
 
 #[test]
+fn a_hidden_or_incomplete_key_halts_with_advice() {
+    let mut table = table(&[("id", "int4")]);
+    assert!(refusal(&hiding(&["/id"], &[]), &table).contains("from the publication"));
+    table.description.key.push("twice".to_owned());
+    assert!(refusal(&bare(), &table).contains("key_prefixes"));
+}
+
+#[test]
+fn a_pointer_into_an_unknown_type_masks_all_of_it() {
+    let table = table(&[("id", "int4"), ("a", "unknown"), ("b", "unknown")]);
+    let messages = update(&hiding(&["/a/card"], &[]), &table, [Value::Null, json!(["1", "x", "y"])]).unwrap();
+    assert_eq!(messages[0][1]["after"], json!({"id": 1, "a": "***", "b": "y"}));
+}
+
+#[test]
 fn a_renamed_column_halts_until_its_new_name_is_hidden() {
     let mut table = table(&[("id", "int4"), ("contact", "jsonb")]);
     table.description.columns[1].former_names = vec!["email".to_owned()];

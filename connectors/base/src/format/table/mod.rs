@@ -66,7 +66,7 @@ impl TableLayout {
             let is_hidden =
                 action.is_some() || pointers.any(|pointer| within(pointer, &column.name).is_some());
             if is_hidden && table.key.contains(&column.name) {
-                return Err(hidden_key(table, &column.name));
+                return Err(hidden_key(table, &column.name, "select other tables with key_prefixes"));
             }
             let field = Field::new(column, settings.format);
             match action {
@@ -162,11 +162,10 @@ impl TableLayout {
 }
 
 /// Returns the error for a hidden column of the key.
-pub(super) fn hidden_key(table: &TableDescription, column: &str) -> SinkError {
+pub(super) fn hidden_key(table: &TableDescription, column: &str, alternative: &str) -> SinkError {
     let message = format!(
         "column {column:?} cannot be hidden, because it is part of the key of table {:?}, which every message contains; \
-         remove it from mask_fields and exclude_fields, or select other tables with key_prefixes, and reload the \
-         configuration",
+         remove it from mask_fields and exclude_fields, or {alternative}, and reload the configuration",
         table.display_name()
     );
     SinkError::new(SinkErrorKind::Config, message)

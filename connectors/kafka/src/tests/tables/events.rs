@@ -1,12 +1,13 @@
 //! Tests the mode "changes". Most of these tests need a real Kafka, which `scripts/test services` starts.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use rdkafka::ClientConfig;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use serde_json::{Value, json};
-use tidewire_connectors_base::internal::{Datum, RowEvent, RowOperation, TableEvent};
+use tidewire_connectors_base::internal::{Datum, RowEvent, RowOperation, TableEvent, TableState};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::FeedSource as _;
 use tidewire_core::id::SinkInstance;
@@ -14,13 +15,14 @@ use tidewire_core::record::Mutation;
 use tidewire_core::sink::{BlockProgress, EventBlock, Sink as _, SinkContext, StatefulSink as _};
 use tidewire_core::tree::LogView as _;
 
+use super::{Database, DescribedLog};
 use crate::partitioner::partition_of;
 use crate::progress_topic::ProgressTopic;
 use crate::tests::reader::{Read, read_committed};
 use crate::tests::real_brokers::Brokers;
 use crate::tests::world::World;
 use crate::topic::reader::{CallerHandle, TopicReader};
-use crate::{KafkaConfig, KafkaMode, KafkaSink, causes};
+use crate::{KafkaConfig, KafkaDelivery, KafkaMode, KafkaSink, causes};
 
 const PATIENCE: Duration = Duration::from_mins(1);
 const KEY: &str = r#"{"id":1}"#;
@@ -288,6 +290,26 @@ async fn needs_kafka_a_replaced_event_is_noticed_without_headers() {
     rig.brokers.create_topic(3, &[]).await;
     rig.produce(own_partition(), &[[Some(KEY), Some("{}")]], true);
     rig.halts(&[], "has a different message").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_the_topic_of_a_removed_table_may_be_deleted() {
+    let (mut rig, database) = (EventRig::new("removed"), Database::new(KafkaDelivery::ExactlyOnce));
+    database.describe_as("t1", &["id"], TableState::Removed);
+    rig.config.source = database.config.source.clone();
+    rig.ctx.changes = Arc::new(DescribedLog(rig.world.log.clone(), database.log.1.lock().clone().into()));
+    rig.run(&[&[table(1, &["id"]), insert(1, "a")]]).await.unwrap();
+    rig.brokers.delete_topic().await;
+    while rig.brokers.has_topic() {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    rig.run(&[&[table(2, &["id"]), insert(2, "b")]]).await.unwrap();
+    // Without a stored state, only the progress record lists the topics.
+    rig.ctx.state = None;
+    rig.run(&[&[table(2, &["id"]), insert(2, "c")]]).await.unwrap();
+    let error = rig.run(&[&[table(1, &["id"]), insert(1, "d")]]).await.unwrap_err();
+    assert!(error.to_string().contains(&rig.brokers.topic), "{error}");
 }
 
 #[cfg(feature = "avro")]

@@ -37,8 +37,8 @@ const PRIMARY_KEY: &str = "
     FROM pg_index, generate_series(0, indnkeyatts - 1) k, pg_attribute, pg_opclass o
     WHERE indrelid = $1 AND indisprimary AND attrelid = $1 AND attnum = indkey[k] AND o.oid = indclass[k] ORDER BY k";
 
-/// Continues the position's copy, and creates the slot if it is missing. Returns `false` if open transactions or an
-/// unreadable table keep it from completing, in which case the stream continues for a while.
+/// Continues the position's copy, and creates the slot if it is missing. Returns `false` if open transactions, a lack
+/// of slots or an unreadable table keep it from completing, in which case the stream continues for a while.
 pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) -> Result<bool, SourceError> {
     let (session, reporter) = (sender.session, sender.ctx.reporter());
     let end = session.catalog.log_end().await?;
@@ -50,9 +50,16 @@ pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) ->
     let (pid, blocked) = (process_id(session, &mut connection).await?, sender.ctx.blocked_for(BLOCKED_LIMIT));
     let copy = async {
         let sql = create_slot_sql(session, &pid, has_slot);
-        let Some(snapshot) = take_snapshot(session, &mut connection, &reporter, &sql, has_slot).await? else {
-            return Ok(false);
+        let snapshot = match take_snapshot(session, &mut connection, &reporter, &sql, has_slot).await {
+            Err(error) if has_slot && error.is_retryable() => {
+                reporter.set_problem(Some(format!(
+                    "cannot copy tables without a temporary replication slot: {error}"
+                )));
+                None
+            }
+            result => result?,
         };
+        let Some(snapshot) = snapshot else { return Ok(false) };
         let facts = connection.query(SNAPSHOT_FACTS).await?;
         let fact =
             |index: usize| facts.get(index).and_then(|text| text.parse::<u64>().ok()).ok_or_else(malformed);
@@ -112,6 +119,7 @@ async fn send_tables(
 }
 
 /// Adds the generated columns, which Debezium copies although the stream lacks them, unless a column list applies.
+/// They lack `is_generated`, which tells them from the published ones.
 async fn add_generated_columns(session: Session<'_>, table: &mut Table) -> Result<(), SourceError> {
     let sql = "
         SELECT attname, atttypid, atttypmod, attnum FROM pg_attribute

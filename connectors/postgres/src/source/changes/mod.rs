@@ -3,6 +3,7 @@
 //! Kafka holds the position, and the slot keeps everything after it. This file decides where a run starts.
 
 mod copy;
+mod history;
 mod position;
 mod retention;
 mod schemas;

@@ -8,21 +8,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::internal::{
-    ColumnDefinition, ColumnDescription, EventTable, TableDescription, TableState,
+    ColumnDefinition, ColumnDescription, EventTable, TableDescription, TableState, TypeDescription,
 };
 use tidewire_core::tree::SourceKeys;
 use tidewire_source::{SourceContext, SourceError};
 use tokio_postgres::types::Type;
 
-use super::position::encode;
+use super::history::ColumnHistory;
+use super::position::{ListedTable, encode};
 use crate::definitions::TYPE_PARTS;
 use crate::source::catalog::Catalog;
 use crate::source::descriptions::{Evidence, trace_columns};
 use crate::source::pgoutput::Relation;
+use crate::source::position::Lsn;
 use crate::source::rows::table_prefix;
 use crate::source::wire::malformed;
 
-/// The columns of the message key. Without a primary key, Debezium takes the first unique index that JDBC lists.
+/// The columns of the message key. Without a primary key, Debezium takes the first unique index that JDBC lists,
+/// even an invalid one.
 const MESSAGE_KEY: &str = "
     SELECT (indkey::int2[])[0:CASE WHEN indisprimary THEN indnkeyatts ELSE indnatts END - 1]
     FROM pg_index JOIN pg_class i ON i.oid = indexrelid WHERE indrelid = $1 AND indisunique AND indexprs IS NULL
@@ -50,6 +53,13 @@ struct StoredTable {
     defaults: BTreeMap<String, String>,
     /// The columns that are gone. They get their former names back if their changes are read again.
     former_columns: Vec<ColumnDescription>,
+    /// The numbers of the generated columns that a copy has added to the published ones.
+    copied_only: BTreeSet<i16>,
+    /// The user-defined types that its columns have had, by OID. Changes may be read after their type is dropped.
+    types: BTreeMap<u32, (TypeDescription, Option<ColumnDefinition>)>,
+    history: ColumnHistory,
+    /// A hash of the columns and parents that the table had when it was last listed.
+    listed_hash: i64,
 }
 
 pub(super) struct Schemas {
@@ -77,23 +87,64 @@ impl Schemas {
         Ok(Self { server, database, by_prefix, changed: Vec::new() })
     }
 
+    fn on_server(&self) -> impl Iterator<Item = &StoredTable> {
+        self.by_prefix.values().filter(|table| table.description.server == self.server)
+    }
+
+    /// Also finds a removed table, whose last changes may be yet to come.
     fn find(&self, oid: u32) -> Option<&StoredTable> {
-        self.by_prefix.values().find(|StoredTable { description: known, .. }| {
-            (known.server, known.oid) == (self.server, oid) && known.state != TableState::Removed
-        })
+        self.on_server().find(|table| table.description.oid == oid)
     }
 
     pub(super) fn has(&self, oid: u32) -> bool {
         self.find(oid).is_some()
     }
 
-    /// Describes a relation that the stream has announced in the transaction `xid`, or else one from the catalog.
+    /// Marks the names that are no longer `listed` as removed, and extends the history of tables whose hash has changed.
+    /// The described columns and keys stay, because the stream may still need them.
+    pub(super) async fn follow_list(
+        &mut self,
+        catalog: &Catalog<'_>,
+        listed: &BTreeMap<u32, ListedTable>,
+        hashes: &BTreeMap<u32, i64>,
+    ) -> Result<(), SourceError> {
+        let mut changed = Vec::new();
+        for stored in self.by_prefix.values() {
+            let TableDescription { server, oid, schema, name, .. } = &stored.description;
+            let now = listed.get(oid).filter(|_| *server == self.server);
+            let is_listed = now.is_some_and(|now| now.name.schema == *schema && now.name.table == *name);
+            let state = if is_listed { TableState::Current } else { TableState::Removed };
+            let new_hash = now.and(hashes.get(oid)).filter(|hash| **hash != stored.listed_hash);
+            if new_hash.is_some() || state != stored.description.state {
+                let mut table = stored.clone();
+                table.description.state = state;
+                if let Some(hash) = new_hash {
+                    (table.history, table.listed_hash) = (self.read_history(catalog, *oid).await?, *hash);
+                }
+                changed.push(table);
+            }
+        }
+        for table in changed {
+            self.set(table);
+        }
+        Ok(())
+    }
+
+    async fn read_history(&self, catalog: &Catalog<'_>, oid: u32) -> Result<ColumnHistory, SourceError> {
+        let mut history = self.find(oid).map(|table| table.history.clone()).unwrap_or_default();
+        let others: Vec<_> = self.on_server().map(|table| &table.history).collect();
+        history.update(catalog, oid, &others).await?;
+        Ok(history)
+    }
+
+    /// Describes a relation of the stream's transaction with this ID and commit, or else one from the catalog.
     pub(super) async fn describe(
         &mut self,
         catalog: &Catalog<'_>,
         relation: &Relation,
-        xid: Option<u32>,
+        transaction: Option<(u32, Lsn)>,
     ) -> Result<EventTable, SourceError> {
+        let (xid, commit) = transaction.map_or((None, Lsn(u64::MAX)), |(xid, commit)| (Some(xid), commit));
         let mut current = read_columns(catalog, relation.oid).await?;
         if let Some(xid) = xid
             && !relation.columns.iter().all(|column| current.iter().any(|now| now.name == column.name))
@@ -111,7 +162,13 @@ impl Schemas {
             oid: relation.oid,
             ..TableDescription::default()
         };
-        let mut table = StoredTable { description, ..StoredTable::default() };
+        let history = self.read_history(catalog, relation.oid).await?;
+        let is_published =
+            |number| relation.columns.iter().any(|sent| sent.number == number && sent.is_generated);
+        let added =
+            current.iter().filter(|now| xid.is_none() && now.is_generated && !is_published(now.number));
+        let copied_only = added.map(|now| now.number).collect();
+        let mut table = StoredTable { description, copied_only, history, ..StoredTable::default() };
         for column in table.description.columns.iter_mut().filter(|column| column.number == 0) {
             column.number = current.iter().find(|now| now.name == column.name).map_or(0, |now| now.number);
         }
@@ -119,21 +176,25 @@ impl Schemas {
         let namesake =
             self.by_prefix.get(&table.description.prefix).filter(|old| Some(*old) != same.as_ref()).cloned();
         if let Some(same) = &same {
-            table.inherit(same, if xid.is_some() { Evidence::Stream } else { Evidence::Catalog });
+            table.inherit(same, if xid.is_some() { Evidence::Stream } else { Evidence::Catalog }, commit);
+            (table.types, table.listed_hash) = (same.types.clone(), same.listed_hash);
         }
         table.complete(relation, &current, same.as_ref());
+        table.history.add_names(relation.oid, &mut table.description.columns, commit);
+        self.keep_types(&mut table, relation);
         if let Some(mut namesake) = namesake {
-            table.inherit(&namesake, Evidence::OtherTable);
+            table.inherit(&namesake, Evidence::OtherTable, commit);
+            namesake.history.add_names(0, &mut table.description.columns, Lsn::default());
             // The table that had this name needs its history when it appears under its new one.
-            let TableDescription { oid, state, prefix, .. } = &mut namesake.description;
-            if *state != TableState::Removed && catalog.dropped_among([*oid]).await?.is_empty() {
+            let TableDescription { oid, prefix, .. } = &mut namesake.description;
+            if catalog.dropped_among([*oid]).await?.is_empty() {
                 prefix.push_str(&oid.to_string());
                 self.set(namesake);
             }
         }
         self.set(table.clone());
         if let Some(mut renamed) = same.filter(|old| old.description.prefix != table.description.prefix) {
-            renamed.description.state = TableState::Removed;
+            (renamed.description.state, renamed.description.oid) = (TableState::Removed, 0);
             self.set(renamed);
         }
         Ok(EventTable {
@@ -141,6 +202,25 @@ impl Schemas {
             description: table.description,
             defaults: table.defaults,
         })
+    }
+
+    /// Stores the table's user-defined types, and restores the dropped ones, which the catalog describes as text.
+    fn keep_types(&self, table: &mut StoredTable, relation: &Relation) {
+        let TableDescription { columns, definitions, .. } = &mut table.description;
+        for (column, sent) in columns.iter_mut().zip(&relation.columns) {
+            if sent.type_oid != Type::TEXT.oid() && column.data_type == TypeDescription::builtin("text", None)
+            {
+                let mut tables = self.find(relation.oid).into_iter().chain(self.on_server());
+                let known = tables.find_map(|other| other.types.get(&sent.type_oid)).cloned();
+                let (data_type, definition) = known.unwrap_or_else(|| (TypeDescription::unknown(), None));
+                column.data_type = data_type;
+                definitions.extend(definition.map(|definition| (column.name.clone(), definition)));
+            }
+            if !column.data_type.is_builtin() {
+                let known = (column.data_type.clone(), definitions.get(&column.name).cloned());
+                table.types.insert(sent.type_oid, known);
+            }
+        }
     }
 
     fn set(&mut self, table: StoredTable) {
@@ -154,9 +234,21 @@ impl Schemas {
 
 impl StoredTable {
     /// Takes over the former names from `other`, which may show an earlier or a later state.
-    fn inherit(&mut self, other: &Self, evidence: Evidence) {
-        let columns = &mut self.description.columns;
-        trace_columns(&other.description.columns, columns, evidence);
+    fn inherit(&mut self, other: &Self, evidence: Evidence, commit: Lsn) {
+        let TableDescription { columns, oid, .. } = &mut self.description;
+        // Renames are guessed from places, so only the columns that the stream could have sent take part.
+        let is_traced = |copied_only: &BTreeSet<i16>, column: &ColumnDescription| {
+            evidence == Evidence::OtherTable || !copied_only.contains(&column.number)
+        };
+        let (mut former, mut traced) = (other.description.columns.clone(), columns.clone());
+        former.retain(|old| is_traced(&other.copied_only, old));
+        former.retain(|old| evidence == Evidence::OtherTable || !self.history.is_dropped(*oid, old, commit));
+        traced.retain(|new| is_traced(&self.copied_only, new));
+        trace_columns(&former, &mut traced, evidence);
+        for (column, traced) in columns.iter_mut().filter(|new| is_traced(&self.copied_only, new)).zip(traced)
+        {
+            *column = traced;
+        }
         for old in other.description.columns.iter().chain(&other.former_columns) {
             let has_number = |new: &ColumnDescription| {
                 evidence != Evidence::OtherTable
@@ -210,6 +302,12 @@ impl StoredTable {
             self.defaults.extend(default.map(|default| (name.clone(), default.clone())));
             table.definitions.extend(definition.map(|definition| (name.clone(), definition.clone())));
         }
+        // A generated part that only copies have stays in the key, so that the sink refuses to give a row two keys.
+        let generated = current.iter().filter(|now| now.is_generated);
+        let unsent = generated.filter_map(|now| Some((now.place_in_key?, now.name.clone())));
+        for (place, name) in unsent {
+            key.entry(place).or_insert(name);
+        }
         let is_whole =
             !has_lost_key && key.len() == current.iter().filter(|now| now.place_in_key.is_some()).count();
         let key: Vec<_> = key.into_values().collect();
@@ -223,7 +321,8 @@ impl StoredTable {
         let identity = relation.identity.clone().filter(|names| !names.is_empty());
         let primary = identity.as_ref().filter(|_| relation.has_default_identity);
         let fits = |key: &Vec<String>| {
-            primary.is_none_or(|names| names.len() == key.len() && key.iter().all(is_identity))
+            let sent = || key.iter().filter(|name| table.column(name).is_some());
+            primary.is_none_or(|names| names.len() == sent().count() && sent().all(is_identity))
         };
         let known = [is_whole.then(|| key.clone()), stored_key].into_iter().flatten().find(fits);
         table.key = known.or(identity).unwrap_or(key);

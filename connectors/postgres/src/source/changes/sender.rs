@@ -12,6 +12,7 @@ use tokio_postgres::types::Type;
 use super::position::{CopyRequests, EventPosition, ListedTable};
 use super::schemas::Schemas;
 use crate::source::pgoutput::Relation;
+use crate::source::position::Lsn;
 use crate::source::rows::Field;
 use crate::source::shapes::LOCKED;
 use crate::source::tables::{Table, TableName};
@@ -24,7 +25,10 @@ const BLOCK_BYTES: usize = 256 << 10;
 const OVERHEAD_BYTES: usize = 512;
 
 const PUBLISHED: &str = "
-    SELECT c.oid, nspname, relname FROM pg_publication, pg_get_publication_tables(pubname::text) t, pg_class c, pg_namespace n
+    SELECT c.oid, nspname, relname, hashtextextended(concat(
+               ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
+               ARRAY(SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid ORDER BY 1)) COLLATE \"C\", 0)
+    FROM pg_publication, pg_get_publication_tables(pubname::text) t, pg_class c, pg_namespace n
     WHERE pubname = $1 AND c.oid = t.relid AND n.oid = relnamespace";
 
 pub(super) struct EventSender<'a> {
@@ -135,17 +139,21 @@ impl<'a> EventSender<'a> {
         Ok(())
     }
 
-    /// Describes a relation of the transaction `xid` or of the catalog, and stores the description in the tree.
+    /// Describes a relation of a transaction or of the catalog, and stores the description in the tree.
     pub(super) async fn describe(
         &mut self,
         relation: &Relation,
-        xid: Option<u32>,
+        transaction: Option<(u32, Lsn)>,
     ) -> Result<EventTable, SourceError> {
-        let table = Box::pin(self.schemas.describe(self.session.catalog, relation, xid)).await?;
+        let table = Box::pin(self.schemas.describe(self.session.catalog, relation, transaction)).await?;
+        self.store_descriptions().map(|()| table)
+    }
+
+    fn store_descriptions(&mut self) -> Result<(), SourceError> {
         for (prefix, description) in self.schemas.changed.drain(..) {
             self.writer.describe(&prefix, description)?;
         }
-        Ok(table)
+        Ok(())
     }
 
     /// Adds a description, unless the sink has it already.
@@ -173,17 +181,19 @@ impl<'a> EventSender<'a> {
         Ok(())
     }
 
-    /// Lists the published tables for the status and for commands. New ones are described at once, so that a column
-    /// that is renamed before its first change still has its former name.
-    pub(super) async fn list_tables(&mut self) -> Result<(), SourceError> {
+    /// Lists the published tables for the status and for commands. Their columns are noted at once, so that one
+    /// that is renamed before its first change still has its former name. Returns whether a description has changed.
+    pub(super) async fn list_tables(&mut self) -> Result<bool, SourceError> {
         let Session { config, catalog, .. } = self.session;
         // Newer servers lock the tables to list them, and a migration must not stop the changes of the others.
         let oids: Vec<u32> = self.requests.tables.keys().copied().collect();
         let locks = format!("WITH {LOCKED} SELECT FROM locked WHERE relation = ANY ($1)");
         if catalog.query(&locks, &[(&oids, Type::OID_ARRAY)]).await?.is_empty() {
             let (mut former, mut new) = (std::mem::take(&mut self.requests.tables), Vec::new());
+            let mut hashes = BTreeMap::new();
             for row in catalog.query(PUBLISHED, &[(&config.publication, Type::TEXT)]).await? {
                 let (oid, name) = (row.get(0), TableName { schema: row.get(1), table: row.get(2) });
+                hashes.insert(oid, row.get(3));
                 let known = former.remove(&oid);
                 new.extend((known.is_none() && !self.schemas.has(oid)).then_some(oid));
                 self.requests.tables.entry(oid).or_insert(ListedTable { name, ..known.unwrap_or_default() });
@@ -192,9 +202,12 @@ impl<'a> EventSender<'a> {
             for table in tables.iter().filter(|table| new.contains(&table.oid)) {
                 self.describe(&table.relation(), None).await?;
             }
+            self.schemas.follow_list(catalog, &self.requests.tables, &hashes).await?;
         }
+        let has_changed = !self.schemas.changed.is_empty();
+        self.store_descriptions()?;
         self.store_tables();
-        Ok(())
+        Ok(has_changed)
     }
 
     /// Stores the list of the tables if it has changed.

@@ -88,7 +88,10 @@ impl EventStream<'_, '_> {
                 Some(body) => body,
                 None => {
                     if listed_at.elapsed() >= CATALOG_INTERVAL {
-                        Box::pin(self.sender.list_tables()).await?;
+                        // The sink looks for removed tables when it gets a block.
+                        if Box::pin(self.sender.list_tables()).await? {
+                            self.flush().await?;
+                        }
                         listed_at = Instant::now();
                         if stop_at.is_none() && self.sender.position.copy.is_some() {
                             if !session.snapshot_wait.is_blocked(session.catalog).await? {
@@ -203,7 +206,7 @@ impl EventStream<'_, '_> {
         let mut has_changed = described.is_none();
         let described = match described {
             Some(described) => described,
-            None => described.insert(sender.describe(relation, Some(xid)).await?),
+            None => described.insert(sender.describe(relation, Some((xid, commit))).await?),
         };
         // The nulls of an old row are real only under REPLICA IDENTITY FULL.
         for row in new.iter().chain(old.iter().filter(|_| relation.identity.is_none())) {

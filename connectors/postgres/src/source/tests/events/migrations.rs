@@ -1,6 +1,22 @@
 //! Descriptions of changes that are older than the catalog.
 
-use super::{PUBLISH, Pipe};
+use tidewire_connectors_base::internal::{TableDescription, TableState, TypeDescription};
+use tidewire_source::testing::SourceRig;
+
+use super::{CREATE_SLOT, PUBLISH, Pipe};
+
+/// Runs a migration, and waits until the source has listed the tables after it.
+async fn migrate(pipe: &mut Pipe, sql: &str) {
+    pipe.database.run(&format!("{sql}; CREATE TABLE marker ()")).await;
+    pipe.deliver_until(async |pipe| pipe.rig.report().tables.iter().any(|table| table.name == "marker"))
+        .await;
+}
+
+/// Returns the former names of all columns of the next change.
+async fn former_names(pipe: &mut Pipe) -> Vec<String> {
+    let columns = pipe.take(1).await.remove(0).table.description.columns;
+    columns.into_iter().flat_map(|column| column.former_names).collect()
+}
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
@@ -10,6 +26,8 @@ async fn needs_stores_the_key_is_the_one_that_debezium_chooses() {
         (", PRIMARY KEY (b, a) INCLUDE (c), CONSTRAINT a UNIQUE (c))", &["b", "a"][..]),
         (", CONSTRAINT z UNIQUE (a), CONSTRAINT y UNIQUE (c) INCLUDE (b))", &["c", "b"]),
         ("); CREATE UNIQUE INDEX ON t (a, abs(b))", &[]),
+        (", UNIQUE (b)); UPDATE pg_index SET indisvalid = false WHERE indrelid = 't'::regclass", &["b"]),
+        (", g int GENERATED ALWAYS AS (a) STORED, PRIMARY KEY (c, g))", &["c", "g"]),
     ] {
         let table = format!("DROP TABLE IF EXISTS t; CREATE TABLE t (a int, b int, c int{constraints}");
         pipe.database.run(&format!("{table}; INSERT INTO t VALUES (1, 2, 3)")).await;
@@ -76,5 +94,91 @@ async fn needs_stores_tables_that_swap_names_keep_the_history_of_their_columns()
     .await;
     let changes = pipe.expect(&["c b 1", "c a 2"]).await;
     assert!(changes[1].table.description.columns[0].former_names.contains(&"email".to_owned()));
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_name_that_no_change_has_used_is_remembered() {
+    for later in ["", "ALTER TABLE t DROP code", "DROP TABLE t"] {
+        let mut pipe = Pipe::streaming(&format!("CREATE TABLE t (id int); {PUBLISH}")).await;
+        migrate(&mut pipe, "ALTER TABLE t ADD pin text").await;
+        pipe.interrupt(&format!("ALTER TABLE t RENAME pin TO code; INSERT INTO t VALUES (1); {later}")).await;
+        assert_eq!(former_names(&mut pipe).await, ["pin"], "{later}");
+        pipe.finish().await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_generated_column_has_only_its_own_former_names() {
+    let mut pipe =
+        Pipe::new(&format!("CREATE TABLE t (id int, g int GENERATED ALWAYS AS (id) STORED); {PUBLISH}"))
+            .await;
+    pipe.database.run(CREATE_SLOT).await;
+    pipe.database.config.first_copy = false;
+    pipe.start().await;
+    pipe.database.run("INSERT INTO t VALUES (1)").await;
+    pipe.expect(&["c t 1"]).await;
+    pipe.database.run("ALTER TABLE t RENAME g TO h; ALTER TABLE t REPLICA IDENTITY FULL").await;
+    for column in ["a", "b"] {
+        pipe.rig.handle().resync(None).await.unwrap();
+        assert_eq!(former_names(&mut pipe).await, ["g"]);
+        pipe.database.run(&format!("ALTER TABLE t ADD {column} int; UPDATE t SET id = 1")).await;
+        assert!(former_names(&mut pipe).await.is_empty());
+    }
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_column_added_after_a_drop_is_no_rename() {
+    let mut pipe = Pipe::streaming(&format!("CREATE TABLE t (id int, ssn text); {PUBLISH}")).await;
+    migrate(&mut pipe, "ALTER TABLE t DROP ssn").await;
+    pipe.interrupt("ALTER TABLE t ADD qty int; INSERT INTO t VALUES (1)").await;
+    assert!(former_names(&mut pipe).await.is_empty());
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_new_child_has_the_former_names_of_its_parent() {
+    for (parent, child) in
+        [("PARTITION BY LIST (id)", "PARTITION OF t DEFAULT"), ("", "(own int) INHERITS (t)")]
+    {
+        let tables = format!("CREATE TABLE t (id int, ssn text) {parent}; CREATE TABLE a {child}");
+        let mut pipe = Pipe::streaming(&format!("{tables}; {PUBLISH}")).await;
+        let rename = "DROP TABLE a; ALTER TABLE t RENAME ssn TO x";
+        pipe.database.run(&format!("{rename}; CREATE TABLE b {child}; INSERT INTO b VALUES (1)")).await;
+        assert_eq!(former_names(&mut pipe).await, ["ssn"], "{child}");
+        pipe.finish().await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_dropped_type_is_recalled_or_else_unknown() {
+    let types = "CREATE DOMAIN d AS int; CREATE TYPE e AS ENUM ('x'); CREATE DOMAIN unseen AS jsonb";
+    let mut pipe = Pipe::streaming(&format!("{types}; CREATE TABLE t (a d, b e); {PUBLISH}")).await;
+    pipe.interrupt("ALTER TABLE t ADD c unseen; INSERT INTO t VALUES (1); DROP TYPE d, e, unseen CASCADE")
+        .await;
+    let table = pipe.take(1).await.remove(0).table.description;
+    let types: Vec<_> = table.columns.iter().map(|column| column.data_type.base().name.as_str()).collect();
+    assert_eq!(types, ["int4", "e", TypeDescription::unknown().name.as_str()]);
+    assert_eq!(table.definitions["b"].enums[0].2, ["x"]);
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_dropped_renamed_and_unpublished_tables_are_marked_as_removed() {
+    let tables = "CREATE TABLE a (); CREATE TABLE b (); CREATE SCHEMA s; CREATE TABLE s.c ()";
+    let mut pipe =
+        Pipe::streaming(&format!("{tables}; CREATE PUBLICATION p FOR TABLE s.c, TABLES IN SCHEMA public"))
+            .await;
+    migrate(&mut pipe, "DROP TABLE a; ALTER TABLE b RENAME TO d; ALTER PUBLICATION p DROP TABLE s.c").await;
+    let mut stored = TableDescription::read_all(pipe.rig.tree(), SourceRig::SOURCE);
+    stored.retain(|table| table.state == TableState::Removed);
+    assert_eq!(stored.iter().map(|table| &table.name).collect::<Vec<_>>(), ["a", "b", "c"]);
     pipe.finish().await;
 }

@@ -141,3 +141,22 @@ async fn needs_stores_the_stream_continues_while_a_copy_waits_for_a_transaction(
     pipe.expect(&["c t 1,-", "r t 1,-", "r t 2,-"]).await;
     pipe.finish().await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_the_stream_continues_while_a_copy_lacks_a_slot() {
+    let server = TestServer::start();
+    let mut pipe = Pipe::of(Database::on(&server, &format!("{TABLE} {PUBLISH}")).await).await;
+    pipe.start().await;
+    pipe.settle().await;
+    let fill = "SELECT pg_create_physical_replication_slot('s' || n)
+                FROM generate_series(2, current_setting('max_replication_slots')::int) n";
+    pipe.database.run(fill).await;
+    pipe.rig.handle().resync(None).await.unwrap();
+    pipe.deliver_until(async |pipe| says(&pipe.rig.report(), "temporary replication slot")).await;
+    pipe.database.run("INSERT INTO t VALUES (1)").await;
+    pipe.expect(&["c t 1,-"]).await;
+    pipe.database.run("SELECT pg_drop_replication_slot('s2')").await;
+    pipe.expect(&["r t 1,-"]).await;
+    pipe.finish().await;
+}
