@@ -99,8 +99,14 @@ causes! {
     /// Debezium may have had other settings, or the table was altered since. The log lists all affected topics.
     DIFFERENT_VALUES = "kafka.different_values", LOSS_CHECK_UNAVAILABLE {
         ends: Ending::OnAccept,
-        message: "sink {sink} ({tree}) sends other values to topic {topic} than its former producer did: {difference}",
-        remedy: "check that the consumers can read the new values",
+        message: "sink {sink} ({tree}) will not match the last value in topic {topic}: {difference}",
+        remedy: "check that exclude_fields and mask_fields are complete, and that the consumers can read the new values",
+    }
+    /// A source continues from an existing slot, but tables that have rows have no topic, so Debezium has not sent them there.
+    MISSING_TOPICS = "kafka.missing_topics", LOSS_CHECK_UNAVAILABLE {
+        ends: Ending::OnAccept,
+        message: "sink {sink} ({tree}) found no topic for {count} of the tables that have rows, such as {examples}",
+        remedy: "check that `topic` gives the names of the existing topics, and that the publication has only the tables to send",
     }
     /// The source was further behind than `delete.retention.ms`, so the tree may keep keys that were deleted.
     SOURCE_MISSING_KEYS = "kafka_source.missing_keys", SOURCE_DIVERGED {

@@ -24,6 +24,9 @@ pub enum TableEvent<'a> {
     Transaction(EventTransaction),
     /// A change of a table.
     Change(RowEvent<'a>),
+    /// The end of the descriptions of all tables, with which a new source starts. It lists those whose rows the
+    /// destination should have already, because they are not copied.
+    Announced(Vec<u32>),
 }
 
 /// Everything from which the schemas of a table's messages are derived.
@@ -113,6 +116,10 @@ impl<'a> TableEvent<'a> {
                 block.put_i64(transaction.time_us);
                 block.put_u64(transaction.previous_commit);
             }
+            Self::Announced(tables) => {
+                block.put_u8(b'A');
+                write_bytes(block, &serde_json::to_vec(tables).unwrap_or_default());
+            }
             Self::Change(change) => {
                 block.put_u8(change.operation as u8);
                 block.put_u32(change.table);
@@ -126,10 +133,8 @@ impl<'a> TableEvent<'a> {
     /// Removes the first event from `block`. Returns `None` if it is missing, damaged or from a newer release.
     pub fn read(block: &mut &'a [u8]) -> Option<Self> {
         Some(match block.try_get_u8().ok()? {
-            b'T' => {
-                let length = block.try_get_u32().ok()? as usize;
-                Self::Table(serde_json::from_slice(block.split_off(..length)?).ok()?)
-            }
+            b'T' => Self::Table(read_json(block)?),
+            b'A' => Self::Announced(read_json(block)?),
             b'B' => Self::Transaction(EventTransaction {
                 id: block.try_get_u64().ok()?,
                 time_us: block.try_get_i64().ok()?,
@@ -178,6 +183,11 @@ fn write_row(block: &mut Vec<u8>, row: Option<&[Datum<'_>]>) {
     }
 }
 
+fn read_json<'a, T: Deserialize<'a>>(block: &mut &'a [u8]) -> Option<T> {
+    let length = block.try_get_u32().ok()? as usize;
+    serde_json::from_slice(block.split_off(..length)?).ok()
+}
+
 fn skip_missing_row(block: &mut &[u8]) -> bool {
     block.strip_prefix(&NO_ROW.to_be_bytes()).map(|rest| *block = rest).is_some()
 }
@@ -205,6 +215,7 @@ mod tests {
         let table = EventTable { database: "shop".to_owned(), ..EventTable::default() };
         let mut events = vec![
             TableEvent::Table(Box::new(table)),
+            TableEvent::Announced(vec![1, 2]),
             TableEvent::Transaction(EventTransaction { id: 7, time_us: -1, previous_commit: 9 }),
         ];
         for (operation, old) in RowOperation::ALL.into_iter().zip([None, Some(Vec::new())].iter().cycle()) {

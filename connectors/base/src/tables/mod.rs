@@ -1,6 +1,7 @@
 //! What a database source tells sinks about its tables and its position.
 
 mod description;
+mod event_parts;
 mod events;
 mod position;
 mod renames;
@@ -8,6 +9,7 @@ mod renames;
 pub use description::{
     ColumnDefinition, ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription, TypeKind,
 };
+pub use event_parts::EventParts;
 pub use events::{Datum, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent};
 pub use position::{POSITION_FORMAT_2, is_consistent};
 pub use renames::RenameGuard;

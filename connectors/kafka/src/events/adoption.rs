@@ -1,6 +1,6 @@
 //! Compares the last messages of existing topics with those that the sink would send, before it sends any.
 //!
-//! Each topic is checked once, because after that its keys change only through migrations.
+//! Once the source has a position, no topic is checked again, because its keys then change only through migrations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::topic::reader::CallerHandle;
 /// The notes with the topics at which the sink has halted, and with those that `sinks accept` has approved.
 const REFUSED: &str = "refused_keys";
 const ACCEPTED: &str = "accepted_keys";
-/// The most topics whose differences a halt describes.
+/// The most topics whose differences a halt or the notices describe.
 const SHOWN_TOPICS: usize = 5;
 
 /// Identifies a topic together with the encoding of its keys, so that a change of the encoding repeats the check.
@@ -36,6 +36,17 @@ impl KafkaRun {
             accepted.extend(self.noted_topics(REFUSED));
         }
         self.note_topics(ACCEPTED, &(&accepted - &self.events.adopted));
+    }
+
+    /// Discards the results of earlier checks, because the configuration may have been corrected since.
+    pub(super) fn forget_checks(&mut self) {
+        self.events.adopted.clear();
+        let notices = [&causes::DIFFERENT_VALUES, &causes::MISSING_TOPICS];
+        for problem in self.ctx.findings.problems(&notices) {
+            if notices.iter().any(|cause| problem.cause.as_deref() == Some(cause.id)) {
+                self.ctx.findings.accept(&problem.id, &notices);
+            }
+        }
     }
 
     fn noted_topics(&self, note: &str) -> BTreeSet<u32> {
@@ -65,8 +76,11 @@ impl KafkaRun {
             return Ok(());
         }
         let (config, topics) = (self.config.clone(), Vec::from_iter(routes.keys().cloned()));
-        let found =
+        let mut found =
             self.clients.run(move |caller: &CallerHandle| read_last_events(&config, &topics, caller)).await?;
+        let expected = self.events.routes.expected_topics.iter().flatten();
+        let missing: Vec<_> = expected.filter(|topic| !found.contains_key(*topic)).cloned().collect();
+        found.retain(|_, last| last.key.is_some() || last.is_forbidden);
         let (accepted, mut refused) = (self.noted_topics(ACCEPTED), BTreeSet::new());
         let (mut key_differences, mut value_differences) = (Vec::new(), Vec::new());
         for (topic, last) in &found {
@@ -89,9 +103,19 @@ impl KafkaRun {
         }
         for (topic, difference) in &value_differences {
             tracing::warn!(%topic, %difference, "the topic's next values will differ from its last one");
+        }
+        for (topic, difference) in value_differences.iter().take(SHOWN_TOPICS) {
+            self.ctx.findings.raise_for(
+                &causes::DIFFERENT_VALUES,
+                topic,
+                &[("topic", topic), ("difference", difference)],
+            );
+        }
+        if !missing.is_empty() {
+            let examples = missing[..missing.len().min(SHOWN_TOPICS)].join(", ");
             self.ctx
                 .findings
-                .raise(&causes::DIFFERENT_VALUES, &[("topic", topic), ("difference", difference)]);
+                .raise(&causes::MISSING_TOPICS, &[("count", &missing.len()), ("examples", &examples)]);
         }
         // The next commit keeps the check from being repeated.
         self.ctx.findings.store_now().await?;

@@ -57,7 +57,7 @@ fn is_truncation(value: &[u8]) -> bool {
     }
 }
 
-/// Returns the last events of those topics that exist and are not empty.
+/// Returns the last events of those topics that exist.
 pub(super) fn read_last_events(
     config: &KafkaConfig,
     topics: &[Arc<str>],
@@ -69,7 +69,7 @@ pub(super) fn read_last_events(
         let partitions = u32::try_from(count).unwrap_or(u32::MAX);
         Ok((topic.clone(), LastEvents { partitions, pending, ..LastEvents::default() }))
     })?;
-    let mut found: BTreeMap<_, _> = found.into_iter().filter(|(_, last)| !last.pending.is_empty()).collect();
+    let mut found: BTreeMap<_, _> = found.into_iter().filter(|(_, last)| last.partitions > 0).collect();
     let mut tail = TAIL;
     loop {
         let mut places = Vec::new();

@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::format::Message;
+use tidewire_connectors_base::internal::EventParts;
 use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Batch;
@@ -51,6 +52,7 @@ pub(crate) struct EventDelivery {
     /// The last block whose messages were all handed to the client.
     sent: Option<BlockProgress>,
     adopted: BTreeSet<u32>,
+    parts: EventParts,
     routes: TableRoutes,
     pub(crate) removed: RemovedTopics,
     /// The contents at which earlier runs have failed, those of the open transaction, and those of the current block.
@@ -108,8 +110,12 @@ impl KafkaRun {
         let changes = self.ctx.changes.try_decode(batch, batch.start().lsn);
         for change in changes.map_err(SinkError::unreadable_value)? {
             self.prepare().await?;
-            let block = EventBlock::decode(change.value.clone())?;
+            let mut block = EventBlock::decode(change.value.clone())?;
             if self.events.follower.as_mut().is_some_and(|follower| follower.accept(&block)) {
+                if block.is_first {
+                    self.events.parts = EventParts::default();
+                }
+                block.events = self.events.parts.join(block.events);
                 self.write_block(&block).await?;
                 let own = self.ctx.cluster.tag();
                 self.writer.iter_mut().for_each(|writer| writer.pass(own, std::slice::from_ref(&change)));
@@ -130,6 +136,9 @@ impl KafkaRun {
             _ => BlockContents::Descriptions,
         };
         let events = events?;
+        if self.events.routes.expected_topics.is_some() {
+            self.forget_checks();
+        }
         let closed = self.events.routes.closed_among(&events);
         let unchecked = self.unchecked_routes(&closed);
         if !closed.is_empty() || !unchecked.is_empty() {

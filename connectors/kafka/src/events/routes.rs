@@ -39,6 +39,8 @@ pub(super) struct TableRoutes {
     current: BTreeMap<u32, Option<u64>>,
     /// The numbers of the routes that the last block has added.
     pub(super) added: std::ops::Range<u64>,
+    /// Set if that block has announced the tables of a new pipeline. Lists the topics that should exist already.
+    pub(super) expected_topics: Option<BTreeSet<Arc<str>>>,
     replaced: Vec<u64>,
     transaction: EventTransaction,
 }
@@ -58,8 +60,8 @@ impl TableRoutes {
         for number in self.replaced.drain(..) {
             self.routes.remove(&number);
         }
-        self.added.start = self.added.end;
-        let (mut rest, mut events) = (&block.events[..], Vec::new());
+        (self.added.start, self.expected_topics) = (self.added.end, None);
+        let (mut rest, mut events, mut described) = (&block.events[..], Vec::new(), Vec::new());
         let damaged = || unreadable("an event of the source");
         while !rest.is_empty() {
             match TableEvent::read(&mut rest).ok_or_else(damaged)? {
@@ -68,6 +70,15 @@ impl TableRoutes {
                         is_selected(&table, &ctx.key_prefixes)?.then(|| self.add(&table, config, template));
                     self.replaced
                         .extend(self.current.insert(table.description.oid, route.transpose()?).flatten());
+                    described.push(table.description.prefix);
+                }
+                // A source that has a position was only reset.
+                TableEvent::Announced(_) if !block.position.is_empty() => {}
+                TableEvent::Announced(tables) => {
+                    check_prefixes(&ctx.key_prefixes, &described)?;
+                    let routes = tables.iter().filter_map(|oid| *self.current.get(oid)?);
+                    self.expected_topics =
+                        Some(routes.map(|route| self.routes[&route].topic.clone()).collect());
                 }
                 TableEvent::Transaction(transaction) => self.transaction = transaction,
                 TableEvent::Change(event)
@@ -116,6 +127,17 @@ impl TableRoutes {
     pub(super) fn table_in(&self, topic: &str) -> Option<&str> {
         self.routes.values().find(|route| *route.topic == *topic).map(|route| &*route.table)
     }
+}
+
+/// Refuses a prefix that selects no table, because the events that it was meant to select would be gone for good.
+fn check_prefixes(prefixes: &[String], tables: &[String]) -> Result<(), SinkError> {
+    let unused = prefixes.iter().find(|prefix| !tables.iter().any(|table| table.starts_with(*prefix)));
+    let Some(unused) = unused else { return Ok(()) };
+    let message = format!(
+        "the entry {unused:?} of key_prefixes matches no published table; write TABLE/ for the schema public, and \
+         otherwise SCHEMA.TABLE/"
+    );
+    Err(SinkError::new(SinkErrorKind::Config, message))
 }
 
 /// Whether `key_prefixes` would select the table's rows if the tree stored them.

@@ -239,8 +239,12 @@ impl Session<'_> {
         position: &Position,
         timeline: &mut Timeline,
     ) -> Result<ReplicationConnection, SourceError> {
-        // An update can carry the old and the new row, and COPY's escapes can double the size of a row.
-        let max_message = ctx.limits().record_bytes.saturating_mul(4);
+        let max_message = match self.config.mode {
+            // An update can carry the old and the new row, and COPY's escapes can double the size of a row.
+            PostgresSourceMode::Rows => ctx.limits().record_bytes.saturating_mul(4),
+            // An event can span records, so no value is ever shortened.
+            PostgresSourceMode::Changes => usize::MAX,
+        };
         let timeout = self.config.timeout.get();
         let mut connection =
             login::connect(self.connector, timeout, max_message, &self.catalog.replication_grant).await?;

@@ -68,6 +68,7 @@ impl EventField {
             .filter(|text| write_value(&mut Encoding::Json.output(&mut json), &kind, text).is_some());
         let json = default.as_ref().and(String::from_utf8(json).ok());
         let schema = ConnectSchema { is_optional: !column.is_required, default: json, ..kind.schema() };
+        let schema = if matches!(hiding, Hiding::Everything) { schema.with("masked", true) } else { schema };
         let label = Encoding::Json.quote(&name) + ":";
         let mut field =
             Self { index, name, schema, kind, hiding, label, missing: Vec::new(), unavailable: None };

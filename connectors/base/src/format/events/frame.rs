@@ -68,6 +68,9 @@ fn schema_difference(old: &Value, new: &Value, path: &str) -> Option<String> {
             new[member]
         ));
     }
+    if old["parameters"]["masked"].is_string() && new["parameters"]["masked"].is_null() {
+        return Some(format!("{} is masked, but mask_fields does not list it", subject(path)));
+    }
     if let Some(member) = ["parameters", "default", "items", "doc"].into_iter().find(differs) {
         return Some(format!("{} differs in its {member}", subject(path)));
     }

@@ -337,3 +337,19 @@ fn a_name_is_never_taken_for_a_placeholder() {
     assert_eq!(event_topic("shop.{schema}.{table}", &table), "shop._table_.a-b.___");
     assert_eq!(event_topic_prefix("eu.shop.{schema}.{table}"), "eu.shop");
 }
+
+#[test]
+fn a_forgotten_mask_differs_from_the_topic() {
+    let table = table(&[("id", "int4"), ("phone", "text")]);
+    let [mut masked, unmasked] = [hiding(&["/phone"], &[]), bare()].map(|settings| {
+        EventEncoder::new(&FormatSettings { schemas_enable: None, ..settings }, "shop", &table, false)
+            .unwrap()
+    });
+    let (change, mut messages) =
+        (event(RowOperation::Insert, [Value::Null, json!(["1", "x"])]), Default::default());
+    let value =
+        masked.encode(&EventTransaction::default(), &change, 0, &mut messages).unwrap()[0].value().unwrap();
+    let debeziums = r#"{"type":"string","optional":true,"parameters":{"masked":"true"},"field":"phone"}"#;
+    assert!(String::from_utf8_lossy(value).contains(debeziums));
+    assert!(unmasked.value_difference(value).unwrap().contains("mask_fields does not list it"));
+}

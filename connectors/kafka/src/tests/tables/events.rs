@@ -102,6 +102,9 @@ impl EventRig {
                 let (mut bytes, mut feed) = (Vec::new(), log.feed(log.end()));
                 events.iter().for_each(|event| event.write(&mut bytes));
                 block.events = bytes.into();
+                if matches!(events.last(), Some(TableEvent::Announced(_))) {
+                    block.position.clear();
+                }
                 log.push(&[Mutation::set("block", block.encode()), Mutation::set("again", block.encode())]);
                 sink.write(feed.next().await.unwrap()).await?;
                 self.ctx.checkpoint = sink.durable().await?;
@@ -333,4 +336,25 @@ async fn an_equal_schema_keeps_its_id_and_a_check_registers_nothing() {
         );
     }
     assert_eq!(stub.requests().iter().filter(|request| request.path.ends_with("/versions")).count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_new_pipeline_is_checked_again_until_its_configuration_fits() {
+    let mut rig = EventRig::new("announced");
+    rig.brokers.create_topic(3, &[]).await;
+    let events = [table(1, &["id"]), table(2, &["id"]), table(3, &["id"]), TableEvent::Announced(vec![1, 2])];
+    rig.ctx.key_prefixes = ["t1/".to_owned(), "public.t2/".to_owned()].into();
+    rig.halts(&[&events], "matches no published table").await;
+    for (prefix, count) in [("t", 1), ("t1/", 0)] {
+        rig.ctx.key_prefixes = [prefix.to_owned()].into();
+        rig.run(&[&events]).await.unwrap();
+        let notices = rig.ctx.findings.problems(&[&causes::MISSING_TOPICS]);
+        assert_eq!(notices.len(), count, "{notices:?}");
+        assert!(
+            notices
+                .iter()
+                .all(|notice| notice.message.contains("for 1 of") && notice.message.contains(".t2"))
+        );
+    }
 }

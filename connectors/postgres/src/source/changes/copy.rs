@@ -238,7 +238,7 @@ impl TableCopy<'_, '_> {
                 old: None,
                 new: Some(into_datums(row)),
             };
-            self.sender.push_change(event, bytes, &table.name)?;
+            self.sender.push_change(event);
             (self.rows, self.progress().has_rows) = (self.rows + 1, true);
             (last_line, operation) = (line, RowOperation::Copy);
         }

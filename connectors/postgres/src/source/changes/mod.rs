@@ -142,8 +142,8 @@ async fn start_anew(sender: &mut EventSender<'_>) -> Result<bool, SourceError> {
         preflight::check_first_copy(catalog, &tables).await?;
     } else if slot.is_none() {
         return Err(SourceError::halt(format!(
-            "replication slot {} does not exist, but first_copy = false continues from an existing one; correct slot, \
-             or {RESET_ADVICE}",
+            "replication slot {} does not exist, but first_copy = false continues from an existing one; correct the \
+             setting `slot`, or {RESET_ADVICE}",
             config.slot
         )));
     }

@@ -5,24 +5,26 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tidewire_connectors_base::internal::{Datum, EventTable, RowEvent, RowOperation, TableEvent};
+use tidewire_connectors_base::internal::{Datum, EventParts, EventTable, RowEvent, RowOperation, TableEvent};
 use tidewire_source::{BlockWriter, SourceContext, SourceError};
 use tokio_postgres::types::Type;
 
 use super::position::{CopyRequests, EventPosition, ListedTable};
 use super::schemas::Schemas;
+use crate::source::Session;
 use crate::source::pgoutput::Relation;
 use crate::source::position::Lsn;
 use crate::source::rows::Field;
 use crate::source::shapes::LOCKED;
 use crate::source::tables::{Table, TableName};
 use crate::source::wire::ReplicationConnection;
-use crate::source::{RESET_ADVICE, Session};
 
-/// The size at which a block is cut. A larger event gets a block of its own.
+/// The size at which a block is cut. A larger event gets blocks of its own.
 const BLOCK_BYTES: usize = 256 << 10;
-/// The room that such a block needs for the event's header and the position.
-const OVERHEAD_BYTES: usize = 512;
+
+/// The given tables that have rows, according to the statistics.
+const WITH_ROWS: &str =
+    "SELECT oid FROM pg_class WHERE oid = ANY ($1) AND (reltuples > 0 OR pg_stat_get_live_tuples(oid) > 0)";
 
 const PUBLISHED: &str = "
     SELECT c.oid, nspname, relname, hashtextextended(concat(
@@ -50,6 +52,8 @@ pub(super) struct EventSender<'a> {
     changes: u64,
     last_change: Option<usize>,
     max_bytes: usize,
+    /// The position of the last block.
+    written: Bytes,
 }
 
 impl<'a> EventSender<'a> {
@@ -64,6 +68,7 @@ impl<'a> EventSender<'a> {
         Self {
             outdated: ctx.position().into_iter().chain(writer.position()).collect(),
             max_bytes: writer.max_bytes(),
+            written: writer.position().unwrap_or_default(),
             position: EventPosition::default(),
             sent: BTreeMap::new(),
             events: Vec::new(),
@@ -99,22 +104,10 @@ impl<'a> EventSender<'a> {
         Ok(())
     }
 
-    /// Adds a change whose rows have these [`row_bytes`]. The block must not be [full](Self::is_full).
-    pub(super) fn push_change(
-        &mut self,
-        change: RowEvent<'_>,
-        bytes: usize,
-        table: &TableName,
-    ) -> Result<(), SourceError> {
-        if bytes + OVERHEAD_BYTES > self.max_bytes {
-            return Err(SourceError::halt(format!(
-                "an event of table {table} has {bytes} bytes, more than a record can hold; raise limits.max_record_bytes \
-                 on every site, or shorten the row and {RESET_ADVICE}"
-            )));
-        }
+    /// Adds a change. The block must not be [full](Self::is_full).
+    pub(super) fn push_change(&mut self, change: RowEvent<'_>) {
         (self.changes, self.last_change) = (self.changes + 1, Some(self.events.len()));
         TableEvent::Change(change).write(&mut self.events);
-        Ok(())
     }
 
     /// Replaces the operation of the block's last change, which is its first byte.
@@ -132,9 +125,16 @@ impl<'a> EventSender<'a> {
     }
 
     async fn write(&mut self, position: Bytes) -> Result<(), SourceError> {
-        self.writer.write(self.ctx, Bytes::copy_from_slice(&self.events), position).await?;
+        let room = self.max_bytes.saturating_sub(position.len().max(self.written.len()));
+        for (contents, is_last) in EventParts::split(&self.events, room.min(2 * BLOCK_BYTES)) {
+            self.writer
+                .write(self.ctx, contents, if is_last { &position } else { &self.written }.clone())
+                .await?;
+        }
+        self.written = position;
         self.writer.count_events(std::mem::take(&mut self.changes));
         self.events.clear();
+        self.events.shrink_to(4 * BLOCK_BYTES);
         self.last_change = None;
         Ok(())
     }
@@ -166,17 +166,16 @@ impl<'a> EventSender<'a> {
 
     /// Sends the descriptions of `tables` without moving the position, and waits until the sink has accepted them.
     pub(super) async fn announce(&mut self, tables: &[Table]) -> Result<(), SourceError> {
-        let position = self.writer.position().unwrap_or_default();
         for table in tables {
-            let (described, mut bytes) = (self.describe(&table.relation(), None).await?, Vec::new());
-            TableEvent::Table(Box::new(described.clone())).write(&mut bytes);
-            // The sink checks the topics of one block together.
-            if self.is_full(bytes.len()) {
-                self.write(position.clone()).await?;
-            }
-            self.push_table(&described).await?;
+            let described = self.describe(&table.relation(), None).await?;
+            self.sent.insert(table.oid, described.clone());
+            TableEvent::Table(Box::new(described)).write(&mut self.events);
         }
-        self.write(position).await?;
+        let uncopied: Vec<_> =
+            tables.iter().filter(|_| self.position.copy.is_none()).map(|table| table.oid).collect();
+        let with_rows = self.session.catalog.query(WITH_ROWS, &[(&uncopied, Type::OID_ARRAY)]).await?;
+        TableEvent::Announced(with_rows.iter().map(|row| row.get(0)).collect()).write(&mut self.events);
+        self.write(self.written.clone()).await?;
         self.writer.flush().await;
         Ok(())
     }
@@ -230,11 +229,10 @@ pub(super) fn allow_nulls(table: &mut EventTable, row: &[Field<'_>]) -> bool {
     has_changed
 }
 
-/// Returns the size of a row in a block. If any value was too large to read, so is the row.
+/// Returns the size of a row in a block.
 pub(super) fn row_bytes(row: &[Field<'_>]) -> usize {
     let bytes = |field: &Field<'_>| match field {
         Field::Text(text) => 4 + text.len(),
-        Field::TooLarge(length) => 4 + length,
         _ => 4,
     };
     row.iter().map(bytes).sum()

@@ -232,7 +232,7 @@ impl EventStream<'_, '_> {
             sender.flush().await?;
         }
         let (old, new) = (old.map(into_datums), new.map(into_datums));
-        sender.push_change(RowEvent { table, operation, lsn: lsn.0, old, new }, bytes, &relation.name)?;
+        sender.push_change(RowEvent { table, operation, lsn: lsn.0, old, new });
         sender.position.partial = Some(PartialTransaction { commit, changes: received });
         Ok(())
     }

@@ -8,7 +8,9 @@ mod streaming;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use tidewire_connectors_base::internal::{Datum, EventTable, EventTransaction, RowOperation, TableEvent};
+use tidewire_connectors_base::internal::{
+    Datum, EventParts, EventTable, EventTransaction, RowOperation, TableEvent,
+};
 use tidewire_core::limits::Limits;
 use tidewire_source::testing::{BlockSink, SourceRig};
 use tidewire_source::{SourceReport, SourceState};
@@ -37,6 +39,7 @@ struct Pipe {
     database: Database,
     rig: SourceRig,
     sink: BlockSink,
+    parts: EventParts,
     tables: BTreeMap<u32, EventTable>,
     transaction: Option<EventTransaction>,
     changes: VecDeque<Delivered>,
@@ -51,7 +54,15 @@ impl Pipe {
         database.config.mode = PostgresSourceMode::Changes;
         let rig = SourceRig::with_limits(Limits { max_record_bytes: 16 << 10, ..Limits::default() }).await;
         let sink = BlockSink::new(rig.tree(), SourceRig::SOURCE);
-        Self { database, rig, sink, tables: BTreeMap::new(), transaction: None, changes: VecDeque::new() }
+        Self {
+            database,
+            rig,
+            sink,
+            parts: EventParts::default(),
+            tables: BTreeMap::new(),
+            transaction: None,
+            changes: VecDeque::new(),
+        }
     }
 
     /// Starts a source, and waits until its first copy is delivered.
@@ -83,9 +94,10 @@ impl Pipe {
             let Ok(block) = timeout(Duration::from_millis(50), self.sink.deliver()).await else { continue };
             assert!(block.position.len() < 500);
             if block.is_first {
-                (self.tables, self.transaction) = (BTreeMap::new(), None);
+                (self.tables, self.transaction, self.parts) = Default::default();
             }
-            let mut events = &block.events[..];
+            let joined = self.parts.join(block.events);
+            let mut events = &joined[..];
             while !events.is_empty() {
                 self.note(TableEvent::read(&mut events).unwrap());
             }
@@ -95,6 +107,7 @@ impl Pipe {
     fn note(&mut self, event: TableEvent<'_>) {
         match event {
             TableEvent::Table(table) => _ = self.tables.insert(table.description.oid, *table),
+            TableEvent::Announced(_) => {}
             TableEvent::Transaction(transaction) => self.transaction = Some(transaction),
             TableEvent::Change(change) => {
                 let (table, operation) = (self.tables[&change.table].clone(), change.operation);

@@ -54,14 +54,17 @@ async fn needs_stores_the_slot_follows_deliveries_and_unpublished_changes() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_an_event_larger_than_a_record_halts_after_the_earlier_ones() {
-    let mut pipe = Pipe::streaming(&format!("{TABLE} {PUBLISH}")).await;
-    pipe.database.run("INSERT INTO t VALUES (1, rpad('a', 15000)), (2, rpad('b', 900000))").await;
+async fn needs_stores_an_event_larger_than_a_record_arrives_whole_after_an_interruption() {
+    let (mut pipe, large) = (Pipe::streaming(&format!("{TABLE} {PUBLISH}")).await, "b".repeat(900_000));
+    pipe.database.run("INSERT INTO t VALUES (1, 'a'), (2, repeat('b', 900000)), (3, 'c')").await;
     pipe.expect(&["c t 1,a"]).await;
-    pipe.expect_halt(r#"table "public"."t" has 900009 bytes"#).await;
+    for _part in 0..3 {
+        pipe.sink.deliver().await;
+    }
+    pipe.start().await;
+    pipe.expect(&[format!("c t 2,{large}"), "c t 3,c".to_owned()]).await;
     pipe.rig.reset().await;
-    pipe.expect(&["r t 1,a"]).await;
-    pipe.expect_halt("raise limits.max_record_bytes").await;
+    pipe.expect(&["r t 1,a".to_owned(), format!("r t 2,{large}"), "r t 3,c".to_owned()]).await;
     pipe.finish().await;
 }
 
