@@ -354,7 +354,7 @@ async fn needs_kafka_a_new_pipeline_is_checked_again_until_its_configuration_fit
         assert!(
             notices
                 .iter()
-                .all(|notice| notice.message.contains("for 1 of") && notice.message.contains(".t2"))
+                .all(|notice| notice.description.contains("for 1 of") && notice.description.contains(".t2"))
         );
     }
 }
