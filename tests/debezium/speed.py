@@ -82,14 +82,15 @@ class Race:
         servers, topic = self.servers, f"{prefix}.public.orders"
         self.topics.admin.create_topics([NewTopic(topic, 4, 1)])[topic].result()
         os.sync()
+        started = time.time()
         if prefix.startswith("debezium"):
             self.worker.add(prefix, servers.debezium(prefix, "plain") | TUNING)
         else:
             source, sink = {"slot": prefix, "timeout": "10m"}, {"brokers": self.topics.brokers, "compression": "none"}
             self.site = servers.start_site(self.binary, servers.tidewire(prefix, "plain", source, sink))
         ended, log = self.arrival(prefix, ROWS), (servers.postgres.folder / "postgres.log").read_text()
-        began = re.findall(r'^([\d.]+) LOG: .*"note".* FROM (?:ONLY )?"?public"?\."?orders', log, re.MULTILINE)[-1]
-        return ROWS / (ended - float(began))
+        reads = re.findall(r'^([\d.]+) LOG: .*"note".* FROM (?:ONLY )?"?public"?\."?orders', log, re.MULTILINE)
+        return ROWS / (ended - min(read for read in map(float, reads) if read >= started))
 
     def backlogs(self, prefixes: dict[str, str]) -> dict[str, float]:
         servers, senders, rates = self.servers, {}, {}

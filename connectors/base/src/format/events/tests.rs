@@ -340,7 +340,8 @@ fn a_name_is_never_taken_for_a_placeholder() {
 
 #[test]
 fn a_forgotten_mask_differs_from_the_topic() {
-    let table = table(&[("id", "int4"), ("phone", "text")]);
+    let mut table = table(&[("id", "int4"), ("phone", "text")]);
+    table.description.columns[1].is_required = false;
     let [mut masked, unmasked] = [hiding(&["/phone"], &[]), bare()].map(|settings| {
         EventEncoder::new(&FormatSettings { schemas_enable: None, ..settings }, "shop", &table, false)
             .unwrap()
