@@ -21,6 +21,10 @@ use crate::source::{RESET_ADVICE, server_error};
 /// sends each message separately, and being woken for each would cost more than handling it.
 const LINGER: Duration = Duration::from_millis(5);
 const SOCKET_PAUSE: Duration = Duration::from_millis(1);
+/// The age from which transactions count as a backlog, and the factor by which both times grow then. Nobody notices the
+/// delay, and full blocks cost the log and the brokers less.
+const BACKLOG_AGE: Duration = Duration::from_secs(1);
+const BACKLOG_FACTOR: u32 = 10;
 /// The time between two positions while only unpublished tables change. Each is a transaction in Kafka.
 const IDLE_POSITION_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -41,6 +45,8 @@ struct EventStream<'s, 'a> {
     transaction: Option<Transaction>,
     /// The time at which the collected events are written.
     due_at: Option<Instant>,
+    /// The current factor for [`LINGER`] and [`SOCKET_PAUSE`].
+    wait_factor: u32,
     /// The position of the last block that was not full, and its time.
     written: (Lsn, Instant),
 }
@@ -69,8 +75,14 @@ pub(super) async fn follow(sender: &mut EventSender<'_>, stop_at: Option<Lsn>) -
     };
     // An adopted slot gets no position at first, so Debezium can still continue if the stream fails at once.
     let written = (Lsn::default(), Instant::now());
-    let mut stream =
-        EventStream { sender, relations: BTreeMap::new(), transaction: None, due_at: None, written };
+    let mut stream = EventStream {
+        sender,
+        relations: BTreeMap::new(),
+        transaction: None,
+        due_at: None,
+        wait_factor: 1,
+        written,
+    };
     tokio::select! {
         biased;
         Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => return Err(error),
@@ -110,6 +122,7 @@ impl EventStream<'_, '_> {
                     let sent_earlier = partial.map_or(0, |partial| partial.changes);
                     self.transaction = Some(Transaction { commit, xid, time_us, received: 0, sent_earlier });
                     (*self.sender.age.lock(), is_idle) = (Some(age), false);
+                    self.wait_factor = if age >= BACKLOG_AGE { BACKLOG_FACTOR } else { 1 };
                     session.standbys.wait_for(commit).await?;
                 }
                 StreamMessage::Relation(relation) => {
@@ -125,7 +138,7 @@ impl EventStream<'_, '_> {
                 StreamMessage::Commit { end } => {
                     (self.transaction, self.sender.position.last_commit) = (None, end);
                     self.sender.position.advance(end);
-                    self.due_at.get_or_insert_with(|| Instant::now() + LINGER);
+                    self.due_at.get_or_insert_with(|| Instant::now() + LINGER * self.wait_factor);
                 }
                 StreamMessage::Keepalive { sent, wants_reply } if self.transaction.is_none() => {
                     if is_at_stop(sent) {
@@ -157,7 +170,7 @@ impl EventStream<'_, '_> {
                 } else if reader.has_input()? {
                     break;
                 } else {
-                    tokio::time::sleep(SOCKET_PAUSE).await;
+                    tokio::time::sleep(SOCKET_PAUSE * self.wait_factor).await;
                 }
             }
             match reader.next_raw().await? {
