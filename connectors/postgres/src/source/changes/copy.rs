@@ -61,8 +61,7 @@ pub(super) async fn copy_tables(sender: &mut EventSender<'_>, has_slot: bool) ->
         };
         let Some(snapshot) = snapshot else { return Ok(false) };
         // Sorting a large table would delay its first row, and need as much temporary space. The key's index does neither.
-        // The cost that the planner adds to an unavoidable sort must not make it compile the query.
-        connection.query("SET LOCAL enable_sort = off; SET LOCAL jit = off").await?;
+        connection.query("SET LOCAL enable_sort = off").await?;
         let facts = connection.query(SNAPSHOT_FACTS).await?;
         let fact =
             |index: usize| facts.get(index).and_then(|text| text.parse::<u64>().ok()).ok_or_else(malformed);
