@@ -187,6 +187,9 @@ impl PumpWorker {
                  leave the item out permanently with `tidewire sinks skip {name} {dot} --tree {}`",
                 self.pump.log.identity().tree
             )),
+            RunFault::Sink(error) if error.is_log_went_back() && self.takes_blocks() => {
+                Some(format!("{}; {accept} continues after the last delivered event", fault.text()))
+            }
             RunFault::Sink(error) if error.is_log_went_back() => Some(format!(
                 "{}; {accept} continues from the restored position, and repeats the items that this site gets back \
                  from its peers",
