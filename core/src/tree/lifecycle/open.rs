@@ -37,6 +37,7 @@ use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::replication::verify::ComparisonState;
 use crate::tree::snapshot::keep_snapshots;
+use crate::tree::sources::CollectorLink;
 use crate::tree::store::Graves;
 use crate::tree::streams::{self, StreamGauges, Streams};
 use crate::tree::values::{ValueMover, ValueUpkeep};
@@ -287,8 +288,8 @@ impl Tree {
             losses: LossNotes::new(config.clock.clone()),
             forgotten: AtomicU64::new(0),
         });
-        let writer = Writer::new(config.writer(applier.clone()), recovered.start);
         Self(opaque::share(TreeInner {
+            writer: Writer::new(config.writer(applier.clone()), recovered.start),
             values: ValueUpkeep::new(recovered.values, (&applied, &snapshots), &config.clock, mirror.clone()),
             identity: config.identity(incarnation),
             reports: open_board(&known.get(), &config.clock),
@@ -298,7 +299,6 @@ impl Tree {
             gc_metrics,
             limits: config.limits,
             clock: config.clock,
-            writer,
             storage,
             mirror,
             known,
@@ -315,7 +315,7 @@ impl Tree {
             comparisons: ComparisonState::default(),
             reaper: Reaper::default(),
             evictor: Evictor::default(),
-            collector: crate::tree::sources::CollectorLink::default(),
+            collector: CollectorLink::default(),
             sink_reports: SinkReports::default(),
             recovered_rows: RecoveredRows::default(),
             streams,
