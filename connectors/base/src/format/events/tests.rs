@@ -9,7 +9,7 @@ use crate::tables::{ColumnDescription, TypeDescription, TypeKind};
 
 /// Tables, changes, and the messages that Debezium 3.7.1 wrote for them. The times of processing are set to zero, Avro is
 /// in hexadecimal, and an ellipsis stands for the schema above.
-const RECORDING: &str = "src/format/golden/change-events.txt";
+const RECORDING: &str = include_str!("../golden/change-events.txt");
 
 fn event(operation: RowOperation, rows: [Value; 2]) -> RowEvent<'static> {
     let datum = |value: &Value| match value {
@@ -102,7 +102,7 @@ fn replay(recording: &str) -> Vec<String> {
 #[test]
 fn schemas_keys_values_and_headers_equal_the_recorded_ones() {
     let mut differences = Vec::new();
-    for table in std::fs::read_to_string(RECORDING).unwrap().split("\n\n") {
+    for table in RECORDING.split("\n\n") {
         let ours = replay(table);
         assert_eq!(ours.len(), table.lines().count(), "{}", ours[0]);
         let different = table.lines().zip(&ours).filter(|(theirs, ours)| theirs != ours);
