@@ -129,7 +129,7 @@ impl TableRoutes {
     }
 }
 
-/// Refuses a prefix that selects no table, because the events that it was meant to select would be gone for good.
+/// Refuses a prefix that selects no table, because the events that it was meant to select would be lost.
 fn check_prefixes(prefixes: &[String], tables: &[String]) -> Result<(), SinkError> {
     let unused = prefixes.iter().find(|prefix| !tables.iter().any(|table| table.starts_with(*prefix)));
     let Some(unused) = unused else { return Ok(()) };

@@ -21,8 +21,8 @@ use crate::source::{RESET_ADVICE, server_error};
 /// sends each message separately, and being woken for each would cost more than handling it.
 const LINGER: Duration = Duration::from_millis(5);
 const SOCKET_PAUSE: Duration = Duration::from_millis(1);
-/// The age from which transactions count as a backlog, and the factor by which both times grow then. Nobody notices the
-/// delay, and full blocks cost the log and the brokers less.
+/// The age from which transactions count as a backlog, and the factor by which both times grow then. The delay is small
+/// compared with that age, and fuller blocks need fewer writes and requests.
 const BACKLOG_AGE: Duration = Duration::from_secs(1);
 const BACKLOG_FACTOR: u32 = 10;
 /// The time between two positions while only unpublished tables change. Each is a transaction in Kafka.
