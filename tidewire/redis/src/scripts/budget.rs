@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
+use mlua::Lua;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::error::CommandError;
 
 pub(super) const MAX_MEMORY_BYTES: usize = 64 * 1024 * 1024;
+/// The most data that is converted to Lua values between two checks of the memory limit. It takes at most a few MiB there.
+const MAX_UNCHECKED_INPUT_BYTES: usize = 16 * 1024;
 /// The time after which Redis, too, fails its other clients. It is well below the timeouts of links.
 const MAX_DURATION: Duration = Duration::from_secs(5);
 /// The most work of one library call. A call cannot be interrupted, so a larger one could outlast the script's time.
@@ -80,6 +83,27 @@ impl Budget {
     }
 }
 
+/// Creates Lua values from `input_bytes` of data. If the data is small, the memory limit is checked only at the end.
+///
+/// While a limit is set, `mlua` wraps each new string and each assignment to a table in a protected call, which takes
+/// several times as long as the operation itself. `convert` must not run any Lua code.
+pub(super) fn convert_to_lua<T>(
+    lua: &Lua,
+    input_bytes: usize,
+    convert: impl FnOnce() -> mlua::Result<T>,
+) -> mlua::Result<T> {
+    if input_bytes > MAX_UNCHECKED_INPUT_BYTES {
+        return convert();
+    }
+    let limit = lua.set_memory_limit(0)?;
+    let converted = convert();
+    lua.set_memory_limit(limit)?;
+    if lua.used_memory() > limit {
+        return Err(mlua::Error::MemoryError("not enough memory".to_owned()));
+    }
+    converted
+}
+
 fn stopped() -> mlua::Error {
     mlua::Error::runtime("the script was stopped")
 }
@@ -95,4 +119,23 @@ pub(super) fn exceeded_limit(error: &CommandError) -> Option<&str> {
 
 pub(super) fn out_of_memory() -> CommandError {
     exceeded(&format!("{} MiB of memory", MAX_MEMORY_BYTES >> 20))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_conversion_of_any_size_respects_and_restores_the_memory_limit() {
+        for input_bytes in [MAX_UNCHECKED_INPUT_BYTES, MAX_UNCHECKED_INPUT_BYTES + 1] {
+            let lua = Lua::new();
+            let limit = lua.used_memory() + 100_000;
+            lua.set_memory_limit(limit).expect("supported");
+            let convert =
+                |bytes: usize| convert_to_lua(&lua, input_bytes, || lua.create_string(vec![0; bytes]));
+            assert!(convert(1_000).is_ok());
+            assert!(matches!(convert(200_000), Err(mlua::Error::MemoryError(_))));
+            assert_eq!(lua.set_memory_limit(0).expect("supported"), limit);
+        }
+    }
 }

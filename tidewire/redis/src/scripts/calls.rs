@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use mlua::{Lua, MultiValue, Value};
 
+use super::budget::convert_to_lua;
 use super::interpreter::Invocation;
 use super::native::{RunState, as_number};
 use super::replies::ReplyReader;
@@ -75,7 +76,11 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             _ if self.has_written && self.has_read_unstored_key => {
                 Err(state.budget.stop(data::DEPENDS_ON_UNSTORED_KEY))
             }
-            Ok(()) => ReplyReader { lua, budget: &state.budget, rest: self.reply.as_bytes() }.read().map(Ok),
+            Ok(()) => {
+                let rest = self.reply.as_bytes();
+                convert_to_lua(lua, rest.len(), || ReplyReader { lua, budget: &state.budget, rest }.read())
+                    .map(Ok)
+            }
             // The client repeats the whole script, so not even `pcall` may continue.
             Err(error) if error.causes_retry() => Err(state.budget.stop(error)),
             Err(error) if self.has_written && self.is_unexpected(&error) => Err(state.budget.stop(error)),

@@ -9,7 +9,7 @@ use mlua::debug::HookTriggers;
 use mlua::{Function, Lua, LuaOptions, LuaString, MultiValue, StdLib, Table, Value, VmState};
 use parking_lot::Mutex;
 
-use super::budget::{Budget, CHECK_INTERVAL, MAX_MEMORY_BYTES, out_of_memory};
+use super::budget::{Budget, CHECK_INTERVAL, MAX_MEMORY_BYTES, convert_to_lua, out_of_memory};
 use super::cache::Script;
 use super::calls::CommandRunner;
 use super::native::{CHUNK_NAME, RunState, error_table, raise, register};
@@ -92,12 +92,15 @@ impl Interpreter {
 
     fn find_or_compile(&self, script: &Script) -> mlua::Result<Function> {
         self.lua.set_memory_limit(self.lua.used_memory() + MAX_MEMORY_BYTES)?;
-        if let Value::Function(function) = self.compiled.raw_get(script.hash.as_str())? {
+        let hash = script.hash.as_str();
+        if let Value::Function(function) =
+            convert_to_lua(&self.lua, hash.len(), || self.compiled.raw_get(hash))?
+        {
             return Ok(function);
         }
         let chunk = self.lua.load(&*script.code).set_name(CHUNK_NAME).set_mode(ChunkMode::Text);
         let function = chunk.set_environment(self.environment.clone()).into_function()?;
-        self.compiled.raw_set(script.hash.as_str(), &function)?;
+        self.compiled.raw_set(hash, &function)?;
         Ok(function)
     }
 
@@ -117,7 +120,10 @@ impl Interpreter {
                 reply.error(&CommandError::from_text([&*error.as_bytes(), place.as_bytes()].concat()));
                 Ok(())
             }
-            (value, _) => ResultWriter { state: &self.state, reply }.write(&value, 0),
+            // The only new Lua values are the names of fields such as `err`.
+            (value, _) => {
+                convert_to_lua(&self.lua, 0, || ResultWriter { state: &self.state, reply }.write(&value, 0))
+            }
         });
         match self.state.budget.stop_reason() {
             Some(reason) => Err(reason),
@@ -132,16 +138,25 @@ impl Interpreter {
         invocation: &Invocation<'_>,
         keyspace: &mut Keyspace<'_, '_>,
     ) -> mlua::Result<(Value, Option<usize>)> {
-        let (keys, arguments) = (self.list(invocation.keys)?, self.list(invocation.arguments)?);
         let runner = RefCell::new(CommandRunner::new(&self.state, invocation, keyspace));
         self.lua.scope(|scope| {
-            let call = scope.create_function(|lua, arguments: MultiValue| {
-                runner.borrow_mut().run(lua, arguments)?.map_err(raise)
+            // The keys and the arguments share the bytes of their command.
+            let parameters = convert_to_lua(&self.lua, invocation.arguments.bytes.len(), || {
+                let call = scope.create_function(|lua, arguments: MultiValue| {
+                    runner.borrow_mut().run(lua, arguments)?.map_err(raise)
+                })?;
+                let protected_call = scope.create_function(|lua, arguments: MultiValue| {
+                    runner.borrow_mut().run(lua, arguments)?.or_else(|error| error_table(lua, &error))
+                })?;
+                Ok((
+                    function,
+                    self.list(invocation.keys)?,
+                    self.list(invocation.arguments)?,
+                    call,
+                    protected_call,
+                ))
             })?;
-            let protected_call = scope.create_function(|lua, arguments: MultiValue| {
-                runner.borrow_mut().run(lua, arguments)?.or_else(|error| error_table(lua, &error))
-            })?;
-            self.entry.call((function, keys, arguments, call, protected_call))
+            self.entry.call(parameters)
         })
     }
 

@@ -4,7 +4,7 @@
 
 use mlua::{Table, Value};
 
-use super::budget::MAX_DEPTH;
+use super::budget::{MAX_DEPTH, convert_to_lua};
 use super::native::{NativeCall, NativeFn, Returned, as_number, one, type_name};
 use crate::data::parse_c_float;
 
@@ -143,8 +143,10 @@ fn decode(call: &NativeCall<'_>) -> Returned {
         return Err(call.error("JSON parser does not support UTF-16 or UTF-32"));
     }
     let mut decoder = Decoder { call, text: &text, at: 0, token_start: 0 };
-    let first = decoder.token()?;
-    let value = decoder.value(first, 0)?;
+    let value = convert_to_lua(call.lua, text.len(), || {
+        let first = decoder.token()?;
+        decoder.value(first, 0)
+    })?;
     match decoder.token()? {
         Token::End => one(value),
         other => Err(decoder.unexpected("the end", &other)),

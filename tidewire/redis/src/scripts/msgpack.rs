@@ -2,7 +2,7 @@
 
 use mlua::{MultiValue, Table, Value};
 
-use super::budget::MAX_DEPTH;
+use super::budget::{MAX_DEPTH, convert_to_lua};
 use super::native::{NativeCall, NativeFn, Returned, as_number, one};
 
 pub(super) const FUNCTIONS: &[(&str, NativeFn)] =
@@ -146,10 +146,13 @@ fn unpack_from(call: &NativeCall<'_>, limit: i64, offset: i64) -> Returned {
     };
     let wants_all = limit == 0 && start == 0;
     let (mut decoder, mut values) = (Decoder { call, rest }, MultiValue::new());
-    while !decoder.rest.is_empty() && (wants_all || values.len() < limit) {
-        call.check_held_values(values.len())?;
-        values.push_back(decoder.value(0)?);
-    }
+    convert_to_lua(call.lua, rest.len(), || {
+        while !decoder.rest.is_empty() && (wants_all || values.len() < limit) {
+            call.check_held_values(values.len())?;
+            values.push_back(decoder.value(0)?);
+        }
+        Ok(())
+    })?;
     if !wants_all {
         let next = if decoder.rest.is_empty() { -1.0 } else { (length - decoder.rest.len()) as f64 };
         values.push_front(Value::Number(next));
