@@ -1,5 +1,6 @@
 //! [`Budget`]: the limits of a running script, which holds up the other writers of its tree.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use mlua::Lua;
@@ -28,7 +29,6 @@ const EXCEEDED: &str = "the script exceeded its limit of";
 
 #[derive(Default)]
 struct Usage {
-    instructions: usize,
     log_lines: usize,
     started: Option<Instant>,
     stop_reason: Option<CommandError>,
@@ -36,31 +36,45 @@ struct Usage {
 
 /// What a script has used so far. Once the script is stopped, every further charge fails, so it cannot recover.
 #[derive(Default)]
-pub(super) struct Budget(Mutex<Usage>);
+pub(super) struct Budget {
+    /// The instructions until the next check, which is zero once the script is stopped. Only the script's thread uses it,
+    /// so most charges need neither a lock nor an atomic update.
+    until_check: AtomicUsize,
+    usage: Mutex<Usage>,
+}
 
 impl Budget {
     pub(super) fn start(&self) {
-        *self.0.lock() = Usage { started: Some(Instant::now()), ..Usage::default() };
+        *self.usage.lock() = Usage { started: Some(Instant::now()), ..Usage::default() };
+        self.until_check.store(CHECK_INTERVAL, Ordering::Relaxed);
     }
 
     /// Counts a line for the log, and returns whether it may be written.
     pub(super) fn admit_log_line(&self) -> bool {
-        let mut usage = self.0.lock();
+        let mut usage = self.usage.lock();
         usage.log_lines += 1;
         usage.log_lines <= MAX_LOG_LINES
     }
 
     /// Counts instructions, or the equivalent work of a library function, and checks the time at intervals.
+    #[inline]
     pub(super) fn charge(&self, instructions: usize) -> mlua::Result<()> {
-        let mut usage = self.0.lock();
-        let before = usage.instructions;
-        usage.instructions = before.saturating_add(instructions);
-        let is_late = before / CHECK_INTERVAL != usage.instructions / CHECK_INTERVAL
-            && usage.started.is_some_and(|started| started.elapsed() > MAX_DURATION);
+        let left = self.until_check.load(Ordering::Relaxed).saturating_sub(instructions);
+        self.until_check.store(left, Ordering::Relaxed);
+        if left > 0 { Ok(()) } else { self.check(instructions) }
+    }
+
+    fn check(&self, instructions: usize) -> mlua::Result<()> {
+        let mut usage = self.usage.lock();
+        let is_late = usage.started.is_some_and(|started| started.elapsed() > MAX_DURATION);
         if is_late || instructions > MAX_CALL_INSTRUCTIONS {
             usage.stop_reason.get_or_insert_with(|| exceeded(&format!("{} seconds", MAX_DURATION.as_secs())));
         }
-        if usage.stop_reason.is_some() { Err(stopped()) } else { Ok(()) }
+        if usage.stop_reason.is_some() {
+            return Err(stopped());
+        }
+        self.until_check.store(CHECK_INTERVAL, Ordering::Relaxed);
+        Ok(())
     }
 
     pub(super) fn charge_bytes(&self, bytes: usize) -> mlua::Result<()> {
@@ -74,12 +88,13 @@ impl Budget {
 
     /// Stops the script, and returns the error to raise in it. The client gets the first reason.
     pub(super) fn stop(&self, reason: CommandError) -> mlua::Error {
-        self.0.lock().stop_reason.get_or_insert(reason);
+        self.usage.lock().stop_reason.get_or_insert(reason);
+        self.until_check.store(0, Ordering::Relaxed);
         stopped()
     }
 
     pub(super) fn stop_reason(&self) -> Option<CommandError> {
-        self.0.lock().stop_reason.clone()
+        self.usage.lock().stop_reason.clone()
     }
 }
 
@@ -124,6 +139,20 @@ pub(super) fn out_of_memory() -> CommandError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn every_charge_fails_once_a_script_is_stopped_or_found_late() {
+        let budget = Budget::default();
+        budget.start();
+        assert!(budget.charge(1).is_ok());
+        drop(budget.stop(out_of_memory()));
+        assert!(budget.charge(0).is_err() && budget.charge(1).is_err());
+        budget.start();
+        assert!((0..3 * CHECK_INTERVAL).all(|_| budget.charge(1).is_ok()));
+        tokio::time::advance(2 * MAX_DURATION).await;
+        assert!((0..CHECK_INTERVAL).any(|_| budget.charge(1).is_err()));
+        assert!(budget.charge(0).is_err());
+    }
 
     #[test]
     fn a_conversion_of_any_size_respects_and_restores_the_memory_limit() {
