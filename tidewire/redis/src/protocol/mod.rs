@@ -10,6 +10,8 @@ mod reply;
 mod tests;
 
 pub(crate) use args::{Args, Span};
+#[cfg(feature = "lua")]
+pub(crate) use number::push_integer;
 pub(crate) use number::{format_double, parse_integer};
 pub(crate) use parser::{RequestLimits, RequestParser};
 pub(crate) use reply::{MAX_REPLY_BYTES, Protocol, ReplyWriter, too_large};

@@ -12,7 +12,7 @@ use crate::commands::flags::{NOSCRIPT, WRITE};
 use crate::commands::{self, Command, Handler};
 use crate::data::{self, Keyspace};
 use crate::error::CommandError;
-use crate::protocol::{Args, Protocol, ReplyWriter, Span, format_double};
+use crate::protocol::{Args, Protocol, ReplyWriter, Span, format_double, push_integer};
 
 const NOT_ALLOWED: &str = "This Redis command is not allowed from script";
 
@@ -61,6 +61,10 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             let start = self.bytes.len();
             match (&argument, as_number(&argument)) {
                 (Value::String(text), _) => self.bytes.extend_from_slice(&text.as_bytes()),
+                // These have at most 17 digits, so `format_double` would print the same.
+                (Value::Integer(number), _) if number.unsigned_abs() < 1 << 53 => {
+                    push_integer(&mut self.bytes, *number)
+                }
                 (_, Some(number)) => self.bytes.extend_from_slice(format_double(number).as_bytes()),
                 _ => {
                     return Ok(Err(CommandError::new(

@@ -7,6 +7,7 @@ use mlua::{Table, Value};
 use super::budget::{MAX_DEPTH, convert_to_lua};
 use super::native::{NativeCall, NativeFn, Returned, as_number, one, type_name};
 use crate::data::parse_c_float;
+use crate::protocol::push_integer;
 
 pub(super) const FUNCTIONS: &[(&str, NativeFn)] = &[("encode", encode), ("decode", decode)];
 
@@ -46,6 +47,10 @@ impl Encoder<'_> {
         match value {
             Value::Nil | Value::LightUserData(_) => self.output.extend_from_slice(b"null"),
             Value::Boolean(flag) => self.output.extend_from_slice(flag.to_string().as_bytes()),
+            // Lua prints 14 significant digits.
+            Value::Integer(number) if number.unsigned_abs() < 10_u64.pow(14) => {
+                push_integer(&mut self.output, *number)
+            }
             Value::Integer(_) | Value::Number(_) => self.number(value)?,
             Value::String(text) => self.string(&text.as_bytes())?,
             Value::Table(table) => self.table(table, depth + 1)?,

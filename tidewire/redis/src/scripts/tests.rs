@@ -346,6 +346,8 @@ async fn the_binary_libraries_give_the_results_of_redis() {
         r"select(2, pcall(cmsgpack.unpack, '\221\255\255\255\255')) == 'Missing bytes in input.'",
         r"struct.pack('>h<!bi2s', -2, 1, 258, 'a') == '\255\254\1\0\2\1a\0'",
         r"table.concat({struct.unpack('>hBc0s', '\255\254\2abc\0')}, ' ') == '-2 ab c 8'",
+        "cjson.encode({0, -7, 1e14 - 1, 1e14, 0.5}) == '[0,-7,99999999999999,1e+14,0.5]'",
+        "redis.call('SET', 'k', -2^53 + 1) and redis.call('GET', 'k') == '-9007199254740991'",
         "struct.size('!4bdx') == 13",
         "bit.band(2^40 + 0x1234, 0xfff) == 0x234 and bit.lshift(1, 63) == -2^31 and bit.tobit(2.5) == 2",
         "bit.arshift(-8, 1) == -4 and bit.rshift(-1, 28) == 15 and bit.tohex(255, -4) == '00FF'",
