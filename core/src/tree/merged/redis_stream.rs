@@ -34,6 +34,27 @@ impl StreamHead {
             .into()
     }
 
+    /// Decodes a head. Every `XADD` does this, so the exact form that [`encode`](Self::encode) writes needs no JSON parser.
+    fn decode(json: &[u8]) -> Option<Self> {
+        let exact = || {
+            let mut rest = json;
+            // Skips `before`, and takes the text up to the next quote.
+            let mut take = |before: &[u8]| {
+                let start = rest.strip_prefix(before)?;
+                let text;
+                (text, rest) = start.split_at(start.iter().position(|byte| *byte == b'"')?);
+                Some(text)
+            };
+            let head = Self {
+                last_id: EntryId::parse(take(br#"{"last_id":""#)?)?,
+                max_deleted_id: EntryId::parse(take(br#"","max_deleted_id":""#)?)?,
+                removed: std::str::from_utf8(take(br#"","removed":""#)?).ok()?.parse().ok()?,
+            };
+            (rest == br#""}"#).then_some(head)
+        };
+        exact().or_else(|| Self::of(&FieldList::decode(json)?))
+    }
+
     pub(in crate::tree) fn of(fields: &FieldList) -> Option<Self> {
         Some(Self {
             last_id: EntryId::parse(fields.get("last_id")?)?,
@@ -117,10 +138,35 @@ impl RedisStream<'_> {
     /// # Errors
     /// Fails if the head is damaged.
     pub fn head(&self) -> Result<StreamHead, Error> {
-        let decode = |head: ElementRef<'_>| StreamHead::of(&FieldList::decode(&head.value())?);
+        let decode = |head: ElementRef<'_>| StreamHead::decode(&head.value());
         let stored = self.head.map_or(Some(StreamHead::default()), decode).ok_or_else(damaged)?;
         Ok(StreamHead { last_id: stored.last_id.max(self.top_id().unwrap_or_default()), ..stored })
     }
+}
+
+/// Returns the same as [`FieldList::encode`], but copies the fields that need no escaping, as nearly all do.
+fn encode_entry<'f>(fields: impl IntoIterator<Item = (&'f [u8], &'f [u8])>) -> Vec<u8> {
+    let is_literal = |text: &[u8]| {
+        text.iter().all(|byte| matches!(byte, b' '..=b'~') && !matches!(byte, b'"' | b'\\'))
+            && !text.starts_with(b"base64:")
+    };
+    let mut json = Vec::with_capacity(128);
+    json.push(b'{');
+    for (name, value) in fields {
+        if json.len() > 1 {
+            json.push(b',');
+        }
+        if is_literal(name) && is_literal(value) {
+            for piece in [b"\"", name, b"\":\"", value, b"\""] {
+                json.extend_from_slice(piece);
+            }
+        } else {
+            let object = FieldList::encode([(name, value)]);
+            json.extend_from_slice(&object[1..object.len() - 1]);
+        }
+    }
+    json.push(b'}');
+    json
 }
 
 fn damaged() -> Error {
@@ -157,7 +203,7 @@ impl Transaction<'_> {
                     &StreamHead::default().encode(),
                 )?;
             }
-            this.set_element(key, Part::Stream, id.to_name().as_bytes(), &FieldList::encode(fields)).map(drop)
+            this.set_element(key, Part::Stream, id.to_name().as_bytes(), &encode_entry(fields)).map(drop)
         })
     }
 
@@ -224,5 +270,36 @@ impl Transaction<'_> {
             self.context.identity.tree
         );
         Err(Error::new(ErrorKind::Conflict, message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_is_encoded_like_any_field_list() {
+        let texts = (0..=u8::MAX).map(|byte| [&b"long enough "[..], &[byte]].concat());
+        for text in texts.chain([Vec::new(), b"base64:AA==".to_vec()]) {
+            let fields: [(&[u8], &[u8]); 3] = [(&text, b"1"), (b"a", b"b"), (b"c", &text)];
+            for count in 0..=fields.len() {
+                let fields = || fields[..count].iter().copied();
+                assert_eq!(encode_entry(fields()), FieldList::encode(fields()), "{text:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_head_is_decoded_in_any_spelling() {
+        let head = StreamHead {
+            last_id: EntryId::MAX,
+            max_deleted_id: EntryId { millis: 1, sequence: 2 },
+            removed: 3,
+        };
+        let json = String::from_utf8(head.encode()).expect("text");
+        assert_eq!(StreamHead::decode(json.as_bytes()), Some(head));
+        assert_eq!(StreamHead::decode(json.replace(',', ", ").as_bytes()), Some(head));
+        assert_eq!(StreamHead::decode(format!("{json}x").as_bytes()), None);
+        assert_eq!(StreamHead::decode(&json.as_bytes()[..json.len() - 1]), None);
     }
 }
