@@ -5,7 +5,7 @@
 
 mod indexed_key;
 
-use self::indexed_key::{FullKey, IndexedKey};
+use self::indexed_key::{FullKey, IndexedKey, compact_key};
 use super::deadlines::Deadlines;
 use super::element_order::{ElementOrder, ElementPlace};
 use super::entries::Entries;
@@ -191,6 +191,12 @@ impl MergedIndex {
     /// Returns the number of some key with this tag, without reading the key.
     pub(super) fn candidate(&self, tag: KeyTag) -> Option<u32> {
         self.table.find(tag, |_| true)
+    }
+
+    /// Returns whether the entry in `slot`, which has this hidden key, is the own entry of a key in the compact form.
+    pub(super) fn is_compact(&self, hidden_key: &[u8], slot: u32) -> bool {
+        let is_it = |id| matches!(self.indexed(id), Some(IndexedKey::Compact { own, .. }) if *own == slot);
+        compact_key(hidden_key).is_some_and(|key| self.table.find(KeyTag::of(key), is_it).is_some())
     }
 
     /// Returns the slot of a key's own entry, without reading the entry.

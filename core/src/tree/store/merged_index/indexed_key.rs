@@ -48,6 +48,11 @@ pub(super) struct FullKey {
     pub(super) is_mixed: bool,
 }
 
+/// Returns the key within a hidden key, assuming that this belongs to the own entry of a key in the compact form.
+pub(super) fn compact_key(hidden: &[u8]) -> Option<&[u8]> {
+    hidden.get(MERGED_KEYS.len()..hidden.len().checked_sub(OWN_SUFFIX_BYTES)?)
+}
+
 impl IndexedKey {
     /// Chooses the compact form if [`into_full`](Self::into_full) can restore every field from it.
     pub(super) fn smallest(full: Box<FullKey>, entries: &Entries) -> Self {
@@ -102,8 +107,7 @@ impl IndexedKey {
     pub(super) fn key<'s>(&'s self, entries: &'s Entries) -> &'s [u8] {
         match self {
             Self::Compact { own, .. } => {
-                let hidden = entries.key(*own as usize);
-                &hidden[MERGED_KEYS.len()..hidden.len() - OWN_SUFFIX_BYTES]
+                compact_key(entries.key(*own as usize)).expect("an own entry has a hidden key")
             }
             Self::Full(full) => &full.key,
         }

@@ -3,7 +3,7 @@
 use super::State;
 use crate::contract::FeatureSet;
 use crate::id::Lsn;
-use crate::record::merged::{HiddenKey, SortName, is_merged_key, join};
+use crate::record::merged::{Contribution, HiddenKey, SortName, contributions, is_merged_key, join};
 use crate::tree::store::element_order::ElementOrder;
 use crate::tree::store::entry::{Entry, NewEntry};
 use crate::tree::store::key_table::KeyTag;
@@ -27,24 +27,28 @@ impl State {
         self.merged.as_ref().map(|index| index.contributions).unwrap_or_default()
     }
 
-    /// Joins contributions into the entry of a hidden key, whose slot may already be known. Returns whether the entry
+    /// Joins a record into the entry of a hidden key, whose slot may already be known. Returns whether the entry
     /// changed.
     pub(super) fn join_sought(
         &mut self,
         key: &[u8],
-        contributions: &[u8],
+        record: &[u8],
         (tag, found): (KeyTag, Option<u32>),
         lsn: Lsn,
     ) -> bool {
         let found = found.or_else(|| self.slot(tag, key));
         let mut joined = std::mem::take(&mut self.join_buffer);
         let here = found.and_then(|slot| self.entry(slot).resident()).unwrap_or_default();
-        let version = join(here, contributions, &mut joined);
+        let version = join(here, record, &mut joined);
         // A list without contributions has only its version byte.
         let changes = joined != here && joined.len() > 1;
         if changes {
             let fresh = NewEntry::new(key, Some(&joined), None, version, lsn);
+            let keeps_size = joined.len() == here.len();
             match found {
+                Some(slot) if keeps_size && self.is_plain_increment(slot, &fresh, record) => {
+                    self.entries.set(slot as usize, &fresh);
+                }
                 Some(slot) => self.replace(slot, &fresh),
                 None => self.insert(tag, &fresh),
             }
@@ -53,6 +57,27 @@ impl State {
             self.join_buffer = joined;
         }
         changes
+    }
+
+    /// Returns whether a record that leaves the size of an entry unchanged also leaves the totals, the index and any
+    /// running digest unchanged, so that only the entry has to be written.
+    ///
+    /// That holds for most increments. Adding a total, or reviving a removed one, would have made the entry longer, so
+    /// the record only replaces the value of a total. A compact key takes its position and version from its entry.
+    fn is_plain_increment(&mut self, slot: u32, fresh: &NewEntry<'_>, record: &[u8]) -> bool {
+        let is_new_value =
+            |each: Contribution<'_>| each.kind.is_total() && each.removal.is_none() && !each.value.is_empty();
+        let mut written = contributions(record);
+        if !written.next().is_some_and(is_new_value)
+            || written.next().is_some()
+            || self.digesting.get_mut().is_some()
+        {
+            return false;
+        }
+        let old = self.entry(slot);
+        fresh.lsn >= old.lsn
+            && fresh.version >= old.version
+            && self.merged.as_ref().is_some_and(|index| index.is_compact(fresh.key, slot))
     }
 
     /// Describes an entry that is about to change, for [`follow_change`](Self::follow_change).
