@@ -207,8 +207,10 @@ impl Session {
 
     /// Returns what data commands need to know about this session.
     pub(crate) fn client(&mut self) -> Result<&Client, CommandError> {
-        let client = self.take_client()?;
-        Ok(self.client.insert(client))
+        if self.client.is_none() {
+            self.client = Some(self.take_client()?);
+        }
+        Ok(self.client.as_ref().expect("it was just set"))
     }
 
     /// Returns the tree that the commands of this batch have used, if any.

@@ -69,6 +69,7 @@ impl Caller<'_> {
     ///
     /// # Errors
     /// `Refused` if the token lacks either.
+    #[inline] // It runs for each command, and this crate may not be optimized.
     pub fn authorize(&self, needed: Role, tree: Option<&str>) -> Result<(), Error> {
         let Self::Token(token) = self else { return Ok(()) };
         let (name, refused) = (&token.name, |message| Err(Error::new(ErrorKind::Refused, message)));
@@ -88,6 +89,7 @@ impl Caller<'_> {
     }
 
     /// Whether the caller has access to a tree.
+    #[inline]
     pub fn sees(&self, tree: &str) -> bool {
         match self {
             Self::Unrestricted => true,
