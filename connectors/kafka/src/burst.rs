@@ -6,7 +6,6 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use rdkafka::message::OwnedHeaders;
 use tidewire_connectors_base::format::Message;
 use tokio::time::Instant;
 
@@ -15,9 +14,9 @@ const HOLD_TIME: Duration = Duration::from_millis(20);
 /// The messages of a write with this many changes are sent together. A sink is behind if such writes follow each other
 /// within that time.
 const MANY_CHANGES: usize = 64;
-/// The most bytes that are held. Each message counts with [`BESIDE`] for its headers.
+/// The most bytes that are held. Each message counts with [`BESIDE`] for its address and the names of its headers.
 const MOST_BYTES: usize = 4 << 20;
-const BESIDE: usize = 512;
+const BESIDE: usize = 320;
 /// Larger messages fill batches by themselves.
 const LARGEST_MESSAGE: usize = 16 << 10;
 
@@ -33,14 +32,17 @@ pub(super) struct MessageAddress {
 pub(super) struct HeldMessage {
     pub(super) address: MessageAddress,
     /// The places of the key and the value in [`Burst::bytes`].
-    pub(super) parts: [Option<Range<usize>>; 2],
-    pub(super) headers: Option<OwnedHeaders>,
+    parts: [Option<Range<usize>>; 2],
+    /// The place of its headers in [`Burst::headers`].
+    headers: Range<usize>,
 }
 
 #[derive(Default)]
 pub(super) struct Burst {
     pub(super) messages: VecDeque<HeldMessage>,
-    pub(super) bytes: Vec<u8>,
+    bytes: Vec<u8>,
+    /// The name of each header, with the place of its value in `bytes`.
+    headers: Vec<(&'static str, Range<usize>)>,
     deadline: Option<Instant>,
     in_large_write: bool,
     is_behind: bool,
@@ -69,17 +71,46 @@ impl Burst {
             && (self.messages.is_empty() || taken < MOST_BYTES)
     }
 
-    pub(super) fn hold(&mut self, address: MessageAddress, message: &Message, headers: Option<OwnedHeaders>) {
+    /// Keeps a copy of a message's key, value and headers.
+    pub(super) fn hold<'a>(
+        &mut self,
+        address: MessageAddress,
+        parts: [Option<&[u8]>; 2],
+        headers: impl Iterator<Item = (&'static str, &'a [u8])>,
+    ) {
         if self.messages.is_empty() {
             self.bytes.clear();
+            self.headers.clear();
             self.deadline = Some(Instant::now() + HOLD_TIME);
         }
-        let parts = [message.key(), message.value()].map(|part| {
+        let mut copy = |part: &[u8]| {
             let start = self.bytes.len();
-            self.bytes.extend_from_slice(part?);
-            Some(start..self.bytes.len())
-        });
-        self.messages.push_back(HeldMessage { address, parts, headers });
+            self.bytes.extend_from_slice(part);
+            start..self.bytes.len()
+        };
+        let parts = parts.map(|part| part.map(&mut copy));
+        let first_header = self.headers.len();
+        self.headers.extend(headers.map(|(name, value)| (name, copy(value))));
+        self.messages.push_back(HeldMessage { address, parts, headers: first_header..self.headers.len() });
+    }
+
+    /// Sorts the held messages by their partitions, and keeps their order within each.
+    ///
+    /// The client makes about nine allocations for a message and its headers, and later reads and frees them one
+    /// partition at a time. If it also allocates them in that order, they lie together in memory, which halves its work.
+    /// For the same reason, the client's headers must not be created before their message is sent.
+    pub(super) fn group_by_partition(&mut self) {
+        self.messages.make_contiguous().sort_by_key(|held| (held.address.topic, held.address.partition));
+    }
+
+    /// Returns the key and the value of a held message.
+    pub(super) fn parts_of(&self, held: &HeldMessage) -> [Option<&[u8]>; 2] {
+        held.parts.clone().map(|part| Some(&self.bytes[part?]))
+    }
+
+    /// Returns the names and values of a held message's headers.
+    pub(super) fn headers_of(&self, held: &HeldMessage) -> impl Iterator<Item = (&'static str, &[u8])> {
+        self.headers[held.headers.clone()].iter().map(|(name, value)| (*name, &self.bytes[value.clone()]))
     }
 
     /// Returns when the held messages must be sent, if there are any.
@@ -105,5 +136,43 @@ mod tests {
             assert_eq!(burst.accepts(&Message::default()), changes > 1);
             assert_eq!(burst.end_write(), !holds);
         }
+    }
+
+    fn hold(burst: &mut Burst, topic: usize, partition: i32, number: usize) {
+        let text = number.to_string();
+        let address = MessageAddress { topic, partition, number };
+        burst.hold(address, [Some(text.as_bytes()), None], [("number", text.as_bytes())].into_iter());
+    }
+
+    #[test]
+    fn each_partition_keeps_its_order_even_if_sending_was_interrupted() {
+        let mut burst = Burst::default();
+        for number in 0..600 {
+            hold(&mut burst, number % 2, [2, 0, 1][number % 3], number);
+            if number == 300 {
+                burst.group_by_partition();
+                burst.messages.drain(..10);
+            }
+        }
+        burst.group_by_partition();
+        let addresses = burst.messages.iter().map(|held| held.address);
+        assert!(addresses.map(|address| (address.topic, address.partition, address.number)).is_sorted());
+        assert_eq!(burst.messages.len(), 590);
+        for held in &burst.messages {
+            let text = held.address.number.to_string();
+            assert_eq!(burst.parts_of(held), [Some(text.as_bytes()), None]);
+            assert_eq!(Vec::from_iter(burst.headers_of(held)), [("number", text.as_bytes())]);
+        }
+    }
+
+    #[test]
+    fn an_empty_value_stays_empty_and_sent_messages_leave_nothing_behind() {
+        let mut burst = Burst::default();
+        hold(&mut burst, 0, 0, 0);
+        burst.messages.clear();
+        let parts = [None, Some(b"".as_slice())];
+        burst.hold(MessageAddress { topic: 0, partition: 0, number: 1 }, parts, std::iter::empty());
+        assert_eq!(burst.parts_of(&burst.messages[0]), parts);
+        assert!(burst.bytes.is_empty() && burst.headers.is_empty());
     }
 }

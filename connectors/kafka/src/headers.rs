@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rdkafka::message::{BorrowedHeaders, Header, Headers as _, OwnedHeaders};
-use tidewire_connectors_base::format::{DOT, HLC, Headers, ORIGIN};
+use tidewire_connectors_base::format::{DOT, HLC, ORIGIN};
 use tidewire_connectors_base::internal::Hop;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 
@@ -13,13 +13,9 @@ const VIA: &str = "tw-via";
 /// The most hops that are read from it.
 const MAX_HOPS: usize = 64;
 
-/// Adds the hops of a change, if it has any.
-pub(super) fn with_hops(headers: OwnedHeaders, hops: &BTreeSet<Hop>) -> OwnedHeaders {
-    if hops.is_empty() {
-        return headers;
-    }
-    let text = hops.iter().map(Hop::to_string).collect::<Vec<_>>().join(" ");
-    headers.insert(Header { key: VIA, value: Some(text.as_str()) })
+/// Returns the name and the value of the header that lists the hops of a change, if it has any.
+pub(super) fn hops_header(hops: &BTreeSet<Hop>) -> Option<(&'static str, String)> {
+    (!hops.is_empty()).then(|| (VIA, hops.iter().map(Hop::to_string).collect::<Vec<_>>().join(" ")))
 }
 
 /// Returns the hops that a message has passed.
@@ -28,10 +24,15 @@ pub(super) fn hops_of(headers: &BorrowedHeaders) -> Vec<Hop> {
     words.take(MAX_HOPS).filter_map(|hop| hop.parse().ok()).collect()
 }
 
-/// The headers of a message for the client.
-pub(super) fn headers_of(headers: &Headers) -> OwnedHeaders {
-    let owned = OwnedHeaders::new_with_capacity(headers.len());
-    headers.iter().fold(owned, |owned, (key, text)| owned.insert(Header { key, value: Some(text) }))
+/// Converts names and values to the client's headers. Returns `None` if there are none.
+pub(super) fn headers_of<'a>(
+    headers: impl Iterator<Item = (&'static str, &'a [u8])>,
+) -> Option<OwnedHeaders> {
+    let (count, _) = headers.size_hint();
+    headers.fold(None, |owned: Option<OwnedHeaders>, (key, value)| {
+        let owned = owned.unwrap_or_else(|| OwnedHeaders::new_with_capacity(count));
+        Some(owned.insert(Header { key, value: Some(value) }))
+    })
 }
 
 /// The text of a header, if the message has it.

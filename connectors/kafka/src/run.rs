@@ -17,12 +17,12 @@ use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::Change;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::burst::{Burst, HeldMessage, MessageAddress};
+use super::burst::{Burst, MessageAddress};
 use super::config::KafkaConfig;
 use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
 use super::events::EventDelivery;
 use super::faults;
-use super::headers::{headers_of, with_hops};
+use super::headers::{headers_of, hops_header};
 use super::late::LateWatch;
 use super::ledger::Ledger;
 use super::partitioner::partition_of;
@@ -387,14 +387,19 @@ impl KafkaRun {
     ) -> Result<(), SinkError> {
         let number = usize::try_from(self.next).expect("a run sends fewer messages than a word can count");
         let address = MessageAddress { topic: at, partition, number };
-        let mut headers =
-            (!message.headers().is_empty()).then(|| with_hops(headers_of(message.headers()), &self.hops));
+        let hops = hops_header(&self.hops).filter(|_| !message.headers().is_empty());
+        let headers = || {
+            let hops = hops.iter().map(|(name, text)| (*name, text.as_str()));
+            message.headers().iter().chain(hops).map(|(name, text)| (name, text.as_bytes()))
+        };
         if self.burst.accepts(message) {
-            self.burst.hold(address, message, headers);
+            self.burst.hold(address, [message.key(), message.value()], headers());
         } else {
             self.send_held().await?;
             let mut pauses = 0;
-            while let Err(error) = self.enqueue(address, [message.key(), message.value()], &mut headers) {
+            while let Err(error) =
+                self.enqueue(address, [message.key(), message.value()], headers_of(headers()))
+            {
                 pauses += self.handle_refusal(address, error, message.len(), pauses).await?;
             }
         }
@@ -408,34 +413,32 @@ impl KafkaRun {
     /// Hands the held messages to the client. If this is cancelled, the next call resumes it.
     pub(super) async fn send_held(&mut self) -> Result<(), SinkError> {
         let mut pauses = 0;
-        while let Some(HeldMessage { address, parts, mut headers }) = self.burst.messages.pop_front() {
-            let slices = parts.clone().map(|part| Some(&self.burst.bytes[part?]));
-            if let Err(error) = self.enqueue(address, slices, &mut headers) {
-                let bytes = parts.iter().flatten().map(ExactSizeIterator::len).sum();
-                self.burst.messages.push_front(HeldMessage { address, parts, headers });
+        self.burst.group_by_partition();
+        while let Some(held) = self.burst.messages.front() {
+            let (address, parts) = (held.address, self.burst.parts_of(held));
+            if let Err(error) = self.enqueue(address, parts, headers_of(self.burst.headers_of(held))) {
+                let bytes = parts.iter().flatten().map(|part| part.len()).sum();
                 pauses += self.handle_refusal(address, error, bytes, pauses).await?;
             } else {
+                self.burst.messages.pop_front();
                 pauses = 0;
             }
         }
         Ok(())
     }
 
-    /// Puts a message into the client's queue. The headers are taken only if that succeeds.
+    /// Puts a message into the client's queue.
     fn enqueue(
         &self,
         address: MessageAddress,
         [key, value]: [Option<&[u8]>; 2],
-        headers: &mut Option<OwnedHeaders>,
+        headers: Option<OwnedHeaders>,
     ) -> Result<(), KafkaError> {
         let topic = &self.topics[address.topic].tracker.name;
         let mut record: Record<'_> =
             BaseRecord::with_opaque_to(topic, address.number).partition(address.partition);
-        (record.key, record.payload, record.headers) = (key, value, headers.take());
-        self.producer().send(record).map_err(|(error, record)| {
-            *headers = record.headers;
-            error
-        })
+        (record.key, record.payload, record.headers) = (key, value, headers);
+        self.producer().send(record).map_err(|(error, _)| error)
     }
 
     /// Waits like [`make_room`](Self::make_room) if the client's queue is full, and fails otherwise.
