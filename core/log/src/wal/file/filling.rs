@@ -62,7 +62,7 @@ impl FileStorage {
             return None;
         }
         let wanted = (end + GROUPS_AHEAD * average).checked_next_multiple_of(slice)?;
-        let zeros = last.file_bytes.max(last.end())..wanted.min(self.segment_bytes(last.header.number));
+        let zeros = last.file_bytes.max(last.end())..wanted.min(self.segment_bytes(segments, last));
         // A simulated disk takes no time.
         let mut is_due = || {
             self.tasks.threads() == Threads::Inline

@@ -24,6 +24,7 @@ mod places;
 mod reading;
 mod recovery;
 mod segments;
+mod sizing;
 mod source;
 mod spare;
 mod storage;

@@ -9,4 +9,5 @@ mod model;
 mod opening;
 mod overtaken;
 mod reading;
+mod sizing;
 mod trimming;

@@ -13,10 +13,12 @@ impl FileStorage {
     /// Returns the bounds that the log would have after a trim, including the files that it would keep as spares.
     pub fn bounds_after_trim(&self, before: Lsn) -> Bounds {
         let segments = self.segments.read();
-        let (count, next_bytes) = (segments.below(before), self.segment_bytes(segments.next_number));
+        let count = segments.below(before);
+        let (next_bytes, largest) =
+            (self.next_segment_bytes(&segments, count), self.largest_spare(&segments));
         let old = segments.spares.iter().map(|spare| spare.bytes);
         let new = segments.list[..count].iter().filter(|segment| is_reusable(segment, next_bytes));
-        let spares = old.chain(new.map(|segment| segment.file_bytes));
+        let spares = old.chain(new.map(|segment| segment.file_bytes)).filter(|bytes| *bytes <= largest);
         let kept = kept_spares(spares, segments.wanted_spares(count > 0), segments.free_bytes);
         let bounds = segments.bounds_from(count);
         Bounds { physical_bytes: bounds.physical_bytes + kept.sum::<u64>(), ..bounds }
@@ -50,9 +52,10 @@ impl FileStorage {
     #[doc(hidden)]
     pub fn trim_blocking(&self, before: Lsn) -> Result<(), StorageError> {
         let _alone = self.trimming.lock();
+        let largest = self.largest_spare(&self.segments.read());
         let gone = self.forget(before).inspect_err(|_| {
             // The disk may be full, so free the spares.
-            self.shed_spares(0);
+            self.shed_spares(0, largest);
             self.remove_dead();
         })?;
         let forgets = !gone.is_empty();
@@ -60,7 +63,7 @@ impl FileStorage {
             self.let_go(segment);
         }
         let wanted = self.segments.write().count_trim(forgets);
-        if !self.shed_spares(wanted) && !forgets {
+        if !self.shed_spares(wanted, largest) && !forgets {
             return Ok(());
         }
         self.remove_dead();
@@ -103,7 +106,7 @@ impl FileStorage {
     /// Makes a spare of a segment's file, or has it removed.
     fn let_go(&self, segment: SegmentIndex) {
         let path = self.dir.join(segment.header.number.file_name());
-        let next = self.segment_bytes(self.segments.read().next_number);
+        let next = self.next_segment_bytes(&self.segments.read(), 0);
         let usable = is_reusable(&segment, next);
         let spare = Spare {
             path: Spare::path_of(&self.dir, segment.header.number),
@@ -119,16 +122,18 @@ impl FileStorage {
         }
     }
 
-    /// Schedules surplus spares for removal, and returns `true` if there were any.
-    fn shed_spares(&self, wanted: usize) -> bool {
+    /// Schedules surplus spares and those above `largest` bytes for removal, and returns `true` if there were any.
+    fn shed_spares(&self, wanted: usize, largest: u64) -> bool {
         let free = self.disk.available(&self.dir).ok().flatten().unwrap_or(u64::MAX);
         let mut segments = self.segments.write();
         segments.free_bytes = free;
+        let mut shed: Vec<Spare> = segments.spares.extract_if(.., |spare| spare.bytes > largest).collect();
         let kept = kept_spares(segments.spares.iter().map(|spare| spare.bytes), wanted, free);
         let excess = segments.spares.len() - kept.count();
-        let shed: Vec<Spare> = segments.spares.drain(..excess).collect();
+        shed.extend(segments.spares.drain(..excess));
+        let has_shed = !shed.is_empty();
         segments.dead.extend(shed.into_iter().map(|spare| (spare.path, spare.bytes)));
-        excess > 0
+        has_shed
     }
 
     /// Removes files that are not part of the log any more. Files that cannot be removed now are tried again with the

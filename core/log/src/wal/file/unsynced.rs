@@ -85,7 +85,7 @@ impl RedoStorage for FileStorage {
     fn plan(&self, group: &Group) -> Option<FileWrite> {
         let (file, header, offset) = {
             let segments = self.segments.read();
-            let last = segments.list.last().filter(|last| !self.is_full(last, group))?;
+            let last = segments.list.last().filter(|last| !self.is_full(&segments, last, group))?;
             (last.file.clone(), last.header, last.end())
         };
         // The file may have lost unsynced bytes.

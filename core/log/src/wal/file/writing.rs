@@ -9,6 +9,7 @@ use super::append::write_unsynced;
 use super::format::footer::encode_footer;
 use super::format::segment_header::{SegmentHeader, SegmentNumber};
 use super::index::SegmentIndex;
+use super::segments::Segments;
 use super::spare::Spare;
 use super::storage::{FileStorage, failed};
 use super::zeros::write_zeros;
@@ -129,14 +130,6 @@ impl FileStorage {
         }
     }
 
-    /// How large the segment with a number grows before the next one is started.
-    pub(super) fn segment_bytes(&self, number: SegmentNumber) -> u64 {
-        let doublings = u32::try_from(number.0.saturating_sub(1).min(32)).expect("at most 32");
-        let grown =
-            self.limits.segment_bytes_min().saturating_mul(1_u64.checked_shl(doublings).unwrap_or(u64::MAX));
-        grown.min(self.limits.segment_bytes_max())
-    }
-
     /// Appends a group and makes it durable. The group becomes readable only if `done` has not been abandoned.
     pub(super) fn write(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
         let place = self.place(group).inspect_err(|_| done.fate().mark_absent())?;
@@ -199,8 +192,8 @@ impl FileStorage {
     }
 
     /// Returns whether `group` has to start a new segment.
-    pub(super) fn is_full(&self, last: &SegmentIndex, group: &Group) -> bool {
-        last.bytes() > 0 && last.end() + group.stored_bytes() > self.segment_bytes(last.header.number)
+    pub(super) fn is_full(&self, segments: &Segments, last: &SegmentIndex, group: &Group) -> bool {
+        last.bytes() > 0 && last.end() + group.stored_bytes() > self.segment_bytes(segments, last)
     }
 
     /// Where a group belongs, in a new segment if the last one is full.
@@ -216,7 +209,7 @@ impl FileStorage {
                 return Err(StorageError::new(StorageErrorKind::Io, said));
             }
             let last = segments.list.last().expect(FIRST);
-            (segments.epoch, self.is_full(last, group).then_some(last.header.number))
+            (segments.epoch, self.is_full(&segments, last, group).then_some(last.header.number))
         };
         if let Some(full) = full {
             self.add_segment(epoch)?;

@@ -26,9 +26,9 @@ settings! {
         /// docs/connect/plugins.md.
         #[setting(needs_restart(FIXED_PROVIDER))]
         pub provider: String = FileSource::NAME.to_owned(),
-        /// The size of a log's first segment file. Each new segment is twice as large as the previous one.
+        /// The size of a log's first segment file. Later ones double in size, but follow the size of a trimmed log.
         ///
-        /// At least 4KiB and at most `segment_bytes_max`.
+        /// At least 4KiB and at most `segment_bytes_max`. See docs/operate/running.md#disk.
         #[setting(reloadable)]
         pub segment_bytes_min: ByteSize = bytes(Limits::default().segment_bytes_min),
         /// The size at which segment files stop growing.
