@@ -61,6 +61,17 @@ pub const MAX_GROUP_FRAMES: usize = 60_000;
 /// The maximum number of groups that a writer has in flight, if the log provider accepts more than one. Each group can
 /// be as large as the limit on pending writes.
 pub const MAX_GROUPS_IN_FLIGHT: usize = 16;
+/// The default of `snapshot_log_bytes`. It bounds the replay of a tree that gains no disk space from a snapshot.
+#[doc(hidden)]
+pub const DEFAULT_SNAPSHOT_LOG_BYTES: u64 = 256 * 1024 * 1024;
+/// The least disk space in bytes for which a tree writes a snapshot. Below it, a small tree would write snapshots
+/// constantly, and keep almost no history for readers.
+#[doc(hidden)]
+pub const SNAPSHOT_MIN_GAIN_BYTES: u64 = 4 * 1024 * 1024;
+/// The least age at which a snapshot is replaced to free disk space. Two snapshots then fit between two passes of the
+/// collector, and more would free nothing sooner.
+#[doc(hidden)]
+pub const SNAPSHOT_MIN_AGE: Duration = Duration::from_secs(15);
 
 /// The configurable limits.
 ///
@@ -102,7 +113,8 @@ pub struct Limits {
     /// The distance in bytes between two index entries of a segment. A read starts at the nearest entry before its
     /// position.
     pub index_interval_bytes: u64,
-    /// The size of the first segment file in bytes. Each later segment doubles in size, up to the maximum.
+    /// The size of the first segment file in bytes, and the least size of later ones. They double in size up to the
+    /// maximum, but in a log that has been trimmed only to about an eighth of that log.
     pub segment_bytes_min: u64,
     /// The maximum size of a segment file in bytes.
     pub segment_bytes_max: u64,
@@ -123,6 +135,9 @@ pub struct Limits {
     pub lease_ttl: Duration,
     /// The log growth in bytes that triggers a snapshot. The growth since the last snapshot must also exceed that
     /// snapshot's size.
+    ///
+    /// With the default of 256 MiB, a tree also writes a snapshot when its last one and the log after it are twice as
+    /// large as its data. Any other value turns that off.
     pub snapshot_log_bytes: u64,
     /// The log growth in bytes since the last snapshot that triggers a snapshot at a clean shutdown. The default takes
     /// about a second to replay.
@@ -227,7 +242,7 @@ impl Default for Limits {
             intents_bytes: 1024 * 1024,
             range_delete_keys: 100_000,
             lease_ttl: Duration::from_secs(15),
-            snapshot_log_bytes: 256 * 1024 * 1024,
+            snapshot_log_bytes: DEFAULT_SNAPSHOT_LOG_BYTES,
             snapshot_stop_bytes: 64 * 1024 * 1024,
             snapshot_stop_records: 500_000,
             snapshot_interval: Duration::ZERO,

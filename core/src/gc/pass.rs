@@ -45,6 +45,7 @@ fn collect_boxed<'a>(
         let report = pass(tree, registry, options).await;
         if !options.dry_run {
             count_pass(tree, report.as_ref().ok());
+            tree.snapshot_if_wasteful();
         }
         report
     })

@@ -13,6 +13,7 @@ mod chunk;
 mod decoders;
 mod file;
 mod footer;
+mod footprint;
 mod header;
 mod loading;
 mod name;
@@ -22,6 +23,8 @@ mod store;
 mod taking;
 mod writer;
 
+#[cfg(test)]
+mod footprint_tests;
 #[cfg(test)]
 mod format_tests;
 #[cfg(test)]

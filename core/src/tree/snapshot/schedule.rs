@@ -1,13 +1,18 @@
-//! Writes a snapshot when the log has grown enough, or enough time has passed, since the last one.
+//! Writes a snapshot when that frees enough disk space, or when the log has grown enough or enough time has passed since
+//! the last one.
 
 use std::sync::Weak;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::footprint::{Footprint, StoredCopy};
+use super::store::SnapshotInfo;
+use super::taking::uncompressed_bytes;
 use crate::error::Error;
 use crate::id::Lsn;
 use crate::latest::Follower;
+use crate::limits::{DEFAULT_SNAPSHOT_LOG_BYTES, SNAPSHOT_MIN_AGE};
 use crate::logging::{RetryLog, log_at};
 use crate::opaque::Opaque;
 use crate::tree::Tree;
@@ -65,6 +70,31 @@ impl Tree {
         self.0.snapshots.failing.lock().as_ref().map(|(since, error)| (since.elapsed(), error.clone()))
     }
 
+    /// Schedules a snapshot if it would free enough disk space. Call this after a change that is not a write, such as
+    /// the removal of tombstones.
+    pub(crate) fn snapshot_if_wasteful(&self) {
+        if self.wastes_disk() {
+            self.0.snapshots.wasteful.set(());
+        }
+    }
+
+    /// Returns whether the default trigger applies, and snapshots would free enough disk space.
+    fn wastes_disk(&self) -> bool {
+        if self.0.limits.snapshot_log_bytes != DEFAULT_SNAPSHOT_LOG_BYTES {
+            return false;
+        }
+        let copy = |snapshot: Option<SnapshotInfo>| StoredCopy {
+            entries: snapshot.map_or(0, |snapshot| snapshot.entries),
+            snapshot_bytes: snapshot.map_or(0, |snapshot| snapshot.bytes),
+            log_bytes: self.0.storage.bytes_after(snapshot.map_or(Lsn::ZERO, |snapshot| snapshot.covered)),
+        };
+        // The log is measured first, so that new keys that arrive meanwhile do not count as waste.
+        let (newer, older) = (copy(self.last_snapshot()), copy(self.0.snapshots.older()));
+        let state = self.0.applied.read();
+        let data_bytes = uncompressed_bytes(&state) + state.spilled_bytes();
+        Footprint { entries: state.len() as u64, data_bytes, newer, older }.is_wasteful()
+    }
+
     /// Returns the time until the next snapshot is due, or `None` if that takes more writes. `age` is that of the last one.
     fn next_snapshot_in(&self, age: Duration) -> Option<Duration> {
         let (limits, triggers) = (&self.0.limits, self.0.snapshots.triggers.get());
@@ -83,7 +113,9 @@ impl Tree {
             return Some(Duration::ZERO);
         }
         let interval = triggers.interval.unwrap_or_else(|| limits.snapshot_interval());
-        (records > 0 && !interval.is_zero()).then(|| interval.saturating_sub(age))
+        let by_time = (records > 0 && !interval.is_zero()).then_some(interval);
+        let by_size = self.wastes_disk().then_some(SNAPSHOT_MIN_AGE);
+        by_time.into_iter().chain(by_size).min().map(|due_at| due_at.saturating_sub(age))
     }
 }
 
@@ -95,9 +127,15 @@ pub(in crate::tree) async fn keep_snapshots(
     pause: Duration,
 ) {
     let followers = tree.upgrade().map(|tree| {
-        (tree.snapshots.triggers.follow(), tree.limits.follow(), tree.snapshots.outdated.follow())
+        let snapshots = &tree.snapshots;
+        (
+            snapshots.triggers.follow(),
+            tree.limits.follow(),
+            snapshots.outdated.follow(),
+            snapshots.wasteful.follow(),
+        )
     });
-    let Some((mut triggers, mut reloads, mut requests)) = followers else { return };
+    let Some((mut triggers, mut reloads, mut requests, mut waste)) = followers else { return };
     let mut age = SnapshotAge { number: None, first_seen: Instant::now() };
     let retries = RetryLog::default();
     let mut patience = 1;
@@ -106,6 +144,7 @@ pub(in crate::tree) async fn keep_snapshots(
         triggers.mark_seen();
         reloads.mark_seen();
         requests.mark_seen();
+        waste.mark_seen();
         let Some(tree) = tree.upgrade().map(Tree) else { return };
         let due_in = tree.next_snapshot_in(age.measure(&tree));
         if due_in == Some(Duration::ZERO) {
@@ -113,6 +152,8 @@ pub(in crate::tree) async fn keep_snapshots(
                 Ok(_) => {
                     retries.succeeded();
                     tree.0.snapshots.scheduled.set(());
+                    // The older snapshot may have to be replaced too.
+                    tree.snapshot_if_wasteful();
                     1
                 }
                 Err(error) => {
@@ -140,6 +181,7 @@ pub(in crate::tree) async fn keep_snapshots(
                 () = triggers.changed() => {}
                 () = reloads.changed() => {}
                 () = requests.changed() => {}
+                () = waste.changed() => {}
                 () = tokio::time::sleep(timer.unwrap_or_default()), if timer.is_some() => {}
             }
         }

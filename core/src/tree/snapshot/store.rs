@@ -84,6 +84,8 @@ pub(crate) struct Snapshots {
     pub(in crate::tree) generation: Latest<u64>,
     /// While the snapshot with this number is the newest, another one is due.
     pub(super) outdated: Latest<Option<u64>>,
+    /// Changes when a snapshot that frees disk space has become due without a write.
+    pub(super) wasteful: Latest<()>,
     /// When the snapshot that is due first failed, and the last error.
     pub(super) failing: Mutex<Option<(Instant, Error)>>,
 }
@@ -131,6 +133,7 @@ impl Snapshots {
             generation: Latest::new(0),
             outdated: Latest::new(None),
             scheduled: Latest::new(()),
+            wasteful: Latest::new(()),
             failing: Mutex::default(),
         };
         snapshots.remove_all(listed.iter().filter(|name| SnapshotName::is_temporary(name)).cloned());
@@ -169,11 +172,15 @@ impl Snapshots {
         self.kept.lock().usable.last().copied()
     }
 
+    /// Returns the older of the two kept snapshots, or `None` if there are fewer than two.
+    pub(super) fn older(&self) -> Option<SnapshotInfo> {
+        self.kept.lock().usable.iter().rev().nth(KEPT - 1).copied()
+    }
+
     /// Returns the position below which recovery does not need the log, or zero if there are fewer than two snapshots.
     /// Even if the newest snapshot is damaged, the previous one and the log from this position give the complete state.
     pub(in crate::tree) fn checkpoint(&self) -> Lsn {
-        let kept = self.kept.lock();
-        kept.usable.iter().rev().nth(KEPT - 1).map_or(Lsn::ZERO, |older| older.covered)
+        self.older().map_or(Lsn::ZERO, |older| older.covered)
     }
 
     /// Allocates the number of the next snapshot. Numbers are never reused.
