@@ -3,6 +3,7 @@
 use super::edit::Removes;
 use super::error::OperationError;
 use super::long_names::NamedEntry;
+use super::overlay::OpenKey;
 use super::transaction::Transaction;
 use crate::id::Hlc;
 use crate::record::merged::{
@@ -35,7 +36,33 @@ impl Transaction<'_> {
     /// Returns `WrongType` for a collection, `NotAnInteger` for any other value that is not a 64-bit integer, and
     /// `Overflow` if the result is not. Also fails if memory is full.
     pub fn increment(&mut self, key: &[u8], by: i64) -> Result<i64, OperationError> {
-        self.increment_by(key, None, Amount::Integer(by)).and_then(to_i64)
+        let open = self.open(key)?;
+        let Some((instance, result)) = self.continued_total(open, by) else {
+            return self.increment_open(key, open, None, Amount::Integer(by)).and_then(to_i64);
+        };
+        self.check_memory(key.len())?;
+        let (total, increment) = (TotalBytes::integer(result.into()), TotalBytes::integer(by.into()));
+        let total = Contribution::new(ContributionKind::INTEGER, self.version, &total);
+        let total = Contribution { instance: Some(instance), increment: Some(&increment[..]), ..total };
+        self.atomically(|this| {
+            let entry = this.overlay.own_entry(this.state, open);
+            let record_bytes = this.overlay.replace_only_contribution(this.state, entry, &total);
+            this.check_size(record_bytes).map(|()| result)
+        })
+    }
+
+    /// Recognizes the usual increment, of a key that consists of one integer total which this site may continue. Such a
+    /// key has no start value, deadline or removal to consider. Returns the total's instance and its new value.
+    fn continued_total(&self, open: OpenKey, by: i64) -> Option<(Hlc, i64)> {
+        let mut all = contributions(self.overlay.only_own_entry(self.state, open)?);
+        let (total, floor) = (all.next()?, self.decision.as_ref()?.instance_floor);
+        let is_usual = total.kind == ContributionKind::INTEGER
+            && total.site == self.version.origin
+            && total.hlc != self.version.hlc
+            && total.removal.is_none()
+            && all.next().is_none();
+        let instance = total.instance.filter(|instance| is_usual && *instance > floor)?;
+        Some((instance, i64::from_le_bytes(total.value.try_into().ok()?).checked_add(by)?))
     }
 
     /// Like [`increment`](Self::increment), for decimal numbers. Both can be used on one key while its value is whole.
@@ -100,6 +127,16 @@ impl Transaction<'_> {
         by: Amount,
     ) -> Result<Number, OperationError> {
         let open = self.open(key)?;
+        self.increment_open(key, open, field, by)
+    }
+
+    fn increment_open(
+        &mut self,
+        key: &[u8],
+        open: OpenKey,
+        field: Option<&[u8]>,
+        by: Amount,
+    ) -> Result<Number, OperationError> {
         let value_type = if field.is_some() { ValueType::Map } else { ValueType::Counter };
         self.atomically(|this| {
             this.prepare_addition(key, open, value_type)?;
@@ -222,4 +259,43 @@ impl Transaction<'_> {
 fn to_i64(number: Number) -> Result<i64, OperationError> {
     let Number::Integer(integer) = number else { return Err(OperationError::NotAnInteger) };
     i64::try_from(integer).map_err(|_| OperationError::Overflow)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::disk::MemDisk;
+    use crate::tree::tests::Site;
+
+    fn records(transaction: &Transaction<'_>) -> Vec<[Vec<u8>; 2]> {
+        transaction.overlay.records().map(|record| [record.key.to_vec(), record.value.to_vec()]).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_usual_increment_writes_what_the_general_one_does() {
+        let mut site = Site::new("a", 1);
+        let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+        for key in [&b"k"[..], b"with\0zero"] {
+            tree.increment(key, 5).await.expect("counted");
+            for (by, expected) in [(1, 6), (-10, -4), (0, -4)] {
+                let checked = tree.transact(move |it| {
+                    let (open, start) = (it.open(key)?, it.overlay.savepoint());
+                    assert!(it.continued_total(open, by).is_some());
+                    it.increment_by(key, None, Amount::Integer(by))?;
+                    let general = (records(it), it.overlay.size().bytes);
+                    it.overlay.roll_back(it.state, start);
+                    assert_eq!(it.increment(key, by)?, expected);
+                    assert_eq!((records(it), it.overlay.size().bytes), general);
+                    // A second increment has to add to the amount of the first.
+                    assert!(it.continued_total(open, by).is_none());
+                    Ok(())
+                });
+                let version = checked.await.expect("all checks hold").version;
+                assert_eq!(tree.view(|view| view.last_versions(key)), [None, version]);
+            }
+            assert_eq!(tree.get(key).expect("it exists").value, "-4");
+        }
+    }
 }

@@ -390,7 +390,7 @@ impl Transaction<'_> {
     }
 
     /// Checks the record that was just written, and the transaction with it. The caller rolls a failed write back.
-    fn check_size(&mut self, record_bytes: usize) -> Result<(), OperationError> {
+    pub(super) fn check_size(&mut self, record_bytes: usize) -> Result<(), OperationError> {
         let (WriteSize { bytes, records }, limit) = (self.overlay.size(), self.context.max_batch_bytes);
         let memory =
             self.overlay.bytes() - self.decision.as_ref().map_or(0, |decision| decision.overlay_bytes);

@@ -118,6 +118,10 @@ impl<'s> MergedKey<'s> {
         self.collections.iter().find(|order| order.part == part)
     }
 
+    pub(crate) fn has_elements(&self) -> bool {
+        !self.collections.is_empty()
+    }
+
     /// Returns the number of live elements of each of [`Part::COLLECTIONS`].
     pub(crate) fn counts(&self) -> [usize; 5] {
         Part::COLLECTIONS.map(|part| self.order(part).map_or(0, ElementOrder::len))

@@ -161,22 +161,34 @@ impl Overlay {
         part: Part,
         name: &[u8],
     ) -> usize {
-        if let Some(own) = self.keys[open.draft].own.filter(|_| part == Part::Own) {
-            return own;
+        if part == Part::Own {
+            return self.own_entry(state, open);
         }
         let mut hidden_key = self.hidden_key.take();
         hidden_key.clear();
         HiddenKey::encode(&mut hidden_key, self.keys[open.draft].key.of(&self.key_bytes), part, name);
-        let entry = if part == Part::Own {
-            let slot = open.place.merged_key(state).and_then(|merged| merged.own);
-            let key = Span::append(&mut self.key_bytes, &hidden_key);
-            let entry = self.push_entry(open.draft, key, Some(part), slot);
-            self.keys[open.draft].own = Some(entry);
-            entry
-        } else {
-            self.element_entry(state, open, part, (&hidden_key, name.len()))
-        };
+        let entry = self.element_entry(state, open, part, (&hidden_key, name.len()));
         self.hidden_key.replace(hidden_key);
+        entry
+    }
+
+    /// Returns the draft of a key's own entry, which is created if necessary.
+    pub(in crate::tree::merged) fn own_entry(&mut self, state: &State, open: OpenKey) -> usize {
+        if let Some(own) = self.keys[open.draft].own {
+            return own;
+        }
+        let slot = open.place.merged_key(state).and_then(|merged| merged.own);
+        let hidden_key = if let Some(slot) = slot {
+            state.entry(slot).key()
+        } else {
+            let buffer = self.hidden_key.get_mut();
+            buffer.clear();
+            HiddenKey::encode(buffer, self.keys[open.draft].key.of(&self.key_bytes), Part::Own, &[]);
+            &buffer[..]
+        };
+        let key = Span::append(&mut self.key_bytes, hidden_key);
+        let entry = self.push_entry(open.draft, key, Some(Part::Own), slot);
+        self.keys[open.draft].own = Some(entry);
         entry
     }
 

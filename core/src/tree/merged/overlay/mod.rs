@@ -264,6 +264,19 @@ impl Overlay {
         KeyParts::new(plain, own, counts, version.unwrap_or_default())
     }
 
+    /// Returns the contributions in the own entry of a key, if the key certainly has no plain value and no elements.
+    pub(super) fn only_own_entry<'x>(&'x self, state: &'x State, open: OpenKey) -> Option<&'x [u8]> {
+        let (draft, merged) = (&self.keys[open.draft], open.place.merged_key(state)?);
+        if self.has_plain_entry(open)
+            || !draft.deltas.is_empty()
+            || merged.has_elements()
+            || merged.unknown > 0
+        {
+            return None;
+        }
+        Some(draft.own.map_or_else(|| stored_value(state, merged.own), |own| self.contributions(state, own)))
+    }
+
     /// Returns the version that the plain entry of a key will have, and the greatest one in its hidden entries.
     pub(super) fn last_versions(&self, state: &State, place: KeyPlace) -> [Option<Version>; 2] {
         let draft = place.draft.map(|draft| &self.keys[draft]);

@@ -3,7 +3,7 @@
 use super::{OpenKey, Overlay, Span, Written};
 use crate::contract::stream_keys::is_stream_key;
 use crate::id::Version;
-use crate::record::merged::{HiddenKey, Part, discards, is_merged_key, join};
+use crate::record::merged::{Contribution, FORMAT_VERSION, HiddenKey, Part, discards, is_merged_key, join};
 use crate::record::{Kind, RecordView};
 use crate::tree::merged::edit::Edit;
 use crate::tree::store::State;
@@ -143,6 +143,28 @@ impl Overlay {
         }
         self.edited = (value, record);
         (key_bytes, record_bytes)
+    }
+
+    /// Replaces the only contribution of a hidden entry, in the transaction's first write of that entry. Returns the
+    /// size of the record.
+    pub(in crate::tree::merged) fn replace_only_contribution(
+        &mut self,
+        state: &State,
+        entry: usize,
+        new: &Contribution<'_>,
+    ) -> usize {
+        let start = self.value_bytes.len();
+        self.value_bytes.push(FORMAT_VERSION);
+        new.encode(&mut self.value_bytes);
+        let value = Some(Span { start, end: self.value_bytes.len() });
+        let key = self.entries[entry].key.of(&self.key_bytes);
+        let record_bytes = RecordView::unplaced(key, Some(&self.value_bytes[start..]), None).record_bytes();
+        self.write(
+            state,
+            entry,
+            Written { version: new.version(), value, deadline_ms: None, record: value, record_bytes },
+        );
+        record_bytes
     }
 
     /// Joins a record into a hidden entry. It must be the transaction's only write of that entry.
