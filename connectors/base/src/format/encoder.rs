@@ -143,7 +143,8 @@ impl Encoder {
     pub fn next(&mut self, message: &mut Message) -> Result<bool, SinkError> {
         let Some(change) = &self.left.change else { return self.left.error.take().map_or(Ok(false), Err) };
         if std::mem::take(&mut self.left.whole) {
-            message.headers.clone_from(&self.headers);
+            // No other message needs these headers.
+            std::mem::swap(&mut message.headers, &mut self.headers);
             message.key = Some(change.key.clone()).filter(|_| change.end_key.is_none());
             if self.view.has_stream_items()
                 && let Some((path, position)) = change.stream_item()

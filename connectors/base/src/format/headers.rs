@@ -31,6 +31,9 @@ pub const TREE: &str = "tw-tree";
 /// The header with the position of a stream item. The key of its message is the path of the stream.
 pub const POSITION: &str = "tw-position";
 
+/// The length of the largest `u64` in decimal.
+const MAX_DIGITS: usize = 20;
+
 /// The headers of a message, as names and values in the order in which they are sent.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Headers {
@@ -82,6 +85,31 @@ impl Headers {
 
     pub(super) fn push(&mut self, name: &'static str, text: fmt::Arguments<'_>) {
         self.text.write_fmt(text).expect("writing to a string does not fail");
+        self.end(name);
+    }
+
+    /// Appends text to the value of the next header. This is several times as fast as [`push`](Self::push).
+    fn text(&mut self, text: &str) -> &mut Self {
+        self.text.push_str(text);
+        self
+    }
+
+    /// Appends a number, in decimal, to the value of the next header.
+    fn number(&mut self, number: impl Into<u64>) -> &mut Self {
+        let (mut digits, mut rest) = ([b'0'; MAX_DIGITS], number.into());
+        let mut start = MAX_DIGITS;
+        loop {
+            start -= 1;
+            digits[start] += (rest % 10) as u8;
+            rest /= 10;
+            if rest == 0 {
+                return self.text(str::from_utf8(&digits[start..]).expect("digits are ASCII"));
+            }
+        }
+    }
+
+    /// Adds a header whose value is everything that was appended since the previous one.
+    fn end(&mut self, name: &'static str) {
         self.ends.push((name, self.text.len()));
     }
 }
@@ -115,25 +143,28 @@ impl Stamp {
         let dot = change.dot.filter(|_| is_chosen(HeaderName::Dot));
         into.clear();
         if is_chosen(HeaderName::Origin) || dot.is_none() {
-            into.push(ORIGIN, format_args!("{name}"));
+            into.text(name).end(ORIGIN);
         }
-        into.push(HLC, format_args!("{}", change.version.hlc));
+        let hlc_start = into.text.len();
+        into.number(change.version.hlc.get()).end(HLC);
+        let hlc = hlc_start..into.text.len();
         if let Some(dot) = dot {
-            into.push(DOT, format_args!("{name}/{}/{}", dot.partition, dot.offset));
+            into.text(name).text("/").number(dot.partition.get()).text("/").number(dot.offset.get()).end(DOT);
         }
         if is_chosen(HeaderName::Op) {
-            into.push(OP, format_args!("{op}"));
+            into.text(op).end(OP);
         }
         if let Some(tree) = &self.tree {
-            into.push(TREE, format_args!("{tree}"));
+            into.text(tree.as_str()).end(TREE);
         }
         if let Some(deadline) = change.deadline_ms.filter(|_| is_chosen(HeaderName::Deadline)) {
-            into.push(DEADLINE, format_args!("{deadline}"));
+            into.number(deadline).end(DEADLINE);
         }
         if let Some(BatchPart { index, total }) = change.part.filter(|_| is_chosen(HeaderName::Tx)) {
-            into.push(TX, format_args!("{}@{name} {index}/{total}", change.version.hlc));
+            into.text.extend_from_within(hlc);
+            into.text("@").text(name).text(" ").number(index).text("/").number(total).end(TX);
             if let Some(trees) = tree_names(view, change) {
-                into.push(TX_TREES, format_args!("{}", trees.join(",")));
+                into.text(&trees.join(",")).end(TX_TREES);
             }
         }
     }
@@ -145,5 +176,21 @@ impl Stamp {
             self.origins.push((origin, view.origin_name(origin)));
             self.origins.len() - 1
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_of_any_length_is_written_in_decimal() {
+        let powers = (0..20).map(|exponent| 10_u64.pow(exponent));
+        for number in powers.flat_map(|power| [power - 1, power]).chain([u64::MAX]) {
+            let mut headers = Headers::default();
+            headers.text("set").end(OP);
+            headers.text("eu/").number(number).end(DOT);
+            assert_eq!(Vec::from_iter(headers.iter()), [(OP, "set"), (DOT, &*format!("eu/{number}"))]);
+        }
     }
 }
