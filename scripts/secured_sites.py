@@ -1,4 +1,4 @@
-"""Runs the sites that `init` and `invite` write, on loopback with TLS, for scripts/calm and scripts/recoveries."""
+"""Runs the sites that `init` and `invite` write, on loopback with TLS, for scripts/calm, scripts/recoveries and scripts/soak."""
 
 import http.client
 import json
@@ -18,13 +18,14 @@ REQUEST_ERRORS = (OSError, http.client.HTTPException)
 
 
 def free_ports() -> int:
-    """Returns the first of two adjacent free ports, below the range that outgoing connections use."""
+    """Returns the first of three adjacent free ports, below the range that outgoing connections use."""
     while True:
         port = random.randrange(12_000, 30_000, 4)
-        with socket.socket() as first, socket.socket() as second:
+        with socket.socket() as first, socket.socket() as second, socket.socket() as third:
             try:
                 first.bind((HOST, port))
                 second.bind((HOST, port + 1))
+                third.bind((HOST, port + 2))
             except OSError:
                 continue
         return port
