@@ -47,7 +47,7 @@ pub use tidewire_core_log::{
     record, tasks, units, wal,
 };
 #[doc(hidden)]
-pub use tidewire_core_log::{heap, logging, opaque, ownership, small_map};
+pub use tidewire_core_log::{heap, logging, opaque, ownership, rarely_set, small_map};
 
 // Aliases for names from earlier releases.
 #[doc(hidden)]

@@ -25,6 +25,8 @@ pub mod opaque;
 #[doc(hidden)]
 pub mod ownership;
 pub mod random;
+#[doc(hidden)]
+pub mod rarely_set;
 pub mod record;
 #[doc(hidden)]
 pub mod small_map;

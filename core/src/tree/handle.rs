@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 
 use super::commit::state_applier::StateApplier;
 use super::consumers::Consumers;
@@ -38,6 +38,7 @@ use crate::error::Error;
 use crate::limits::Limits;
 use crate::metrics::BufferMetrics;
 use crate::opaque::Opaque;
+use crate::rarely_set::RarelySet;
 use crate::record::Interest;
 use crate::reports::ReportBoard;
 use crate::tasks::Tasks;
@@ -74,8 +75,8 @@ pub struct TreeSize {
 
 pub(super) struct TreeInner {
     pub(super) identity: TreeIdentity,
-    /// The keys that this site stores. Reported to peers, and local writes must stay within it.
-    pub(super) interest: RwLock<Interest>,
+    /// The keys that this site stores, unless it stores all. Reported to peers, and local writes must stay within it.
+    pub(super) partial_interest: RarelySet<Interest>,
     /// Whether keys outside the interest are being removed.
     pub(super) dropping: AtomicBool,
     pub(super) gauges: TreeGauges,

@@ -247,7 +247,7 @@ impl SourceAccess<'_> {
     pub fn check_source_writable(self) -> Result<(), Error> {
         let (tree, unavailable) =
             (&self.tree.0.identity.tree, |why| Err(Error::new(ErrorKind::Unavailable, why)));
-        if !self.tree.0.interest.read().is_all() {
+        if self.tree.0.partial_interest.get().is_some() {
             let message = format!(
                 "this site holds only some keys of tree {tree}, so it cannot store the position of a source; run the \
                  source on a site without `interest`"

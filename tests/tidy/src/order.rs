@@ -27,6 +27,7 @@ const ROOMS: &[&[&str]] = &[
         "ownership",
         "heap",
         "small_map",
+        "rarely_set",
         "health",
         // The macro of `health`, which is exported from the root of its crate.
         "causes",
@@ -195,6 +196,10 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     // A program needs one dependency, whatever it does. The others here are for released programs.
     ("examples", &["tidewire", "tidewire-core", "tidewire-connectors", "tidewire-released"]),
+    (
+        "tests/counts",
+        &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors-base"],
+    ),
     ("tests/embedding", &["tidewire"]),
     ("examples/plugin", &["tidewire"]),
     ("examples/nats", &["tidewire"]),

@@ -210,7 +210,10 @@ impl MemoryBound {
                 self.remedy()
             )
         });
-        if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
+        // Every write passes here, and reading first keeps the cache line shared.
+        if self.is_full.load(Ordering::Relaxed) != is_full
+            && self.is_full.swap(is_full, Ordering::Relaxed) != is_full
+        {
             match &said {
                 Some(reason) => tracing::warn!(reason, "memory is full: new values are rejected"),
                 None => tracing::info!("memory is below the limit again: new values are accepted"),

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 
 use super::closing::CloseState;
 use super::eviction::Evictor;
@@ -22,6 +22,7 @@ use crate::id::{ClusterId, Incarnation, TreeName};
 use crate::limits::Limits;
 use crate::opaque;
 use crate::random::Random;
+use crate::rarely_set::RarelySet;
 use crate::record::{Interest, MergeMode};
 use crate::tasks::Tasks;
 use crate::tree::commit::state_applier::StateApplier;
@@ -293,7 +294,7 @@ impl Tree {
             values: ValueUpkeep::new(recovered.values, (&applied, &snapshots), &config.clock, mirror.clone()),
             identity: config.identity(incarnation),
             reports: open_board(&known.get(), &config.clock),
-            interest: RwLock::new(config.interest),
+            partial_interest: RarelySet::new(Some(config.interest).filter(|interest| !interest.is_all())),
             dropping: AtomicBool::new(false),
             gauges,
             gc_metrics,

@@ -24,7 +24,7 @@ use crate::tree::handle::Tree;
 impl Tree {
     /// Returns the set of keys that this site currently stores.
     pub fn interest(&self) -> Interest {
-        self.0.interest.read().clone()
+        self.0.partial_interest.get().unwrap_or_default()
     }
 
     /// Returns whether keys outside the interest are being removed.
@@ -69,7 +69,7 @@ impl Tree {
             self.0.seeds.hold(interest.clone(), covered).await?;
             // Update the state first. Otherwise a write to a newly included key could be accepted but have no effect.
             self.0.applied.write().set_interest(interest.clone());
-            *self.0.interest.write() = interest.clone();
+            self.0.partial_interest.set((!interest.is_all()).then(|| interest.clone()));
             let seeded = self.0.seeds.wish().is_some();
             tracing::info!(%tree, %before, now = %interest, seeded, "the tree's interest has changed");
             if fewer {

@@ -34,7 +34,7 @@ impl Tree {
     where
         M: Borrow<Mutation>,
     {
-        let (mut total, mut sets) = (0, false);
+        let (limits, mut total, mut sets) = (&self.0.limits, 0, false);
         for mutation in mutations {
             let mutation = mutation.borrow();
             sets |= mutation.kind == Kind::Set;
@@ -42,11 +42,11 @@ impl Tree {
             self.check_interest(mutation)?;
             let bytes = mutation.record_bytes();
             total += bytes;
-            if bytes > self.0.limits.max_record_bytes {
-                return Err(record_too_large(bytes, self.0.limits.max_record_bytes));
+            if bytes > limits.max_record_bytes {
+                return Err(record_too_large(bytes, limits.max_record_bytes));
             }
         }
-        let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);
+        let limit = limits.pending_bytes.max(limits.max_record_bytes);
         if total > limit {
             return Err(batch_too_large(total, limit));
         }
@@ -88,11 +88,12 @@ impl Tree {
 
     /// Rejects writes to keys outside this site's interest. A peer that is seeded from this site would never get them.
     pub(crate) fn check_interest(&self, mutation: &Mutation) -> Result<(), Error> {
-        let interest = self.0.interest.read();
-        if interest.allows(mutation) {
-            return Ok(());
+        match self.0.partial_interest.get() {
+            Some(interest) if !interest.allows(mutation) => {
+                Err(outside_interest(&self.0.identity, &interest, mutation.end_key.is_some()))
+            }
+            _ => Ok(()),
         }
-        Err(outside_interest(&self.0.identity, &interest, mutation.end_key.is_some()))
     }
 
     /// Checks the length of a key.

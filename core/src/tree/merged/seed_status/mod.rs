@@ -4,11 +4,10 @@ mod merge;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use parking_lot::Mutex;
-
 use crate::error::{Error, ErrorKind};
 use crate::id::SeedNumber;
 use crate::latest::Latest;
+use crate::rarely_set::RarelySet;
 
 /// Which seed the state in memory holds, and whether a seed or a restore keeps callers from writing.
 pub(in crate::tree) struct SeedStatus {
@@ -20,7 +19,7 @@ pub(in crate::tree) struct SeedStatus {
     /// The last seed or replayed dead letter that the state in memory holds.
     joined: AtomicU64,
     /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
-    refusing: Mutex<Option<Error>>,
+    refusing: RarelySet<Error>,
     /// Set while range deletes or recovered writes are repeated. They would undo a concurrent write, so local writes
     /// are rejected.
     pub(in crate::tree) repeating_writes: AtomicBool,
@@ -33,7 +32,7 @@ impl SeedStatus {
             merges: AtomicU64::new(0),
             merge_ended: Latest::new(()),
             joined: AtomicU64::new(joined.get()),
-            refusing: Mutex::default(),
+            refusing: RarelySet::new(None),
             repeating_writes: AtomicBool::new(false),
         }
     }
@@ -75,7 +74,7 @@ impl SeedStatus {
 
     /// Rejects local writes with the error `why`, or accepts them again if `why` is `None`.
     pub(in crate::tree) fn refuse_writes(&self, why: Option<Error>) {
-        *self.refusing.lock() = why;
+        self.refusing.set(why);
     }
 
     /// Checks that callers may write.
@@ -84,6 +83,6 @@ impl SeedStatus {
             let message = "a reseed is repeating this site's earlier writes; retry in a moment";
             return Err(Error::new(ErrorKind::Unavailable, message));
         }
-        self.refusing.lock().clone().map_or(Ok(()), Err)
+        self.refusing.get().map_or(Ok(()), Err)
     }
 }
