@@ -288,7 +288,18 @@ impl HybridClock {
     /// Fails like [`ready`](Self::ready), and with `Unavailable` while the wall clock is distrusted.
     pub async fn ready_to_write(&self) -> Result<u64, Error> {
         self.activity.note_write();
-        self.release_readings();
+        let wall = self.wall_millis();
+        self.release_readings(wall);
+        let wall = self.reading_millis(wall);
+        if self.due(wall).is_none() && !self.watch.is_doubted() {
+            return Ok(wall);
+        }
+        // Boxed, so that the future of every other write stays small.
+        Box::pin(self.prepare_write()).await
+    }
+
+    /// Renews the ceiling for a local write, and checks a distrusted wall clock again.
+    async fn prepare_write(&self) -> Result<u64, Error> {
         let wall = self.ready().await?;
         if !self.watch.is_doubted() {
             return Ok(wall);

@@ -33,9 +33,11 @@ impl HybridClock {
     }
 
     /// Makes readings follow the wall clock, because a write needs the real time.
-    pub(super) fn release_readings(&self) {
-        if self.downtime.is_enabled.load(Ordering::Relaxed) {
-            self.note_reached(self.wall_millis());
+    pub(super) fn release_readings(&self, wall: u64) {
+        // Every write passes here, and reading first keeps the cache line shared.
+        let DowntimeGuard { is_enabled, reached, .. } = &self.downtime;
+        if is_enabled.load(Ordering::Relaxed) && reached.load(Ordering::Relaxed) < wall {
+            self.note_reached(wall);
         }
     }
 
@@ -48,7 +50,9 @@ impl HybridClock {
         let last = self.last().millis();
         let known = last.max(reached.load(Ordering::Relaxed));
         if last == 0 || wall <= known.saturating_add(FAR) {
-            held_until.store(0, Ordering::Relaxed);
+            if held_until.load(Ordering::Relaxed) != 0 {
+                held_until.store(0, Ordering::Relaxed);
+            }
             return wall;
         }
         let steady = self.wall.steady_millis();
