@@ -1,5 +1,7 @@
 //! Unconditional writes: puts, deletes of keys and ranges, and batches.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 
 use super::operation::{Operation, PutOptions};
@@ -8,7 +10,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
-use crate::tree::handle::Tree;
+use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::merged::KeysRead;
 
 impl Tree {
@@ -32,7 +34,7 @@ impl Tree {
     /// # }
     /// ```
     pub async fn put(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<Version, Error> {
-        self.write(vec![Mutation::set(key, value)]).await
+        self.write([Mutation::set(key, value)]).await
     }
 
     /// Sets a key with [options](PutOptions). Returns the version once the write is durable and visible.
@@ -46,7 +48,7 @@ impl Tree {
         options: PutOptions,
     ) -> Result<Version, Error> {
         let set = Operation::SetWith(key.into(), value.into(), options);
-        self.write(vec![set.mutation(|| self.0.clock.wall_millis())?]).await
+        self.write([set.mutation(|| self.0.clock.wall_millis())?]).await
     }
 
     /// Deletes a key of any type. Succeeds even if the key does not exist.
@@ -54,7 +56,7 @@ impl Tree {
     /// # Errors
     /// Fails like [`put`](Self::put).
     pub async fn delete(&self, key: impl Into<Bytes>) -> Result<Version, Error> {
-        self.write(vec![Mutation::delete(key)]).await
+        self.write([Mutation::delete(key)]).await
     }
 
     /// Applies operations on distinct keys atomically. They share one version and become visible together on every
@@ -115,16 +117,21 @@ impl Tree {
         Ok(mutations)
     }
 
-    pub(crate) async fn write(&self, mutations: Vec<Mutation>) -> Result<Version, Error> {
-        self.check_write(&mutations)?;
+    /// Commits mutations atomically. A single one comes as an array, which needs no allocation.
+    pub(crate) async fn write(
+        &self,
+        mutations: impl AsRef<[Mutation]> + Into<Vec<Mutation>>,
+    ) -> Result<Version, Error> {
+        self.check_write(mutations.as_ref())?;
         // Away from the home, the round refuses the write.
-        let needs_no_round = || !self.has_merge_feature() && self.0.merging.home.is_open();
+        let TreeInner { applied, merging, writer, .. } = &**self.0;
+        let needs_no_round = || !applied.has_merge.load(Ordering::Acquire) && merging.home.is_open();
         if needs_no_round()
-            && let Some(hlc) = self.0.writer.append_guarded(&mutations, &needs_no_round).await?
+            && let Some(hlc) = writer.append_guarded(mutations.as_ref(), &needs_no_round).await?
         {
-            return Ok(Version { hlc, origin: self.0.identity.origin() });
+            return Ok(Version { hlc, origin: writer.origin() });
         }
-        Box::pin(self.write_in_round(mutations)).await
+        Box::pin(self.write_in_round(mutations.into())).await
     }
 
     /// Writes mutations together with the removal of the contributions that they replace. This takes a round, because
@@ -173,7 +180,8 @@ impl Tree {
             let said = format!("the range holds more than {limit} keys; delete it in smaller ranges");
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
-        self.write(ranges.into_iter().map(|(from, to)| Mutation::delete_range(from, to)).collect()).await
+        let deletes = ranges.into_iter().map(|(from, to)| Mutation::delete_range(from, to));
+        self.write(deletes.collect::<Vec<_>>()).await
     }
 }
 

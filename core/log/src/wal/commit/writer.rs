@@ -168,6 +168,13 @@ impl Writer {
         &self.0
     }
 
+    /// Returns the tag of the local site.
+    #[doc(hidden)]
+    #[inline]
+    pub fn origin(&self) -> OriginTag {
+        self.0.origin
+    }
+
     /// Commits mutations of distinct keys atomically, with one HLC and in one group. Returns the HLC once they are
     /// durable and applied.
     ///
