@@ -360,7 +360,9 @@ impl PartitionId {
         let hash = key.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3)
         });
-        let index = hash % u64::from(partitions.max(1));
+        let partitions = u64::from(partitions.max(1));
+        // A division takes as long as hashing a short key.
+        let index = if partitions.is_power_of_two() { hash & (partitions - 1) } else { hash % partitions };
         Self(u16::try_from(index).expect("a remainder of a u16 fits a u16"))
     }
 

@@ -31,6 +31,8 @@ struct Row {
     bytes: usize,
     /// Cells of a page.
     cells: u32,
+    /// The number of cells in use.
+    len: usize,
     /// All but the last are full; none is empty.
     pages: Vec<Vec<u8>>,
 }
@@ -40,11 +42,11 @@ fn row_of(bytes: usize) -> Option<usize> {
     if bytes <= FINE {
         return Some(bytes.div_ceil(4));
     }
-    let doubling = 1 << (bytes - 1).ilog2();
-    let row = FINE_ROWS
-        + (doubling / FINE).ilog2() as usize * STEPS
-        + (bytes - doubling).div_ceil(doubling / STEPS);
-    (bytes <= LARGEST).then_some(row)
+    // Every access to a cell passes here, so this shifts instead of dividing. For 300 bytes, the steps are 2^2 bytes
+    // wide, and the cell is the 11th after 256 bytes.
+    let doublings = (bytes - 1).ilog2() - FINE.ilog2();
+    let step = ((bytes - 1) >> (doublings + (FINE / STEPS).ilog2())) - STEPS + 1;
+    (bytes <= LARGEST).then_some(FINE_ROWS + doublings as usize * STEPS + step)
 }
 
 /// The length of the cells of a row.
@@ -124,12 +126,7 @@ impl Row {
     fn new(row: usize) -> Self {
         let bytes = bytes_of(row);
         let cells = u32::try_from(PAGE / bytes.max(1)).expect("a page is small");
-        Self { bytes, cells: cells.max(1), pages: Vec::new() }
-    }
-
-    fn len(&self) -> usize {
-        let full = (self.pages.len().max(1) - 1) * self.cells as usize;
-        self.pages.last().map_or(0, |last| full + last.len() / self.bytes)
+        Self { bytes, cells: cells.max(1), len: 0, pages: Vec::new() }
     }
 
     /// The page of a cell, and where it begins there.
@@ -150,7 +147,8 @@ impl Row {
     }
 
     fn put(&mut self, owner: u32, parts: [&[u8]; 3]) -> usize {
-        let (at, full) = (self.len(), self.bytes * self.cells as usize);
+        let (at, full) = (self.len, self.bytes * self.cells as usize);
+        self.len += 1;
         if self.pages.last().is_none_or(|last| last.len() == full) {
             // Most trees are small: the first page grows with them.
             let room = if self.pages.is_empty() { 0 } else { full };
@@ -166,7 +164,8 @@ impl Row {
 
     /// Removes a cell. Returns whether the last cell moved into its place.
     fn remove(&mut self, at: usize) -> bool {
-        let last = self.len() - 1;
+        self.len -= 1;
+        let last = self.len;
         let ((page, begin), (last_page, last_begin)) = (self.place(at), self.place(last));
         let bytes = self.bytes;
         let (before, rest) = self.pages.split_at_mut(last_page);
@@ -236,7 +235,8 @@ mod tests {
                 }
             }
             let pieces = model.iter().flatten().count();
-            let kept = cells.rows.iter().map(Row::len).sum::<usize>() + cells.large.len();
+            let stored = |row: &Row| row.pages.iter().map(|page| page.len() / row.bytes).sum::<usize>();
+            let kept = cells.rows.iter().map(stored).sum::<usize>() + cells.large.len();
             assert_eq!(kept, pieces, "seed {seed}");
         }
     }
