@@ -5,7 +5,7 @@
 //! would block all readers and writers, and would need memory for both buffers.
 
 use super::cells::Cells;
-use super::entry::{Data, Entry, GONE, NewEntry, PACKED, REFERENCE, deadline_bytes, is_reference};
+use super::entry::{Data, Entry, GONE, LIVE, NewEntry, PACKED, REFERENCE, deadline_bytes, is_reference};
 use super::exact_scan::ExactScans;
 use super::packed_rows::{PackedRow, PackedRows};
 use super::slots::{Shape, Slot, Slots};
@@ -99,6 +99,11 @@ impl Entries {
         self.slots.get(slot).key_bytes()
     }
 
+    /// Returns the length of a value that is in a cell and has no deadline, without reading the cell.
+    pub(super) fn simple_value_bytes(&self, slot: usize) -> Option<usize> {
+        Some(self.slots.get(slot)).filter(|found| found.flags() == LIVE).map(Slot::value_bytes)
+    }
+
     pub(super) fn key(&self, slot: usize) -> &[u8] {
         let found = self.slots.get(slot);
         match self.data(slot, found) {
@@ -111,6 +116,7 @@ impl Entries {
         Version { hlc: slot.hlc, origin: self.origins[usize::from(slot.shape.origin)] }
     }
 
+    #[inline]
     fn data(&self, slot: usize, found: Slot) -> Data<'_> {
         if found.is_packed() {
             let Run { first, rows, places } = &self.packed[found.place as usize];

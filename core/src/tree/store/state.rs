@@ -40,7 +40,7 @@ use self::held::HeldRow;
 use self::reaping::ReapedSlots;
 pub(in crate::tree) use self::removed_contributions::ContributionScan;
 pub(in crate::tree) use self::sampling::SampledKey;
-use self::totals::EntryTotals;
+use self::totals::{EntryTotals, simple_value_bytes};
 use super::early_arrivals::EarlyArrivals;
 use super::entries::Entries;
 use super::entry::{Entry, NewEntry};
@@ -158,9 +158,16 @@ impl State {
     fn replace(&mut self, slot: u32, fresh: &NewEntry<'_>) {
         let before = self.facts_before_change(slot);
         let uncounted = self.digesting.get_mut().is_some().then(|| self.uncount(Some(slot), fresh.key));
-        self.totals.remove(self.entries.get(slot as usize));
-        self.entries.set(slot as usize, fresh);
-        self.totals.add(self.entries.get(slot as usize));
+        if let Some((new, old)) =
+            simple_value_bytes(fresh).zip(self.entries.simple_value_bytes(slot as usize))
+        {
+            self.totals.resize_simple(old, new);
+            self.entries.set(slot as usize, fresh);
+        } else {
+            self.totals.remove(self.entries.get(slot as usize));
+            self.entries.set(slot as usize, fresh);
+            self.totals.add(self.entries.get(slot as usize));
+        }
         self.follow_change(slot, before);
         if let Some(renewable) = uncounted {
             self.recount(slot, renewable);
@@ -171,7 +178,10 @@ impl State {
         self.has_streams |= is_stream_data(fresh.key);
         let uncounted = self.digesting.get_mut().is_some().then(|| self.uncount(None, fresh.key));
         let slot = self.put_somewhere(fresh);
-        self.totals.add(self.entries.get(slot as usize));
+        match simple_value_bytes(fresh) {
+            Some(value_bytes) => self.totals.add_simple(fresh.key.len(), value_bytes),
+            None => self.totals.add(self.entries.get(slot as usize)),
+        }
         self.table.insert(tag, slot);
         self.index.get_mut().push(slot);
         self.follow_insert(slot, fresh.key);

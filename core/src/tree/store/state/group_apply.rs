@@ -90,7 +90,8 @@ impl State {
         let mut lsn = framed.frame.first_lsn;
         let mut left_out = self.parked.left_out_of(&framed.block);
         let mut skip = framed.frame.skip;
-        let (mut records, mut next) = (framed.block.records(), Vec::new());
+        let mut records = framed.block.records();
+        let mut next = Vec::with_capacity(SOUGHT.min(framed.block.count() as usize));
         loop {
             let readable = self.look_up(&mut records, &mut next);
             for RecordLookup { record, tag, found } in &next {
@@ -169,7 +170,7 @@ impl State {
         seen: impl Fn(Version) -> bool,
         outcome: &mut GroupOutcome,
     ) -> bool {
-        if record.kind != Kind::Mark && !self.interest.wants(record) {
+        if !self.interest.is_all() && record.kind != Kind::Mark && !self.interest.wants(record) {
             outcome.unheld += 1;
             return false;
         }

@@ -5,7 +5,7 @@ use crate::contract::stream_keys::{DESCRIPTION, OPEN_SAGAS, SOURCE_KEYS, is_stre
 use crate::record::is_saga_key;
 use crate::record::merged::is_merged_key;
 use crate::tree::store::deadlines::Deadlines;
-use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry, is_reference};
+use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry, NewEntry, is_reference};
 use crate::tree::store::values::{MIN_MOVABLE_BYTES, REFERENCE_BYTES};
 
 /// Counts of all entries. A value on disk has the size of its reference, except in `sizes`.
@@ -45,11 +45,7 @@ pub(super) struct ValueSizes {
 impl ValueSizes {
     #[inline]
     fn count(&mut self, entry: Entry<'_>, adjust: impl Fn(&mut u64, u64)) {
-        let length = entry.value_length();
-        if length < MIN_MOVABLE_BYTES {
-            return;
-        }
-        let (saved, key) = ((length - REFERENCE_BYTES) as u64, entry.key());
+        let (saved, key) = (saved_by_moving(entry.value_length()), entry.key());
         if is_reference(entry.flags) {
             adjust(&mut self.spilled, saved);
             adjust(&mut self.spilled_of_streams, if is_stream_key(key) { saved } else { 0 });
@@ -93,7 +89,33 @@ impl ExpiringCount {
     }
 }
 
+/// Returns the memory that moving a value of this length to disk saves.
+fn saved_by_moving(length: usize) -> u64 {
+    if length < MIN_MOVABLE_BYTES { 0 } else { (length - REFERENCE_BYTES) as u64 }
+}
+
+/// Returns the length of a new value that has no deadline and is outside the reserved range, as most are. The totals of
+/// such an entry follow from its lengths alone.
+pub(super) fn simple_value_bytes(fresh: &NewEntry<'_>) -> Option<usize> {
+    fresh.value.filter(|_| fresh.deadline_ms.is_none() && !is_stream_key(fresh.key)).map(<[u8]>::len)
+}
+
 impl EntryTotals {
+    /// Like [`add`](Self::add), for an entry with a [simple value](simple_value_bytes).
+    pub(super) fn add_simple(&mut self, key_bytes: usize, value_bytes: usize) {
+        self.live += 1;
+        self.bytes += key_bytes as u64;
+        self.live_bytes += key_bytes as u64;
+        self.resize_simple(0, value_bytes);
+    }
+
+    /// Counts the replacement of one [simple value](simple_value_bytes) with another.
+    pub(super) fn resize_simple(&mut self, old_bytes: usize, new_bytes: usize) {
+        self.bytes = self.bytes + new_bytes as u64 - old_bytes as u64;
+        self.live_bytes = self.live_bytes + new_bytes as u64 - old_bytes as u64;
+        self.sizes.movable = self.sizes.movable + saved_by_moving(new_bytes) - saved_by_moving(old_bytes);
+    }
+
     pub(super) fn add(&mut self, entry: Entry<'_>) {
         self.sizes.count(entry, |total, bytes| *total += bytes);
         self.bytes += entry.resident_bytes() as u64;
@@ -233,4 +255,36 @@ fn if_live(entry: Entry<'_>) -> u64 {
 /// Returns the size of an entry if it is a live stream entry, and 0 otherwise.
 fn of_streams(entry: Entry<'_>) -> u64 {
     if is_stream_data(entry.key()) { if_live(entry) } else { 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::{Lsn, OriginTag, Version};
+    use crate::random::Random;
+    use crate::tree::store::State;
+
+    #[test]
+    fn the_totals_equal_a_recount_after_any_overwrite() {
+        let figures = |totals: &EntryTotals| {
+            (totals.live, totals.bytes, totals.live_bytes, totals.sizes.movable, totals.expired(u64::MAX))
+        };
+        let (random, mut state) = (Random::from_seed(1), State::new(OriginTag::new(1), 1));
+        for step in 0..2_000 {
+            let key = vec![b'k'; 1 + random.below(20) as usize];
+            let value =
+                random.chance(0.9).then(|| vec![0; random.below(2 * MIN_MOVABLE_BYTES as u64) as usize]);
+            let deadline_ms = random.chance(0.2).then_some(step);
+            state.overwrite(&NewEntry::new(
+                &key,
+                value.as_deref(),
+                deadline_ms,
+                Version::default(),
+                Lsn::ZERO,
+            ));
+            let mut recounted = EntryTotals::default();
+            state.entries.iter().for_each(|entry| recounted.add(entry));
+            assert_eq!(figures(&state.totals), figures(&recounted), "step {step}");
+        }
+    }
 }
