@@ -1,5 +1,7 @@
 //! [`Block`]: an immutable run of records of one origin, read in place.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use super::checksum::checksum;
@@ -63,6 +65,7 @@ pub struct Block {
     records_at: usize,
     filtered: bool,
     is_known_plain: bool,
+    partition_bytes: Option<Arc<[usize]>>,
 }
 
 /// Blocks with the same bytes are equal, whether or not they have been checked.
@@ -144,6 +147,7 @@ impl Block {
             records_at,
             filtered,
             is_known_plain: false,
+            partition_bytes: None,
             bytes,
         })
     }
@@ -193,6 +197,15 @@ impl Block {
     /// # Errors
     /// Returns the first inconsistency found.
     pub fn check(&self, partitions: u16) -> Result<Checked, FormatError> {
+        self.check_and_measure(partitions, &mut [0; MAX_PARTITIONS as usize])
+    }
+
+    /// Checks the block, and adds the size of each record to its partition in `sizes`.
+    fn check_and_measure(
+        &self,
+        partitions: u16,
+        sizes: &mut [usize; MAX_PARTITIONS as usize],
+    ) -> Result<Checked, FormatError> {
         let mut checked = Checked::default();
         let mut counts = [0_u32; MAX_PARTITIONS as usize];
         let mut reached = [Offset::ZERO; MAX_PARTITIONS as usize];
@@ -228,6 +241,7 @@ impl Block {
             (last, last_trees) = (record.hlc, record.extended);
             seen += 1;
             counts[record.partition.index()] += 1;
+            sizes[record.partition.index()] += record.record_bytes();
         }
         let adds_up = self.runs().all(|run| counts[run.partition.index()] == run.count);
         if !adds_up || seen != self.count || last != self.last_hlc {
@@ -236,15 +250,25 @@ impl Block {
         Ok(checked)
     }
 
-    /// Like [`check`](Self::check), and remembers the result for [`is_known_plain`](Self::is_known_plain).
+    /// Like [`check`](Self::check), and remembers what later steps would otherwise read the records for.
     ///
     /// # Errors
     /// Returns the first inconsistency found.
     #[doc(hidden)]
     pub fn check_and_remember(&mut self, partitions: u16) -> Result<Checked, FormatError> {
-        let checked = self.check(partitions)?;
+        let mut sizes = [0; MAX_PARTITIONS as usize];
+        let checked = self.check_and_measure(partitions, &mut sizes)?;
         self.is_known_plain = !(checked.merged || checked.cross_tree || checked.sagas);
+        // Reading a few records again is cheaper than the allocation.
+        if !self.filtered && self.count > u32::from(partitions) {
+            self.partition_bytes = sizes.get(..usize::from(partitions)).map(Arc::from);
+        }
         Ok(checked)
+    }
+
+    /// Returns the size of the records in each partition, if a check has remembered it. It never does for a filtered block.
+    pub(crate) fn partition_bytes(&self) -> Option<&[usize]> {
+        self.partition_bytes.as_deref()
     }
 
     /// Returns `true` if a check has found no merged values, batches across trees or sagas in the block, so that a search
@@ -400,6 +424,7 @@ impl<'a> Records<'a> {
         if self.filtered { FILTERED_RECORD_BYTES } else { 0 }
     }
 
+    #[inline]
     fn read(&self) -> Result<(RecordView<'a>, usize), FormatError> {
         if !self.filtered {
             return RecordView::parse(self.rest);

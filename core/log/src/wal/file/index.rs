@@ -114,6 +114,13 @@ impl Contents {
 /// represents filtered records.
 fn tally(framed: &FramedBlock) -> [(u64, u64); MAX_PARTITIONS as usize] {
     let mut tally = [(0, 0); MAX_PARTITIONS as usize];
+    if let Some(sizes) = framed.block.partition_bytes().filter(|_| framed.frame.skip == 0) {
+        for run in framed.block.runs() {
+            let bytes = sizes.get(run.partition.index()).copied().unwrap_or_default();
+            tally[run.partition.index()] = (run.count.into(), bytes as u64);
+        }
+        return tally;
+    }
     let mut records = framed.block.records();
     let (mut skip, mut left) = (framed.frame.skip, records.left());
     while let Some(Ok(record)) = records.next() {
@@ -214,5 +221,41 @@ impl SegmentIndex {
     /// Bytes of its groups.
     pub(super) fn bytes(&self) -> u64 {
         self.contents.end - HEADER_BYTES as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::causal::VersionVector;
+    use crate::id::Incarnation;
+    use crate::record::{BlockBuilder, Frame, Mutation};
+
+    #[test]
+    fn a_checked_block_has_the_same_tally_as_one_that_is_read_again() {
+        let (mut builder, mut offsets) = (BlockBuilder::new(OriginTag::new(1), 3, 0, 0), [Offset::ZERO; 3]);
+        for at in 1..40_u8 {
+            let mutation = match at % 3 {
+                0 => Mutation::delete_range(vec![at], vec![at, 1]),
+                1 => Mutation { deadline_ms: Some(9), ..Mutation::set(vec![at], "value") },
+                _ => Mutation::set(vec![at], vec![0; at.into()]),
+            };
+            let partition = PartitionId::of(&mutation.key, 3);
+            let offset = &mut offsets[partition.index()];
+            builder.push(&mutation, partition, *offset, Hlc::new(at.into()), false);
+            *offset = offset.next();
+        }
+        let unchecked = builder.seal(&VersionVector::default(), Incarnation::new(1));
+        let mut checked = unchecked.clone();
+        checked.check_and_remember(3).expect("valid");
+        assert!(checked.partition_bytes().is_some());
+        for skip in [0, 5] {
+            let (sequence, first_lsn) = (GroupSequence::default(), Lsn::ZERO);
+            let frame =
+                Frame { sequence, index: 0, frames: 1, length: 0, first_lsn, closed: Hlc::ZERO, skip };
+            let [one, other] =
+                [&checked, &unchecked].map(|block| FramedBlock { frame, block: block.clone() });
+            assert_eq!(tally(&one), tally(&other));
+        }
     }
 }
