@@ -235,10 +235,22 @@ impl Merging {
     fn advance<'k>(&mut self, left: &[u32], right: &[u32], key: &impl Fn(u32) -> &'k [u8]) -> bool {
         let next = |run: &[u32], at: usize| run[at..].len().min(STEP_MERGED / 2) + at;
         let (left_end, right_end) = (next(left, self.left), next(right, self.right));
-        let compared = Compared::of(&left[self.left..left_end], &right[self.right..right_end], key);
-        // Keys after the end of one part may sort before the rest of the other part.
-        let (from_left, from_right) =
-            compared.merge_into(&mut self.merged, (left_end == left.len(), right_end == right.len()), key);
+        let (left_part, right_part) = (&left[self.left..left_end], &right[self.right..right_end]);
+        // Keys are often made in order. A part is then copied whole, without reading its keys.
+        let precedes = |part: &[u32], other: &[u32]| {
+            part.last().is_some_and(|last| other.first().is_none_or(|first| key(*last) < key(*first)))
+        };
+        let (from_left, from_right) = if precedes(left_part, right_part) {
+            self.merged.extend_from_slice(left_part);
+            (left_part.len(), 0)
+        } else if precedes(right_part, left_part) {
+            self.merged.extend_from_slice(right_part);
+            (0, right_part.len())
+        } else {
+            // Keys after the end of one part may sort before the rest of the other part.
+            let is_last = (left_end == left.len(), right_end == right.len());
+            Compared::of(left_part, right_part, key).merge_into(&mut self.merged, is_last, key)
+        };
         (self.left, self.right) = (self.left + from_left, self.right + from_right);
         self.left == left.len() && self.right == right.len()
     }
@@ -312,6 +324,24 @@ mod tests {
             index.settle(key);
             assert!(reads.take() < 6 * STEP_MERGED, "round {round}");
             assert!(index.runs.len() < MAX_RUNS + 8, "round {round}");
+        }
+    }
+
+    #[test]
+    fn keys_that_were_made_in_order_are_merged_almost_without_reading_them() {
+        let keys: Vec<[u8; 4]> = (0..100_000_u32).map(u32::to_be_bytes).collect();
+        let reads = std::cell::Cell::new(0);
+        let key = |slot: u32| {
+            reads.set(reads.get() + 1);
+            &keys[slot as usize][..]
+        };
+        for (left, right) in [(0..40_000, 40_000..100_000), (60_000..100_000, 0..60_000)] {
+            let runs = [left, right].map(|slots| Run::new(slots.collect())).into();
+            let mut index = KeyIndex { runs, ..KeyIndex::default() };
+            reads.take();
+            while index.merge_some(&key) {}
+            assert!(reads.get() < 100, "{} keys were read", reads.get());
+            assert!(index.runs.len() == 1 && walked(&index, key).into_iter().eq(0..100_000));
         }
     }
 
