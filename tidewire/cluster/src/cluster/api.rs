@@ -186,14 +186,18 @@ impl Site for Cluster {
         Self::id(self)
     }
 
+    // Every request calls the inlined methods. That moves them out of this crate, which `cargo install` does not optimize.
+    #[inline]
     fn find_tree(&self, name: &str) -> Option<Tree> {
         Self::find_tree(self, name)
     }
 
+    #[inline]
     fn trees(&self) -> Vec<Tree> {
         Self::trees(self)
     }
 
+    #[inline]
     fn damaged_trees(&self) -> BTreeMap<String, Error> {
         self.0.damaged_trees()
     }
@@ -242,6 +246,7 @@ impl Site for Cluster {
         Some(self.0.limits.memory.most())
     }
 
+    #[inline]
     fn latencies(&self) -> Option<&RequestLatencies> {
         Some(&self.0.latencies)
     }

@@ -390,6 +390,7 @@ impl Cluster {
     }
 
     /// Returns the tree called `name` if it is open.
+    #[inline]
     pub fn find_tree(&self, name: &str) -> Option<Tree> {
         self.0.trees.get(name).map(|tree| tree.value().clone())
     }
@@ -408,6 +409,7 @@ impl Cluster {
     }
 
     /// Returns the open trees, sorted by name.
+    #[inline]
     pub fn trees(&self) -> Vec<Tree> {
         let mut trees: Vec<Tree> = self.0.trees.iter().map(|tree| tree.value().clone()).collect();
         trees.sort_by(|a, b| a.identity().tree.cmp(&b.identity().tree));

@@ -21,6 +21,7 @@ use crate::status::{Facts, HealthProblem, ProblemSubject, TreeSource};
 
 impl Inner {
     /// Returns the damaged trees, each with the error for its requests.
+    #[inline]
     pub(in crate::cluster) fn damaged_trees(&self) -> BTreeMap<String, Error> {
         self.tree_roll.lock().damaged.clone()
     }
