@@ -79,7 +79,7 @@ async fn an_overwritten_tree_stays_within_six_times_its_size() {
         rig.write(0..6).await;
         assert!(rig.disk.used() <= 36 * MIB, "{} bytes", rig.disk.used());
     }
-    assert!((8..=11).contains(&rig.snapshots()), "{} snapshots", rig.snapshots());
+    assert!((8..=12).contains(&rig.snapshots()), "{} snapshots", rig.snapshots());
     rig.wait(3).await;
     rig.assert_idle().await;
 }

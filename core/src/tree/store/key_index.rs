@@ -236,7 +236,7 @@ impl Merging {
         let next = |run: &[u32], at: usize| run[at..].len().min(STEP_MERGED / 2) + at;
         let (left_end, right_end) = (next(left, self.left), next(right, self.right));
         let (left_part, right_part) = (&left[self.left..left_end], &right[self.right..right_end]);
-        // Keys are often made in order. A part is then copied whole, without reading its keys.
+        // Keys are often created in order. A part is then copied whole, without reading its keys.
         let precedes = |part: &[u32], other: &[u32]| {
             part.last().is_some_and(|last| other.first().is_none_or(|first| key(*last) < key(*first)))
         };
@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_were_made_in_order_are_merged_almost_without_reading_them() {
+    fn keys_that_were_created_in_order_are_merged_almost_without_reading_them() {
         let keys: Vec<[u8; 4]> = (0..100_000_u32).map(u32::to_be_bytes).collect();
         let reads = std::cell::Cell::new(0);
         let key = |slot: u32| {

@@ -101,7 +101,7 @@ impl Budget {
 /// Creates Lua values from `input_bytes` of data. If the data is small, the memory limit is checked only at the end.
 ///
 /// While a limit is set, `mlua` wraps each new string and each assignment to a table in a protected call, which takes
-/// several times as long as the operation itself. `convert` must not run any Lua code.
+/// several times as long as the operation itself. A limit must be set, and `convert` must not run any Lua code.
 pub(super) fn convert_to_lua<T>(
     lua: &Lua,
     input_bytes: usize,

@@ -26,7 +26,8 @@ settings! {
         /// docs/connect/plugins.md.
         #[setting(needs_restart(FIXED_PROVIDER))]
         pub provider: String = FileSource::NAME.to_owned(),
-        /// The size of a log's first segment file. Later ones double in size, but follow the size of a trimmed log.
+        /// The size of a log's first segment file. Later ones double in size until the log is trimmed, and then take
+        /// about an eighth of it.
         ///
         /// At least 4KiB and at most `segment_bytes_max`. See docs/operate/running.md#disk.
         #[setting(reloadable)]

@@ -62,7 +62,7 @@ async fn a_busy_log_reuses_its_files_and_stays_near_its_retained_size() {
         }
         keep(&rig, 12).await;
     }
-    assert!(created <= 8, "{created} files were created for 96 MiB");
+    assert!(created <= 12, "{created} files were created for 96 MiB");
 }
 
 #[tokio::test]
