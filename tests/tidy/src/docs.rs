@@ -20,9 +20,9 @@ pub(super) fn findings(files: &Files) -> Vec<String> {
         .iter()
         .filter(|(path, _)| !path.ends_with(".md") && !QUOTING.iter().any(|folder| path.starts_with(folder)));
     findings.extend(others.flat_map(|(path, text)| mentions(files, path, text)));
-    findings.extend(unexplained(files, "docs/reference/monitoring.md", &metrics(files)));
+    findings.extend(unexplained(files, "docs/reference/metrics.md", &metrics(files)));
     findings.extend(unexplained(files, "tests/README.md", &faults(files)));
-    findings.extend(log_lines(files, "docs/reference/monitoring.md"));
+    findings.extend(log_lines(files, "docs/reference/logs.md"));
     findings
 }
 
@@ -141,10 +141,10 @@ fn unexplained(files: &Files, page: &str, names: &BTreeSet<String>) -> Vec<Strin
         .collect()
 }
 
-/// The messages that a page explains under "Log lines" are in the code; three dots stand for the rest of one.
+/// The messages that a page explains in its tables are in the code; three dots stand for the rest of one.
 fn log_lines(files: &Files, page: &str) -> Vec<String> {
-    let section = text_of(files, page).split_once("## Log lines").map_or("", |(_, rest)| rest);
-    let explained = section.lines().filter_map(|line| line.strip_prefix("| `")?.split(" | ").next());
+    let lines = text_of(files, page).lines();
+    let explained = lines.filter_map(|line| line.strip_prefix("| `")?.split(" | ").next());
     let messages = explained.flat_map(|cell| cell.split('`').step_by(2));
     let sources = || files.iter().filter(|(path, _)| path.ends_with(".rs") && path.contains("/src/"));
     let gone = messages
@@ -226,10 +226,8 @@ mod tests {
                 "core/src/x.rs",
                 "a: Counter = \"tidewire_a\", b: Gauge = \"tidewire_b\",\nfn f01_f62_it_holds() {}",
             ),
-            (
-                "docs/reference/monitoring.md",
-                "`tidewire_a_total`\n## Log lines\n| `it_holds ...`, `it broke` | what |",
-            ),
+            ("docs/reference/logs.md", "# Log lines\n| `it_holds ...`, `it broke` | what |"),
+            ("docs/reference/metrics.md", "`tidewire_a_total`"),
             ("tests/README.md", "f01"),
         ]);
         let found = findings(&files);

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-const PAGE: &str = "docs/reference/monitoring.md";
+const PAGE: &str = "docs/reference/metrics.md";
 const MARKER: &str = "<!-- Generated from the metrics that start with: ";
 /// The methods that register a metric without a declaration.
 const UNDECLARED: [&str; 3] = [".counters(", ".gauges(", ".seconds("];
