@@ -5,6 +5,11 @@
 //!
 //! Delivery is at least once. After a crash, the lines after the stored checkpoint are written again, with the same
 //! `dot` fields. A large batch is appended in chunks, and the position advances only after the last chunk.
+//!
+//! A rotation that copies and truncates the file can lose the last five seconds of lines, so the sink keeps them in memory
+//! and repeats them. An empty file such as `.orders.jsonl.repeating` marks that work as unfinished. If the process ends
+//! within those seconds and the file is truncated, the next start looks for the lines in copies such as `orders.jsonl.1`
+//! or `orders.jsonl.1.gz`, and reports a possible loss if none has them.
 
 #[doc(hidden)]
 pub mod causes;

@@ -7,6 +7,10 @@
 //! 1. [`OffsetMap`] shows the offsets at which the run did not write. How far they are checked is stored with the position.
 //! 2. [`Watcher`] reads the messages there, and compares them with the tree.
 //! 3. The run sends the current state of the outdated keys before its next batch.
+//!
+//! A proxy or a frozen broker can hold a request for any time, so the watch never ends. Without the `Read` permission, the
+//! sink guesses: it resends those of its first keys that have changed again, at doubling intervals. It reports a possible
+//! loss if it has repeated a range delete, or more than the 30,000 or so keys that it remembers.
 
 mod clients;
 mod memory;

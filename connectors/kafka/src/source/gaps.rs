@@ -1,4 +1,9 @@
 //! Decides whether offsets without a message can have held a tombstone. No I/O.
+//!
+//! Transactions leave gaps too, so a source that is behind the retention probes some gaps for markers before it compares
+//! the keys. Without `DescribeConfigs`, it assumes a retention of zero, or of 5 s for the backlog of its first run and for
+//! new gaps once it has found a transaction. A position of release 0.3 has no time, so until the source has caught up, a
+//! gap counts as being as old as the message before it, or as older than any retention if there is none.
 
 use tidewire_source::SourceError;
 

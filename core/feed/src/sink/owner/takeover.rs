@@ -1,4 +1,14 @@
 //! The takeover of a sink: fences the former owner, waits for the writes that it delivered, and chooses a position.
+//!
+//! An exactly-once successor reads the watermarks from the destination. Any other waits up to 5 s for a final report, and
+//! uses the last one that it has. It then delivers the uncovered writes, including the former owner's dead letters, unless
+//! that owner has passed a newer write of the key. Three things can be incomplete although the watermarks cover them:
+//!
+//! - A snapshot or a scan for expired values skips keys with a newer, undelivered write, which can be lost with the owner.
+//!   It counts as finished only when the writes that preceded its end are delivered too.
+//! - A merged value can include later writes. A successor sends it again unless `min_replicas` sites, and at least two, had them.
+//! - An expanded range delete leaves out keys that were written again. Until those writes are delivered, the watermarks list
+//!   the keys. Above 1,000 keys, or within a range that spans transactions, a successor repeats all deletes of the range.
 
 use tokio::time::{Instant, sleep, timeout};
 
