@@ -1,4 +1,7 @@
 //! Generates the list of commands in the manual from their definitions.
+//!
+//! An argument that several commands share is described once: for the page, for a group or for a parent command. The
+//! commands that take it only name it.
 
 use std::path::Path;
 
@@ -10,6 +13,18 @@ use super::help::GROUPS;
 
 const PAGE: &str = "docs/reference/commands.md";
 const MARKER: &str = "<!-- The rest of this page is generated from the definitions of the commands. -->\n";
+/// The arguments of `put` that commands of many groups have too.
+const COMMON: &[&str] = &["<TREE>", "<KEY>", "--replicas <N>", "--wait <DURATION>"];
+
+/// The description of one argument.
+#[derive(Clone, PartialEq)]
+struct Row {
+    /// The argument as the help shows it, such as `-c, --config <FILE>`.
+    name: String,
+    /// The long name of an option. A positional argument has none.
+    long: Option<String>,
+    text: String,
+}
 
 /// Formats help as a sentence on one line.
 fn sentence(help: Option<&clap::builder::StyledStr>) -> String {
@@ -19,7 +34,7 @@ fn sentence(help: Option<&clap::builder::StyledStr>) -> String {
     paragraphs.collect::<Vec<_>>().join(" ")
 }
 
-fn row(argument: &Arg) -> String {
+fn row(argument: &Arg) -> Row {
     let mut text = sentence(argument.get_long_help().or(argument.get_help()));
     if argument.get_action().takes_values() {
         let choices = argument.get_possible_values().into_iter().filter(|choice| !choice.is_hide_set());
@@ -33,11 +48,11 @@ fn row(argument: &Arg) -> String {
         }
     }
     let short = argument.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
-    let [name, text] = [format!("{short}{argument}"), text].map(|cell| cell.replace('|', "\\|"));
-    format!("| `{name}` | {text} |\n")
+    let dashes = if argument.is_last_set() { "-- " } else { "" };
+    Row { name: format!("{short}{dashes}{argument}"), long: argument.get_long().map(str::to_owned), text }
 }
 
-fn rows(command: &Command) -> Vec<String> {
+fn rows(command: &Command) -> Vec<Row> {
     command
         .get_arguments()
         .filter(|argument| !argument.is_hide_set() && argument.get_id() != "help")
@@ -45,31 +60,98 @@ fn rows(command: &Command) -> Vec<String> {
         .collect()
 }
 
-fn table(rows: &[String]) -> String {
-    if rows.is_empty() {
-        String::new()
-    } else {
-        format!("\n| argument | description |\n|---|---|\n{}", rows.concat())
-    }
+fn children(command: &Command) -> Vec<&Command> {
+    command.get_subcommands().filter(|child| !child.is_hide_set() && child.get_name() != "help").collect()
 }
 
-/// Describes a command and its subcommands, without repeating the `connection` options.
-fn section(command: &Command, name: &str, connection: &[String]) -> String {
+/// The arguments of a command without the `connection` options, and whether it has those.
+fn own_rows(command: &Command, connection: &[Row]) -> (Vec<Row>, bool) {
+    let mut rows = rows(command);
+    let connects = connection.iter().all(|row| rows.contains(row));
+    if connects {
+        rows.retain(|row| !connection.contains(row));
+    }
+    (rows, connects)
+}
+
+/// The arguments of a command and of all its subcommands, without the `connection` options.
+fn nested_rows(command: &Command, connection: &[Row]) -> Vec<Row> {
+    let mut rows = own_rows(command, connection).0;
+    for child in children(command) {
+        rows.extend(nested_rows(child, connection));
+    }
+    rows
+}
+
+fn table(title: &str, rows: &[Row]) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("\n| {title} | description |\n|---|---|\n");
+    for row in rows {
+        text += &format!("| `{}` | {} |\n", row.name.replace('|', "\\|"), row.text.replace('|', "\\|"));
+    }
+    text
+}
+
+/// Returns the table of the arguments that `commands` share, and all descriptions that apply below that table.
+///
+/// `known` has the descriptions from further up. If a name has several meanings, only a majority can share one.
+fn share(commands: &[&Command], known: &[Row], connection: &[Row]) -> (String, Vec<Row>) {
+    let lists: Vec<Vec<Row>> = commands.iter().map(|command| nested_rows(command, connection)).collect();
+    let all = lists.concat();
+    let mut shared: Vec<Row> = Vec::new();
+    for row in &all {
+        let users = lists.iter().filter(|list| list.contains(row)).count();
+        let same_meaning = all.iter().filter(|other| *other == row).count();
+        let same_name = all.iter().filter(|other| other.name == row.name).count();
+        if users > 1 && 2 * same_meaning > same_name && !known.contains(row) && !shared.contains(row) {
+            shared.push(row.clone());
+        }
+    }
+    let mut below = known.to_vec();
+    below.retain(|row| shared.iter().all(|other| other.name != row.name));
+    below.extend_from_slice(&shared);
+    (table("shared argument", &shared), below)
+}
+
+/// Names the positional arguments in their order, and the options that are described further up.
+fn usage(rows: &[Row], known: &[Row]) -> String {
+    let positional: Vec<&str> =
+        rows.iter().filter(|row| row.long.is_none()).map(|row| row.name.as_str()).collect();
+    let mut parts = vec![positional.join(" ")];
+    let options = rows.iter().filter(|row| known.contains(row)).filter_map(|row| row.long.as_ref());
+    parts.extend(options.map(|long| format!("--{long}")));
+    parts.retain(|part| !part.is_empty());
+    format!(" Takes `{}`.", parts.join("`, `"))
+}
+
+/// Describes a command and its subcommands, without repeating the `known` arguments or the `connection` options.
+fn section(command: &Command, name: &str, known: &[Row], connection: &[Row]) -> String {
     let level = if name.contains(' ') { "####" } else { "###" };
     let mut text =
         format!("\n{level} `{name}`\n\n{}", sentence(command.get_long_about().or(command.get_about())));
     if command.get_after_help().is_some() {
         text += &format!(" {}", sentence(command.get_after_help()));
     }
-    let mut rows = rows(command);
-    if connection.iter().all(|row| rows.contains(row)) {
-        rows.retain(|row| !connection.contains(row));
-        text += " Takes the [connection options](#connection-options).";
+    let (mut rows, connects) = own_rows(command, connection);
+    let children = children(command);
+    if !connects && children.is_empty() {
+        text += " Has no connection options.";
     }
-    text += &format!("\n{}", table(&rows));
-    for child in command.get_subcommands().filter(|child| !child.is_hide_set() && child.get_name() != "help")
-    {
-        text += &section(child, &format!("{name} {}", child.get_name()), connection);
+    if rows.iter().any(|row| known.contains(row)) {
+        text += &usage(&rows, known);
+    }
+    text.push('\n');
+    rows.retain(|row| !known.contains(row));
+    text += &match rows.as_slice() {
+        [only] => format!("\n`{}`: {}\n", only.name, only.text),
+        several => table("argument", several),
+    };
+    let (shared, known) = share(&children, known, connection);
+    text += &shared;
+    for child in children {
+        text += &section(child, &format!("{name} {}", child.get_name()), &known, connection);
     }
     text
 }
@@ -80,11 +162,17 @@ fn reference() -> String {
     line.build();
     connection.build();
     let connection = rows(&connection);
-    let mut text = format!("\n## Connection options\n{}", table(&connection));
+    let mut common = rows(line.find_subcommand("put").expect("put"));
+    common.retain(|row| COMMON.contains(&row.name.as_str()));
+    let mut text = format!("\n## Connection options\n{}", table("argument", &connection));
+    text += &format!("\n## Common arguments\n{}", table("argument", &common));
     for (heading, names) in GROUPS {
-        text += &format!("\n## {heading}\n");
-        for name in *names {
-            text += &section(line.find_subcommand(name).expect(name), name, &connection);
+        let commands: Vec<&Command> =
+            names.iter().map(|name| line.find_subcommand(name).expect(name)).collect();
+        let (shared, known) = share(&commands, &common, &connection);
+        text += &format!("\n## {heading}\n{shared}");
+        for command in commands {
+            text += &section(command, command.get_name(), &known, &connection);
         }
     }
     text
