@@ -5,6 +5,16 @@ use crate::config::schema::connectors::{SINK_TYPES, SOURCE_TYPES};
 use crate::config::schema::{SECTIONS, SectionSchema, SettingSchema, ValueKind};
 
 const MARKER: &str = "<!-- Generated from the settings of ";
+/// The tables of settings that several connectors share: the subject, the connector that supplies the rows, and the keys.
+const SHARED: &[(&str, &str, &[&str])] = &[
+    (
+        "formats",
+        "the jsonl sink",
+        &["format", "schemas_enable", "columns", "exclude_fields", "mask_fields", "set_op", "resolved"],
+    ),
+    ("Kafka clients", "the kafka sink", &["brokers", "security", "oauth"]),
+];
+const CONNECTOR_HEADER: &str = "| key | allowed | description |\n|---|---|---|\n";
 
 fn allowed(setting: &SettingSchema) -> String {
     let listed = |choices: &[&str]| {
@@ -69,12 +79,46 @@ fn section_table(section: &SectionSchema) -> String {
     table
 }
 
-fn connector_table(settings: &[SettingSchema]) -> String {
-    let row = |setting: &SettingSchema| {
-        format!("| `{}` | {} | {} |\n", setting.name, allowed(setting), markdown(&setting.description()))
-    };
-    "| key | allowed | description |\n|---|---|---|\n".to_owned()
-        + &settings.iter().map(row).collect::<String>()
+fn connector_row(setting: &SettingSchema) -> String {
+    format!("| `{}` | {} | {} |\n", setting.name, allowed(setting), markdown(&setting.description()))
+}
+
+/// The table of one connector. Settings whose rows are among the `shared` ones are only named, in its last row.
+fn connector_table(settings: &[SettingSchema], shared: &[String]) -> String {
+    let mut table = CONNECTOR_HEADER.to_owned();
+    let mut names = Vec::new();
+    for setting in settings {
+        let row = connector_row(setting);
+        if shared.contains(&row) {
+            names.push(setting.name);
+        } else {
+            table += &row;
+        }
+    }
+    if !names.is_empty() {
+        table += &format!("| `{}` | | See [shared settings](#shared-settings). |\n", names.join("`, `"));
+    }
+    table
+}
+
+/// The subject and the table of each group of shared settings and of each connector.
+fn connector_tables() -> Vec<(String, String)> {
+    let sinks = SINK_TYPES.iter().map(|(kind, keys)| (format!("the {kind} sink"), keys));
+    let sources = SOURCE_TYPES.iter().map(|(kind, keys)| (format!("the {kind} source"), keys));
+    let connectors: Vec<(String, &Vec<SettingSchema>)> = sinks.chain(sources).collect();
+    let mut tables = Vec::new();
+    let mut shared: Vec<String> = Vec::new();
+    for &(subject, supplier, names) in SHARED {
+        let Some((_, keys)) = connectors.iter().find(|(name, _)| name == supplier) else { continue };
+        let rows: Vec<String> =
+            keys.iter().filter(|key| names.contains(&key.name)).map(connector_row).collect();
+        tables.push((subject.to_owned(), format!("{CONNECTOR_HEADER}{}", rows.concat())));
+        shared.extend(rows);
+    }
+    for (subject, keys) in connectors {
+        tables.push((subject, connector_table(keys, &shared)));
+    }
+    tables
 }
 
 /// Checks the given tables of a page, or rewrites them. Those of connectors that are not built stay as they are.
@@ -102,8 +146,8 @@ fn the_reference_is_current() {
     }
     let sections = SECTIONS.iter().filter(|section| !section.keys.is_empty());
     check("reference/configuration.md", sections.map(|section| (section.head(), section_table(section))));
-    let sinks = SINK_TYPES.iter().map(|(kind, keys)| (format!("the {kind} sink"), connector_table(keys)));
-    let sources =
-        SOURCE_TYPES.iter().map(|(kind, keys)| (format!("the {kind} source"), connector_table(keys)));
-    check("reference/connectors.md", sinks.chain(sources));
+    // The tables of the other sinks depend on the rows that this one supplies.
+    if cfg!(feature = "jsonl") {
+        check("reference/connectors.md", connector_tables().into_iter());
+    }
 }
