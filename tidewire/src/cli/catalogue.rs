@@ -5,7 +5,7 @@ use std::path::Path;
 
 use clap::Parser;
 use tidewire_cli::problems::effects;
-use tidewire_cluster::status::{ProblemSubject, causes, problem_kinds};
+use tidewire_cluster::status::{Cause, ProblemSubject, causes, problem_kinds};
 
 use super::CommandLine;
 
@@ -25,15 +25,45 @@ fn with_links(text: &str) -> String {
     text.split('`').enumerate().map(convert).collect()
 }
 
+/// Returns the effects of a cause, in the short form that the top of the page explains.
+fn short_effects(cause: &Cause) -> Vec<String> {
+    let text = effects(cause).replace("survives restarts, can be accepted", "until accepted");
+    text.split(", ").map(str::to_owned).collect()
+}
+
+fn sentence(text: &str) -> String {
+    let (first, rest) = text.split_at(text.chars().next().map_or(0, char::len_utf8));
+    format!("{}{rest}.", first.to_uppercase())
+}
+
+/// Returns the paragraph of a cause. It omits the `shared` effects, and a long remedy that an `earlier` cause has too.
+fn entry(cause: &Cause, shared: &[String], earlier: &[&Cause]) -> String {
+    let id = cause.id;
+    let (name, about) = match cause.explanation.rsplit_once(" See `docs/") {
+        Some((about, path)) => (format!("[`{id}`](../{})", path.trim_end_matches(['`', '.'])), about),
+        None => (format!("`{id}`"), cause.explanation),
+    };
+    let mut own = short_effects(cause);
+    own.retain(|effect| !shared.contains(effect));
+    let own = if own.is_empty() { String::new() } else { format!(" ({})", own.join(", ")) };
+    let (_, remedy) = cause.render(&ProblemSubject::site(), &[]);
+    let remedy = match earlier.iter().find(|other| other.remedy == cause.remedy) {
+        Some(other) if remedy.len() > 100 => format!("Proceed as for `{}`.", other.id),
+        _ => sentence(&with_links(&remedy)),
+    };
+    format!("\n**{name}**{own}: {}\n{remedy}\n", with_links(about))
+}
+
 fn reference() -> String {
     let (mut text, mut kinds) = (String::new(), problem_kinds::ALL.to_vec());
     kinds.sort_by_key(|kind| kind.name);
     for kind in kinds {
-        text += &format!("\n### `{}`\n", kind.name);
-        for cause in causes::all().filter(|cause| cause.kind == kind) {
-            let (_, remedy) = cause.render(&ProblemSubject::site(), &[]);
-            let (about, remedy) = (with_links(cause.explanation), with_links(&remedy));
-            text += &format!("\n**`{}`** ({}). {about}\n*Remedy:* {remedy}.\n", cause.id, effects(cause));
+        let found: Vec<&Cause> = causes::all().filter(|cause| cause.kind == kind).collect();
+        let mut shared = found.first().map(|cause| short_effects(cause)).unwrap_or_default();
+        shared.retain(|effect| found.iter().all(|cause| short_effects(cause).contains(effect)));
+        text += &format!("\n### `{}`\n\n*{}*\n", kind.name, sentence(&shared.join(", ")));
+        for (index, cause) in found.iter().enumerate() {
+            text += &entry(cause, &shared, &found[..index]);
         }
     }
     text

@@ -3,7 +3,7 @@
 use tidewire_core::health::{Ending, causes};
 
 causes! {
-    /// A rotation that copies and truncates the file loses the lines written in between. The sink could not repeat them.
+    /// A rotation that truncated the file may have lost lines.
     ROTATED_LINES = "jsonl.rotated_lines", SINK_INCOMPLETE {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) {reason} when its file was truncated, replaced or deleted, so a rotated copy may lack \
@@ -11,7 +11,7 @@ causes! {
         remedy: "set `path` to a file and rotate by moving it; if lines are missing, run `tidewire sinks reset {sink} --tree \
                  {tree} --to beginning`",
     }
-    /// The sink can compare only the file's length, so it misses a truncation after which others refill the file.
+    /// The node cannot read the file behind standard output, so a rotation can lose lines unnoticed.
     UNREADABLE_OUTPUT = "jsonl.unreadable_output", LOSS_CHECK_UNAVAILABLE {
         message: "sink {sink} ({tree}) cannot read the file behind standard output, so it may not notice that a rotation has \
                   lost lines",

@@ -3,49 +3,49 @@
 use tidewire_core::health::{causes, problem_kinds as kinds};
 
 causes! {
-    /// The sink cannot connect to its destination or deliver to it. The log retains its pending records. See
-    /// `docs/connect/sinks.md`.
+    /// The sink cannot deliver. The log retains its records. See `docs/connect/sinks.md`.
     FAILING = "sink.failing", SINK_FAILING {
         message: "sink {sink} ({tree}) is {state}: {reason}",
         remedy: "check its destination; the sink retries automatically",
     }
-    /// The sink has stopped, or cannot finish its start. It keeps its position.
+    /// The sink has stopped, or cannot finish starting.
     STOPPED = "sink.stopped", SINK_FAILING {
         message: FAILING.message,
         remedy: "if this lasts, fix the cause and run `tidewire sinks restart {sink} --tree {tree}`",
     }
-    /// The metadata cannot be written, or the site's report to its peers is full.
+    /// The sink cannot store a record, or report it to peers.
     UNSAVED_RECORD = "sink.unsaved_record", SINK_FAILING {
         message: "sink {sink} ({tree}) has a record of {what} that {failure}",
         remedy: "fix that, and avoid a restart or a takeover, which can lose the record; the site retries automatically",
     }
-    /// The sink has met an error that a retry cannot fix. It keeps its position. See `docs/connect/sinks.md`.
+    /// A retry cannot fix the error that `tidewire sinks list` shows. The sink keeps its position. See
+    /// `docs/connect/sinks.md`.
     HALTED = "sink.halted", SINK_HALTED {
         message: FAILING.message,
         remedy: "if it stays halted once that is fixed, run `tidewire sinks restart {sink} --tree {tree}`",
     }
-    /// The sink could not be created from its settings. It keeps its position.
+    /// The sink could not be created.
     UNSTARTED = "sink.unstarted", SINK_HALTED {
         message: "sink {sink} ({tree}) is halted: {reason}",
         remedy: "check its settings and the files that they name",
     }
-    /// A running sink has delivered none of its pending records for 30 seconds.
+    /// The sink has delivered nothing for 30 seconds.
     STALLED = "sink.stalled", SINK_STALLED {
         explains: &[kinds::SINK_UNRESPONSIVE],
         message: "sink {sink} ({tree}) is {state} and has delivered nothing for {seconds} s, with {records} pending{reason}",
         remedy: "check its destination, or run `tidewire sinks restart {sink} --tree {tree}` (`Cluster::restart_sink`)",
     }
-    /// An operator has paused the sink. The log grows until it is resumed.
+    /// The sink is paused, so the log grows.
     PAUSED = "sink.paused", SINK_STALLED {
         message: STALLED.message,
         remedy: "run `tidewire sinks resume {sink} --tree {tree}` (`Cluster::resume_sink`)",
     }
-    /// The sink is still opening its destination or loading its position.
+    /// The sink is still starting.
     SLOW_START = "sink.slow_start", SINK_STALLED {
         message: STALLED.message,
         remedy: "check its destination and the disk that holds data_dir",
     }
-    /// A call to the destination hangs. That can be work that causes no lag, such as a resend or a delete on expiry.
+    /// A call to the destination hangs.
     UNRESPONSIVE = "sink.unresponsive", SINK_UNRESPONSIVE {
         message: "sink {sink} ({tree}) has had no response for {seconds} s",
         remedy: STALLED.remedy,
@@ -55,57 +55,57 @@ causes! {
         message: "sink {sink} ({tree}) is slowed down: {reason}",
         remedy: "fix that at the destination, and the sink catches up by itself",
     }
-    /// The sink needs writes or reports of other sites before it may deliver. See `docs/connect/sink-owners.md`.
+    /// The sink is waiting for other sites' writes or reports. See `docs/connect/sink-owners.md`.
     WAITING = "sink.waiting", SINK_WAITING {
         message: "sink {sink} ({tree}): held up for {seconds} s: {reason}",
         remedy: "check the links with `tidewire peers list`",
     }
-    /// This standby cannot tell whether the owner is still delivering. See `docs/connect/sink-owners.md`.
+    /// This standby cannot tell whether the owner is delivering. See `docs/connect/sink-owners.md`.
     OWNER_UNREACHABLE = "sink.owner_unreachable", SINK_OWNER_UNREACHABLE {
         message: "sink {sink} ({tree}): its owner {peer} is unreachable",
         remedy: "if {peer} is lost, run `tidewire peers retire {peer}`, or `tidewire sinks takeover {sink} --tree {tree}` to \
             move only this sink here",
     }
-    /// The sink's `owner` names a site that this one has never heard of, so probably nobody delivers.
+    /// The sink's `owner` is not a known site.
     OWNER_UNKNOWN = "sink.owner_unknown", SINK_OWNER_UNREACHABLE {
         message: "sink {sink} ({tree}): its owner {peer} is not a known site",
         remedy: "check the spelling of `owner`, add {peer} as a peer, or run `tidewire sinks takeover {sink} --tree {tree}` to \
             deliver from here",
     }
-    /// The sink's `failover_after` has passed, but an automatic takeover would not be safe. See `docs/connect/sink-owners.md`.
+    /// `failover_after` has passed, but an automatic takeover is unsafe. See `docs/connect/sink-owners.md`.
     FAILOVER_BLOCKED = "sink.failover_blocked", SINK_FAILOVER_BLOCKED {
         message: "sink {sink} ({tree}): its owner {peer} is silent, but the sink does not move here: {reason}",
         remedy: "bring {peer} back, or run `tidewire sinks takeover {sink} --tree {tree}` on the site that should deliver",
     }
-    /// The sink delivers a write only once `min_replicas` sites have it, and fewer sites hold the tree.
+    /// Fewer than `min_replicas` sites hold the tree.
     TOO_FEW_SITES = "sink.too_few_sites", SINK_LACKS_REPLICAS {
         message: "sink {sink} ({tree}): min_replicas is {needed}, but only {count} {sites}, so new writes are not delivered",
         remedy: "add a site, or lower min_replicas in the configuration file or with `tidewire sinks change {sink} \
             min_replicas={count} --tree {tree}`",
     }
-    /// The sink delivers a write only once `min_replicas` sites have it, and too few of them are reachable.
+    /// Fewer than `min_replicas` sites are reachable.
     REPLICAS_UNREACHABLE = "sink.replicas_unreachable", SINK_LACKS_REPLICAS {
         message: TOO_FEW_SITES.message,
         remedy: "reconnect {peers}, or lower min_replicas in the configuration file or with `tidewire sinks change {sink} \
             min_replicas={count} --tree {tree}`",
     }
-    /// The sink has stored the rejected records as dead letters, and continues with later ones.
+    /// The destination has rejected records. The sink continues without them.
     RECORDS_REJECTED = "sink.records_rejected", SINK_DEAD_LETTERS {
         message: "dead letters of sink {sink} ({tree}): the destination did not accept {records}",
         remedy: "see `tidewire dead-letters list {tree} --sink {sink}`, then replay or drop them",
     }
-    /// Stream items were left out. A replay would deliver them out of order. See `docs/connect/stream-sinks.md`.
+    /// Stream items were rejected. A replay would deliver them out of order. See `docs/connect/stream-sinks.md`.
     ITEMS_REJECTED = "sink.items_rejected", SINK_DEAD_LETTERS {
         message: RECORDS_REJECTED.message,
         remedy: "see `tidewire dead-letters list {tree} --sink {sink}`, append any item that is still needed again, then run \
             `tidewire dead-letters drop {tree} DOT --sink {sink}` for each",
     }
-    /// The source is failing, paused or waiting, so its tree falls behind. See `docs/connect/sources.md`.
+    /// The source is failing, paused or waiting. See `docs/connect/sources.md`.
     SOURCE_STALLED = "source.stalled", SOURCE_STALLED {
         message: "source {source} ({tree}): {reason}",
         remedy: "`tidewire sources list` shows how far it is behind",
     }
-    /// The source has met an error that a retry cannot fix. It keeps its position. See `docs/connect/sources.md`.
+    /// A retry cannot fix the source's error. It keeps its position. See `docs/connect/sources.md`.
     SOURCE_HALTED = "source.halted", SOURCE_HALTED {
         message: "source {source} ({tree}) has halted: {reason}",
         remedy: "if it stays halted once that is fixed, run `tidewire sources resume {source} --tree {tree}`",
