@@ -172,7 +172,7 @@ settings! {
         pub dir: Option<PathBuf> = None,
         /// The store that `tidewire backup` writes to instead of a directory: a NAME of [stores.NAME]. Default: none.
         ///
-        /// It cannot be combined with `dir`. See docs/operate/recovery.md#backups-in-a-store.
+        /// It cannot be combined with `dir`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub store: Option<String> = None,
     }
@@ -192,7 +192,7 @@ settings! {
         #[required]
         /// The name of this site, which cannot be changed later. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         ///
-        /// It is recorded in the data directory, and the node refuses to open that directory under another name.
+        /// The node refuses a data directory that has another name.
         pub id: String,
         /// The directory for all stored data. A relative path starts at the working directory, unless paths.relative_to_file is set.
         ///

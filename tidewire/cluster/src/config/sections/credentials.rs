@@ -33,8 +33,7 @@ settings! {
         pub ca: Option<PathBuf> = None,
         /// The maximum age of a connection to a peer. It is then replaced, and the certificates are verified again.
         ///
-        /// Each connection's limit is shortened at random by up to 10%. Redis connections keep their links until a
-        /// certificate expires. See docs/data/redis.md#connections-to-a-home.
+        /// It is shortened at random by up to 10%. Redis connections keep their links until a certificate expires.
         #[bounds(between(seconds(10), hours(24)))]
         pub max_connection_age: HumanDuration = hours(1),
     }
@@ -120,7 +119,7 @@ settings! {
         pub role: Role = Role::default(),
         /// The trees that the token is valid for. An empty list means all trees.
         ///
-        /// They may be in the file or be created by command, even later. Other trees are omitted from the status.
+        /// They need not exist yet. The status omits other trees.
         pub trees: Vec<String> = Vec::new(),
     }
 }

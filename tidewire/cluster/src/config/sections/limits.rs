@@ -15,8 +15,7 @@ settings! {
     pub struct LimitSettings {
         /// The maximum size of one write (key, value and header), up to 16MiB. A larger write fails with HTTP 413.
         ///
-        /// Use the same value on all sites, because an oversized record from a peer becomes a dead letter. See
-        /// docs/operate/recovery.md#dead-letters.
+        /// Use the same value on all sites, because an oversized record from a peer becomes a dead letter.
         #[bounds(between(kib(1), bytes(MAX_RECORD_BYTES_CEILING as u64)))]
         #[setting(needs_restart(
             "links and client ports size their buffers for it when they open, and a lower value would turn \
@@ -54,20 +53,16 @@ settings! {
         pub range_delete_keys: u32 = Limits::default().range_delete_keys.try_into().unwrap_or(u32::MAX),
         /// How long a restarted sink waits for a lease that its previous run could not release, 3s to 10m.
         ///
-        /// The lease ensures that only one instance of a sink runs at a time. A running sink never renews it, and does
-        /// not lose it after this time. The lease of an earlier process is taken over immediately.
+        /// A running sink's lease never expires, and that of an earlier process is taken over immediately.
         #[bounds(between(seconds(3), minutes(10)))]
         #[setting(reloadable)]
         pub lease_ttl: HumanDuration = Limits::default().lease_ttl.into(),
         /// The memory limit of the process. Above it, writes of values fail with HTTP 503. "0B" means no limit.
         /// Default: 90% of the memory.
         ///
-        /// That default applies to the server, which uses the memory of its control group or machine. A program that
-        /// embeds Tidewire has no limit unless it sets one.
-        /// The control group's `memory.max` or `memory.high` applies if it is lower. Above the limit, reads and deletes
-        /// still work, and values from peers wait. To free expired values, a site with merged values or a Redis port
-        /// may apply values from peers up to twice the limit. See
-        /// docs/operate/peers.md#a-site-that-is-full-of-expired-values.
+        /// The control group's `memory.max` or `memory.high` applies if it is lower. An embedding program has no default
+        /// limit. Above the limit, reads and deletes still work, and values from peers wait. To free expired values, a site
+        /// with merged values or a Redis port may apply those up to twice the limit.
         #[bounds(between(mib(64), bytes(1 << 50)).or_zero())]
         #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]

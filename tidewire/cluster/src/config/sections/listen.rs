@@ -18,8 +18,7 @@ settings! {
         pub http: SocketAddr = (Ipv4Addr::LOCALHOST, 7401).into(),
         /// The address that peers connect to.
         ///
-        /// It uses gRPC, and stays closed while the site has peers and none of them uses gRPC. See
-        /// docs/operate/peers.md and docs/connect/transports.md#operation.
+        /// It stays closed while the site has peers and none of them uses gRPC. See docs/operate/peers.md.
         pub replication: SocketAddr = (Ipv4Addr::LOCALHOST, 7400).into(),
         /// If true, the HTTP API accepts only HTTPS.
         ///
@@ -34,7 +33,7 @@ settings! {
         pub redis_tls: bool = false,
         /// A PEM file with the certificate for HTTPS and the Redis port. Default: the certificate in [tls].
         ///
-        /// Any intermediate certificates follow it in the file. It is reloaded when it changes.
+        /// It is reloaded when it changes.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub certificate: Option<PathBuf> = None,
         /// The private key of that certificate.
@@ -45,16 +44,14 @@ settings! {
         /// If true, non-loopback addresses may be used without TLS, and peers may connect without it. For trusted
         /// networks only.
         ///
-        /// This covers the addresses in this section and the `url` of a peer. If `[tls]` is also set, peers may connect
-        /// without a certificate, except those that have an `https` URL or a `certificate` setting. Every host on the
-        /// network can then read and write the data.
+        /// Every host on the network can then read and write the data. Peers with an `https` URL or a `certificate` setting
+        /// still need a certificate.
         pub insecure_plaintext: bool = false,
         /// A file with the bearer token that requests under /v1 must present. If no token is configured, the API is
         /// open.
         ///
-        /// A token is one line of 16 to 4,096 visible ASCII characters, such as the output of `openssl rand -hex 32`.
-        /// If the file has several lines, each is a valid token, which lets you rotate tokens. Replication links do not
-        /// use the token.
+        /// A token is one line of 16 to 4,096 visible ASCII characters, such as the output of `openssl rand -hex 32`. To
+        /// rotate tokens, put one on each line. Replication links use none.
         #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub token_file: Option<PathBuf> = None,
@@ -62,14 +59,12 @@ settings! {
         pub metrics_token: bool = false,
         /// Host names, without a port, that HTTP clients may use in addition to localhost.
         ///
-        /// They apply to a server without a token. On a non-loopback address, an empty list allows every name.
-        /// If there is a proxy in front of the node, list the name that it passes in `Host`. See
+        /// They apply to a server without a token. On a non-loopback address, an empty list allows every name. See
         /// docs/reference/http.md#browsers.
         pub names: Vec<String> = Vec::new(),
         /// The origins of web pages that may use the API (CORS). ["*"] allows every page.
         ///
-        /// Otherwise, list exact origins, such as `"https://app.example"`. See
-        /// docs/reference/http.md#pages-of-other-origins.
+        /// See docs/reference/http.md#pages-of-other-origins.
         pub cors_origins: Vec<String> = Vec::new(),
     }
 }

@@ -22,8 +22,7 @@ settings! {
     pub struct LogSettings {
         /// The backend that stores the logs: "files", or a provider in a custom server. Fixed when a tree is created.
         ///
-        /// It applies to trees that set no `log_provider`. Its own settings go in `[log.NAME]`. See
-        /// docs/connect/plugins.md.
+        /// Its own settings go in `[log.NAME]`. See docs/connect/plugins.md.
         #[setting(needs_restart(FIXED_PROVIDER))]
         pub provider: String = FileSource::NAME.to_owned(),
         /// The size of a log's first segment file. Later ones double in size until the log is trimmed, and then take
@@ -52,9 +51,8 @@ settings! {
         pub recent_bytes: ByteSize = bytes(Limits::default().recent_bytes as u64),
         /// How long a commit may wait so that other writers can share its disk sync, up to 10ms.
         ///
-        /// A single writer never waits. The wait is also skipped when there are more concurrent writers than could join
-        /// in that time (more than 100 with the default). Writes on the Redis port may wait longer, unless this is
-        /// zero. See docs/internals/decisions/0043-who-commits.md.
+        /// A single writer never waits, nor do more writers than could join in that time (100 by default). Writes on the
+        /// Redis port may wait longer, unless this is zero.
         #[bounds(between(seconds(0), millis(10)))]
         #[setting(reloadable)]
         pub linger: HumanDuration = Limits::default().linger.into(),
@@ -73,7 +71,7 @@ settings! {
         /// The shortest time between two runs of the collector, which trims logs and removes tombstones. "0s" turns
         /// automatic runs off.
         ///
-        /// `tidewire gc` still runs it. See docs/operate/retention.md#when-the-collector-runs.
+        /// `tidewire gc` still runs it.
         #[bounds(gc_interval_bounds())]
         #[setting(reloadable)]
         pub gc_interval: HumanDuration = Limits::default().gc_floor.into(),

@@ -29,8 +29,6 @@ settings! {
     pub struct Peer {
         #[required]
         /// The cluster.id of the peer.
-        ///
-        /// It must differ from this site's.
         pub id: String,
         /// The peer's listen.replication address, as https://HOST:PORT (http:// without TLS). Required unless send =
         /// false or mailbox is set.
@@ -38,21 +36,20 @@ settings! {
         pub url: Option<String> = None,
         /// The addresses of the peer's other nodes, which are tried in turn if url does not answer.
         ///
-        /// They must have the same scheme as `url`. See docs/operate/peers.md#a-peer-with-several-nodes.
+        /// They must have the same scheme as `url`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub other_urls: Vec<String> = Vec::new(),
         /// A transport in a custom server to use for this peer. The peer may then connect over it without a
         /// certificate.
         ///
-        /// Default: the built-in transport.
-        /// `url` must be in a form that the transport understands. A transport that authenticates names still checks
-        /// them. See docs/connect/transports.md.
+        /// Default: the built-in transport. The transport defines the form of `url`, and may still authenticate the peer.
+        /// See docs/connect/transports.md.
         #[setting(listed_after("compression"))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub transport: Option<String> = None,
         /// The name that the peer's certificate must contain. Default: tidewire://cluster/ID, or the host in url.
         ///
-        /// The name is a URI or a DNS name.
+        /// It is a URI or a DNS name.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub certificate: Option<String> = None,
         /// If false, this site only receives from the peer.
@@ -60,18 +57,13 @@ settings! {
         /// If false, this site only sends to the peer, and nothing waits for the peer's writes.
         pub receive: bool = true,
         /// The trees to replicate with the peer. An empty list means all trees.
-        ///
-        /// They must be trees in the file.
         pub trees: Vec<String> = Vec::new(),
         /// Which writes from other sites are forwarded to the peer: those that it requests ("on_demand"), all (true) or
         /// none (false).
         ///
-        /// Use `true` for sites that have no direct link to each other. A peer's own writes are never forwarded to it.
-        /// See docs/operate/peers.md#relays.
+        /// Use `true` for sites that have no direct link to each other. See docs/operate/peers.md#relays.
         pub forward: Forward = Forward::OnDemand,
         /// If false, only the peer's own writes are accepted from it, and it cannot seed a tree on this site.
-        ///
-        /// See docs/operate/peers.md#what-a-peer-may-do.
         #[serde(skip_serializing_if = "is_yes")]
         pub accept_forwarded: bool = true,
         /// The peer's permissions, such as [{ tree = "orders", write = false }]. Unlisted trees are denied. Default:

@@ -82,14 +82,11 @@ settings! {
         pub name: String,
         #[required]
         /// The tree whose changes the sink delivers.
-        ///
-        /// It must be a tree in the file.
         pub tree: String,
         #[required]
         /// The kind of destination: "jsonl", "http", "kafka", "postgres", or a type from a plugin.
         ///
-        /// Each type has additional keys, which go in the same section. See docs/reference/connectors.md and
-        /// docs/connect/plugins.md.
+        /// Each type has additional keys. See docs/reference/connectors.md.
         #[serde(rename = "type")]
         pub kind: String,
         /// The delivery guarantee: "at_least_once" (default), or "exactly_once", which the kafka sink supports. The
@@ -130,8 +127,8 @@ settings! {
         pub min_replicas: u16 = 1,
         /// How long the owner must be silent and deliver nothing before a standby takes over, such as "30s". Default: never.
         ///
-        /// It needs three sites, `min_replicas` of 2 or more, and exactly-once delivery.
-        /// `owner` must be set, and "0s" also means never. See docs/connect/sink-owners.md#automatic-failover.
+        /// It needs `owner`, three sites, `min_replicas` of 2 or more, and exactly-once delivery. "0s" means never. See
+        /// docs/connect/sink-owners.md#automatic-failover.
         #[bounds(between(seconds(1), hours(24)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub failover_after: Option<HumanDuration> = None,

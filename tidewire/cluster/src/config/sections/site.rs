@@ -24,8 +24,7 @@ settings! {
         pub url: Option<String> = None,
         /// The store that holds checkpoints, which are large. Default: the same as store.
         ///
-        /// Use it to keep them in a bucket when the journal is in PostgreSQL. It takes effect at `site init`;
-        /// afterwards, use `stores move --files`.
+        /// It takes effect at `site init`; afterwards, use `stores move --files`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub files: Option<String> = None,
         /// How long a standby waits for a silent owner before it takes over. At least 2s on a bucket.

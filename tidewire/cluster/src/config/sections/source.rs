@@ -29,14 +29,11 @@ settings! {
         pub name: String,
         #[required]
         /// The tree that the source writes to.
-        ///
-        /// It must be a tree in the file.
         pub tree: String,
         #[required]
         /// The kind of system to read from: "kafka", "postgres", or a type from a plugin.
         ///
-        /// Each type has additional keys, which go in the same section. See docs/reference/connectors.md and
-        /// docs/connect/plugins.md.
+        /// Each type has additional keys. See docs/reference/connectors.md.
         #[serde(rename = "type")]
         pub kind: String,
         /// For a source that several sites have: the site that reads first. The others are standbys. Default: none.

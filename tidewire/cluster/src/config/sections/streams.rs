@@ -19,19 +19,17 @@ settings! {
     pub struct StreamSettings {
         /// The tree whose streams are served under /v1/stream. Default: the only tree in the file.
         ///
-        /// It must be a tree in the file. See docs/data/streams.md.
+        /// See docs/data/streams.md.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub tree: Option<String> = None,
         /// How long a long-poll request waits for new items, 1s to 5m.
-        ///
-        /// It then returns an empty response.
         #[bounds(between(seconds(1), minutes(5)).message(|value, bounds| {
             format!("{value} is not allowed; allowed: {bounds}")
         }))]
         pub long_poll: HumanDuration = seconds(30),
         /// The memory that all streams of one tree may use. Above it, appends fail with HTTP 429. "0B" means no limit.
         ///
-        /// Keys and values count. The error names the largest stream.
+        /// Keys and values count.
         pub max_bytes: ByteSize = bytes(Limits::default().stream_bytes),
         /// The origins that webhook subscriptions may call, such as "https://worker.example". Only a loopback address
         /// may use http:// or the port *.

@@ -77,25 +77,24 @@ settings! {
         #[required]
         /// The name of the tree. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         ///
-        /// It must be unique. SIGHUP creates the trees that are new in the file.
+        /// SIGHUP creates the trees that are new in the file.
         pub name: String,
         /// The number of partitions that keys are hashed into, 1 to 64. Must be the same on every site. Fixed at
         /// creation.
         ///
-        /// Each site numbers its writes per partition. All partitions share one log.
+        /// All partitions share one log.
         #[bounds(between(1, MAX_PARTITIONS))]
         pub partitions: u16 = DEFAULT_PARTITIONS,
         /// How concurrent writes to one key are resolved. With "lww", the last writer wins. Fixed at creation.
         ///
-        /// This concerns plain values. Merged values work regardless. See docs/data/merged-values.md.
+        /// This does not affect merged values.
         pub merge: Merge = Merge::default(),
         /// "causal" shows a peer's write only after all writes that its origin had seen. "eventual" shows it on
         /// arrival.
         pub consistency: Consistency = Consistency::default(),
         /// If a write's dependencies do not arrive, "wait" keeps waiting, and "apply_after" applies it without them.
         ///
-        /// This also applies to a held part of a batch. See docs/operate/peers.md#writes-whose-causes-do-not-come and
-        /// docs/data/transactions.md#on-other-sites.
+        /// This also applies to a held part of a batch. See docs/operate/peers.md#writes-whose-causes-do-not-come.
         pub on_stall: OnStall = OnStall::default(),
         /// How long such a write waits when on_stall = "apply_after".
         #[bounds(between(seconds(1), hours(24)))]
@@ -103,8 +102,7 @@ settings! {
         /// The space for dead letters, which are records that cannot be applied. With "0B", their link is refused
         /// instead.
         ///
-        /// Dead letters are held in the metadata store and in memory, so their size is limited.
-        /// See docs/operate/recovery.md#dead-letters.
+        /// They are also held in memory. See docs/operate/recovery.md#dead-letters.
         #[bounds(between(bytes(0), gib(1)))]
         pub dead_letter_bytes: ByteSize = mib(16),
         /// The prefixes of the keys that this site stores (empty: all). Removing one drops its keys; adding one fetches
@@ -121,14 +119,14 @@ settings! {
         /// The first home of the tree, which is the only site that accepts writes to its keys. Set it on every site, and
         /// change the home with `trees move`.
         ///
-        /// Changing this setting later does not move the home. See docs/data/home.md.
+        /// A later change does not move the home. See docs/data/home.md.
         #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub home: Option<String> = None,
         /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
         ///
         /// Without it, the tree is compared only after a recovery, and with "0s" never. See
-        /// docs/operate/repair.md#scheduled-comparisons and docs/operate/repair.md#comparisons-after-a-recovery.
+        /// docs/operate/repair.md#scheduled-comparisons.
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
