@@ -101,6 +101,7 @@ pub(super) fn print_service(out: &mut dyn Write) -> std::io::Result<()> {
   sudo cp -r . /var/lib/tidewire
   sudo chown -R tidewire: /var/lib/tidewire
   sudo install -m 644 {UNIT} /etc/systemd/system/
-  sudo systemctl enable --now tidewire"
+  sudo systemctl enable --now tidewire
+The Debian package has the binary, the user and the unit, so leave out `useradd` and `install` there."
     )
 }
