@@ -57,7 +57,7 @@ use tidewire_demo::DemoArgs;
 
 use crate::serve::ServeArgs;
 
-/// An active-active replicated key-value store and change feed
+/// Replicate data between sites, and stream its changes to Kafka and other systems
 #[derive(Debug, Parser)]
 #[command(
     version,

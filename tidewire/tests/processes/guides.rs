@@ -1,4 +1,4 @@
-//! Follows the guides in `docs/guides` as a reader would, in one shell.
+//! Follows the README and the guides in `docs/guides` as a reader would, in one shell.
 //!
 //! Every command of an `sh` block must succeed. If a `text` block follows, its lines must appear in the output in that
 //! order, with `...` for any text. Such a step only reads, so it is repeated until the servers have caught up. The ports and
@@ -27,14 +27,16 @@ fn checkout() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").to_owned()
 }
 
-fn steps(guide: &str) -> Vec<Step> {
+/// Returns a guide, or one section of a page for `PAGE#HEADING`.
+fn text_of(guide: &str) -> String {
     let (file, heading) =
         guide.split_once('#').map_or((guide, None), |(file, heading)| (file, Some(heading)));
-    let mut page = std::fs::read_to_string(checkout().join("docs/guides").join(file)).expect("the guide");
-    if let Some(heading) = heading {
-        page =
-            page.split("\n## ").find(|section| section.starts_with(heading)).expect("the section").to_owned();
-    }
+    let page = std::fs::read_to_string(checkout().join("docs/guides").join(file)).expect("the guide");
+    let Some(heading) = heading else { return page };
+    page.split("\n## ").find(|section| section.starts_with(heading)).expect("the section").to_owned()
+}
+
+fn steps(guide: &str, mut page: String) -> Vec<Step> {
     // `tidewire init` gives a site three consecutive ports.
     for (first, count) in [(7400, 3), (7410, 3), (7420, 3), (7430, 3), (5433, 1), (8081, 1), (9092, 1)] {
         for (port, free) in (first..first + count).zip(free_ports(count)..) {
@@ -119,9 +121,13 @@ impl Drop for Terminal {
     }
 }
 
-/// Follows a guide, or one section of a page for `PAGE#HEADING`, allowing each step `seconds`.
 fn follow(guide: &str, seconds: u64) {
-    let steps = steps(guide);
+    follow_text(guide, text_of(guide), seconds);
+}
+
+/// Runs the commands in the text of a guide, allowing each step `seconds`.
+fn follow_text(guide: &str, text: String, seconds: u64) {
+    let steps = steps(guide, text);
     assert!(steps.iter().any(|step| step.output.is_some()), "{guide} shows no output to compare");
     let mut terminal = Terminal::open();
     for Step { commands, output: sample } in steps {
@@ -139,6 +145,18 @@ fn follow(guide: &str, seconds: u64) {
             pause(200);
         }
     }
+}
+
+/// The commands above these sections build Tidewire or run these tests. The Rust code below them is a doc test of `examples`.
+#[test]
+#[cfg(feature = "kafka")]
+#[ignore = "needs Kafka: scripts/test services"]
+fn needs_kafka_the_commands_of_the_readme_work() {
+    let sections = ["Replicate between sites", "Stream into Kafka"];
+    let text = sections.map(|heading| text_of(&format!("../../README.md#{heading}"))).join("\n");
+    let blocks = |text: &str| text.matches("```sh").count();
+    assert_eq!(blocks(&text_of("../../README.md")), 1 + blocks(&text), "another section has commands");
+    follow_text("README.md", text, 200);
 }
 
 #[test]
