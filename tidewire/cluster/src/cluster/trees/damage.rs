@@ -17,7 +17,7 @@ use tidewire_core::tree::TreeFeature;
 
 use crate::cluster::handle::{Cluster, Inner};
 use crate::status::causes::trees as causes;
-use crate::status::{Facts, HealthProblem, ProblemSubject, TreeSource};
+use crate::status::{Facts, HealthProblem, ProblemSubject};
 
 impl Inner {
     /// Returns the damaged trees, each with the error for its requests.
@@ -122,9 +122,7 @@ impl TreeDamage<'_> {
     pub(in crate::cluster) fn damage_problems(self) -> Vec<HealthProblem> {
         let describe = |(tree, damage): (String, Error)| {
             let dir = self.cluster.0.directory.tree(&tree).display().to_string();
-            let is_listed = self.cluster.0.source_of(&tree) == TreeSource::Listed;
-            let unlist = if is_listed { "remove it from the configuration, send SIGHUP and " } else { "" };
-            let facts: Facts<'_> = &[("error", &damage), ("dir", &dir), ("unlist", &unlist)];
+            let facts: Facts<'_> = &[("error", &damage), ("dir", &dir)];
             causes::DAMAGED.problem(ProblemSubject::of_tree(&tree), facts)
         };
         self.cluster.0.damaged_trees().into_iter().map(describe).collect()

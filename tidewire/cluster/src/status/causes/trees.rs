@@ -11,7 +11,8 @@ causes! {
         remedy: "the tree is not served, its sinks, sources and batches wait, and backups fail. To reseed it from a peer, stop \
             the node, move {dir} out of the data directory, and start once with `--rejoin`. Without a peer, stop the node and \
             restore that directory. If a segment is damaged, and not missing, you can instead keep the writes before the damage \
-            with `tidewire wal repair --cut {dir}`. To give the tree up, {unlist}run `tidewire trees delete {tree} --force`",
+            with `tidewire wal repair --cut {dir}`. To give the tree up, remove any entry for it from the configuration, send \
+            SIGHUP and run `tidewire trees delete {tree} --force`",
     }
     /// A tree's stored settings are unreadable.
     SETTINGS_UNREADABLE = "tree.settings_unreadable", TREE_DAMAGED {
@@ -106,12 +107,12 @@ causes! {
             keys",
         remedy: "check those sites yourself, or add a mailbox for receipts, which ends this notice",
     }
-    /// The tree may lack data while a snapshot arrives. See `docs/operate/recovery.md`.
+    /// The tree may lack data while a snapshot arrives. See `docs/operate/seeds.md`.
     SEED_ARRIVING = "seed.arriving", RESEEDING {
         message: "tree {tree}: reseeding, received {bytes} bytes of a snapshot from {peer}{details}",
         remedy: "keep both sites running until it is imported",
     }
-    /// The tree is waiting for a snapshot. See `docs/operate/recovery.md`.
+    /// The tree is waiting for a snapshot. See `docs/operate/seeds.md`.
     SEED_AWAITED = "seed.awaited", RESEEDING {
         message: "tree {tree}: reseeding, waiting for {peer} to send a snapshot{details}",
         remedy: "if none arrives, check the links in `tidewire peers list`, or ask another peer with `tidewire peers reseed \
@@ -123,7 +124,7 @@ causes! {
         remedy: "no remaining peer can send one: add a peer that holds {interest}, widen the interest of one of these peers, or \
             narrow this tree's interest",
     }
-    /// A restored site needs a snapshot. See `docs/operate/recovery.md`.
+    /// A restored site needs a snapshot. See `docs/operate/seeds.md`.
     SEED_UNAVAILABLE_AFTER_RESTORE = "seed.unavailable_after_restore", RESEEDING {
         message: SEED_AWAITED.message,
         remedy: "no remaining peer can send one, and widening a peer's interest does not help, because this site cannot send it \
