@@ -1,4 +1,4 @@
-# Prometheus alert rules for Tidewire. List this file under rule_files. docs/reference/monitoring.md describes the metrics.
+# Prometheus alert rules for Tidewire. List this file under rule_files. docs/reference/metrics.md describes the metrics.
 groups:
   - name: tidewire
     rules:

@@ -3,7 +3,7 @@
 use tidewire_core::health::causes;
 
 causes! {
-    /// A plugin's tree differs from the system that it reads. See `docs/connect/sources.md#monitoring`.
+    /// A plugin's tree differs from the system that it reads. See `docs/connect/sources.md#managing-sources`.
     DIVERGED = "source.diverged", SOURCE_DIVERGED {
         message: "source {source} ({tree}): {message}",
         remedy: "to read everything again, run `tidewire sources reset {source} --tree {tree}`",

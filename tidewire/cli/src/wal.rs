@@ -173,7 +173,7 @@ pub fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, Comman
         writeln!(
             out,
             "{tree}: MISSING: {INTENTS_FILE} has batches for this tree, so the server does not start without it; move \
-             its directory back, or see \"An interrupted batch\" in docs/operate/recovery.md if it is lost"
+             its directory back, or see \"An interrupted batch\" in docs/operate/damaged-files.md if it is lost"
         )?;
     }
     for tree in &found.without_log {

@@ -9,11 +9,11 @@ tidewire_core::metrics! {
         /// Current health problems of a kind. See docs/reference/monitoring.md#problems.
         problems: Gauge = "tidewire_problems" by kind,
         /// 1 if the other sites have retired this site. On those sites, all series about it disappear, except for its
-        /// dead letters. See docs/operate/peers.md#retiring-a-site.
+        /// dead letters. See docs/operate/when-a-site-fails.md#this-site-is-gone.
         retired: OptionalGauge = "tidewire_retired",
         /// Work that the shutdowns of this site could not finish. It continues across restarts. The kind is `requests`,
         /// `connections`, `uncommitted_records`, `unsent_records` or `undelivered_changes`. See
-        /// docs/operate/running.md#what-a-shutdown-abandoned.
+        /// docs/operate/running.md#signals-and-stopping.
         abandoned: Counter = "tidewire_shutdown_abandoned" by kind,
         /// Frames that arrived damaged, repeated or out of order, at either end of a link. The transport is `grpc`, the
         /// name of a configured one, or `custom` for that of an embedding program.

@@ -13,7 +13,7 @@ crate::metrics! {
     /// The series of one replay.
     struct ReplaySeries by [tree] {
         /// 1 while a tree loads its snapshot and replays its log. The replay metrics are served during startup, and
-        /// keep their last values afterwards. See docs/operate/recovery.md#a-long-replay.
+        /// keep their last values afterwards. See docs/operate/running.md#a-long-replay.
         running: Gauge = "tidewire_replay_running",
         /// Records replayed to open a tree.
         records: Gauge = "tidewire_replay_records",

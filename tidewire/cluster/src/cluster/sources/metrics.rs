@@ -7,7 +7,7 @@ use crate::status::SourceStatus;
 tidewire_core::metrics! {
     /// The series of one source. Its lag is optional, because an unknown lag must not look like no lag.
     struct SourceSeries by [tree, source] {
-        /// 1 while a source makes health degraded. See docs/connect/sources.md#monitoring.
+        /// 1 while a source makes health degraded. See docs/connect/sources.md#managing-sources.
         failing: Gauge = "tidewire_source_failing",
         /// 1 while a source is halted.
         halted: Gauge = "tidewire_source_halted",

@@ -167,7 +167,7 @@ settings! {
     pub struct BackupSettings {
         /// The directory under which `tidewire backup` writes backups. Default: none.
         ///
-        /// A request cannot choose another location. See docs/operate/recovery.md#backup-and-restore.
+        /// A request cannot choose another location. See docs/operate/backups.md#backup-and-restore.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub dir: Option<PathBuf> = None,
         /// The store that `tidewire backup` writes to instead of a directory: a NAME of [stores.NAME]. Default: none.

@@ -83,7 +83,7 @@ settings! {
         pub gc_idle_interval: HumanDuration = Limits::default().gc_ceiling.into(),
         /// A tree that has changed writes a snapshot when its last one is this old. "0s" turns this off.
         ///
-        /// See docs/operate/recovery.md#snapshots.
+        /// See docs/operate/running.md#snapshots.
         #[bounds(snapshot_interval_bounds())]
         #[setting(reloadable)]
         pub snapshot_interval: HumanDuration = Limits::default().snapshot_interval.into(),
@@ -92,7 +92,7 @@ settings! {
         pub snapshot_records: u32 = Limits::default().snapshot_records.try_into().unwrap_or(u32::MAX),
         /// The shortest time between two saves of a long replay at startup. An interrupted start resumes from the last.
         ///
-        /// See docs/operate/recovery.md#a-long-replay.
+        /// See docs/operate/running.md#a-long-replay.
         #[bounds(between(millis(1), hours(24)))]
         #[setting(needs_restart("it applies to the replay of logs at startup"))]
         pub replay_save_interval: HumanDuration = Limits::default().replay_save_interval.into(),

@@ -102,7 +102,7 @@ settings! {
         /// The space for dead letters, which are records that cannot be applied. With "0B", their link is refused
         /// instead.
         ///
-        /// They are also held in memory. See docs/operate/recovery.md#dead-letters.
+        /// They are also held in memory. See docs/operate/dead-letters.md.
         #[bounds(between(bytes(0), gib(1)))]
         pub dead_letter_bytes: ByteSize = mib(16),
         /// The prefixes of the keys that this site stores (empty: all). Removing one drops its keys; adding one fetches

@@ -92,7 +92,7 @@ causes! {
             still retained for it",
         remedy: "run `tidewire peers remove {peer}`, and add it again",
     }
-    /// A peer runs release 0.3 or earlier, which lacks several checks for losses. See `docs/start/limits.md`.
+    /// A peer runs release 0.3 or earlier, which lacks several checks for losses. See `docs/operate/upgrades.md`.
     OLDER_RELEASE = "peer.older_release", LOSS_CHECK_UNAVAILABLE {
         message: "site {peer} runs release 0.3 or earlier, which lacks several checks for lost data",
         remedy: "upgrade all its nodes",
@@ -205,12 +205,12 @@ causes! {
         message: "tree {tree}: {reason}",
         remedy: "check the links with `tidewire peers list`",
     }
-    /// Writes from other sites could not be applied. They hold up log trimming. See `docs/operate/recovery.md`.
+    /// Writes from other sites could not be applied. They hold up log trimming. See `docs/operate/dead-letters.md`.
     DEAD_LETTERS = "writes.dead_letters", DEAD_LETTERS {
         message: "dead letters of tree {tree}: {records} could not be applied, the oldest {seconds} s ago: {reason}",
         remedy: "see `tidewire dead-letters list {tree}`, then replay or drop them",
     }
-    /// Writes were set aside because they are older than forgotten deletes. See `docs/operate/recovery.md`.
+    /// Writes were set aside because they are older than forgotten deletes. See `docs/operate/dead-letters.md`.
     STALE_LETTERS = "writes.stale_dead_letters", DEAD_LETTERS {
         message: DEAD_LETTERS.message,
         remedy: "see `tidewire dead-letters list {tree}`, then replay or drop them; before you drop stale ones, `tidewire peers \

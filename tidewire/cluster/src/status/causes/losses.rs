@@ -22,7 +22,7 @@ tidewire_core::health::causes! {
             reset the sinks with start = \"now\" to the beginning",
     }
     /// Dead letters were dropped. This site counts as their replica, but may differ from its peers. See
-    /// `docs/operate/recovery.md#dropped-records-and-seeding`.
+    /// `docs/operate/dead-letters.md#dropped-records-and-seeding`.
     WRITES_DROPPED = "tree.dropped_writes", WRITES_DROPPED {
         ends: OnAccept,
         message: "tree {tree}: this site counts as a replica of writes that were dropped, and may differ from its peers{example}",

@@ -38,7 +38,7 @@ causes! {
         message: "{error}",
         remedy: "to move up to {size} MiB out of memory, set values = \"disk\" for tree {tree} and restart the node",
     }
-    /// Files of the site were removed or replaced. Memory may hold the only copy. See `docs/operate/recovery.md`.
+    /// Files of the site were removed or replaced. Memory may hold the only copy. See `docs/operate/dumps.md`.
     FILES_LOST = "site.files_lost", FILES_LOST {
         explains: &[kinds::SNAPSHOTS_FAILING, kinds::SITE_NAMES_NOT_STORED, kinds::STREAM_RULE_FAILING],
         message: "{error}",
@@ -70,12 +70,12 @@ causes! {
         message: "{usage}: {error}",
         remedy: "correct the files, and the node loads them by itself",
     }
-    /// A restored site refuses writes until its peers have returned its later ones. See `docs/operate/recovery.md`.
+    /// A restored site refuses writes until its peers have returned its later ones. See `docs/operate/backups.md#starting-a-restored-site`.
     RESTORING = "restore.catching_up", RESTORING {
         message: "{reason}",
         remedy: "until then, keep its peers running and send writes to them",
     }
-    /// No peer can return the restored site's later writes. See `docs/operate/recovery.md`.
+    /// No peer can return the restored site's later writes. See `docs/operate/backups.md#starting-a-restored-site`.
     RESTORE_BLOCKED = "restore.blocked", RESTORE_BLOCKED {
         message: "tree {tree} cannot get its later writes back from {peer}, because {reason}",
         remedy: "that is permanent if {peer} needs keys that only this site has, even with a wider interest, because this site \
