@@ -26,6 +26,8 @@ jobs:
       - name: Compare the tag with the version
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p tidewire | sed 's/.*[#@]//')"
       - run: scripts/release
+      - name: Make room for the image's own build
+        run: rm -rf target/dist
       - run: scripts/release image
       - uses: actions/upload-artifact@v4
         with:
