@@ -19,7 +19,7 @@ causes! {
         remedy: "fix that, and avoid a restart or a takeover, which can lose the record; the site retries automatically",
     }
     /// A retry cannot fix the error that `tidewire sinks list` shows. The sink keeps its position. See
-    /// `docs/connect/sinks.md`.
+    /// `docs/connect/sinks.md#when-a-sink-has-halted`.
     HALTED = "sink.halted", SINK_HALTED {
         message: FAILING.message,
         remedy: "if it stays halted once that is fixed, run `tidewire sinks restart {sink} --tree {tree}`",

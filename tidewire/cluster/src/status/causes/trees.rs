@@ -124,7 +124,7 @@ causes! {
         remedy: "no remaining peer can send one: add a peer that holds {interest}, widen the interest of one of these peers, or \
             narrow this tree's interest",
     }
-    /// A restored site needs a snapshot. See `docs/operate/seeds.md`.
+    /// A restored site needs a snapshot. See `docs/operate/backups.md#starting-a-restored-site`.
     SEED_UNAVAILABLE_AFTER_RESTORE = "seed.unavailable_after_restore", RESEEDING {
         message: SEED_AWAITED.message,
         remedy: "no remaining peer can send one, and widening a peer's interest does not help, because this site cannot send it \
