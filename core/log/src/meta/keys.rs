@@ -37,7 +37,7 @@ key_families! {
     /// Present until a new site has caught up with every peer. It is empty while the site is not ready, and afterwards
     /// lists the unreachable peers, separated by spaces.
     CATCHING_UP = "catching_up", Never, AfterLog, Reset;
-    /// TOML: the counts that all shutdowns have [abandoned](../operate/running.md#what-a-shutdown-abandoned) (`total`), and
+    /// TOML: the counts that all shutdowns have [abandoned](../operate/running.md#signals-and-stopping) (`total`), and
     /// `stopped_ms` and `abandoned` of the `last` one if it abandoned anything.
     SHUTDOWNS = "shutdowns", Never, Omit, Reset;
     /// The IDs of the notices that an operator has acknowledged, as a protobuf message that repeats the string field 1.
