@@ -22,7 +22,7 @@ causes! {
     /// `docs/connect/sinks.md#when-a-sink-has-halted`.
     HALTED = "sink.halted", SINK_HALTED {
         message: FAILING.message,
-        remedy: "if it stays halted once that is fixed, run `tidewire sinks restart {sink} --tree {tree}`",
+        remedy: "do what the error says; if the sink then stays halted, run `tidewire sinks restart {sink} --tree {tree}`",
     }
     /// The sink could not be created.
     UNSTARTED = "sink.unstarted", SINK_HALTED {
@@ -108,6 +108,6 @@ causes! {
     /// A retry cannot fix the source's error. It keeps its position. See `docs/connect/sources.md`.
     SOURCE_HALTED = "source.halted", SOURCE_HALTED {
         message: "source {source} ({tree}) has halted: {reason}",
-        remedy: "if it stays halted once that is fixed, run `tidewire sources resume {source} --tree {tree}`",
+        remedy: "do what the error says; if the source then stays halted, run `tidewire sources resume {source} --tree {tree}`",
     }
 }
