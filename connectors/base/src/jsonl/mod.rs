@@ -1,7 +1,7 @@
 //! A sink that writes each change of a tree as one line of JSON, to a file or to standard output.
 //!
 //! Writes that lost a conflict are left out. This sink is the reference implementation for custom sinks, and
-//! `docs/connect/sinks.md` links to its `sink.rs`.
+//! `docs/reference/plugin-contracts.md` links to its `sink.rs`.
 //!
 //! Delivery is at least once. After a crash, the lines after the stored checkpoint are written again, with the same
 //! `dot` fields. A large batch is appended in chunks, and the position advances only after the last chunk.
