@@ -18,6 +18,9 @@ mod release_53daf2c;
 #[rustfmt::skip]
 #[path = "1c3e35a/mod.rs"]
 mod release_1c3e35a;
+#[rustfmt::skip]
+#[path = "c106233/mod.rs"]
+mod release_c106233;
 
 /// A value of any type, in code that compiles and never runs.
 fn any<T>() -> T {

@@ -53,6 +53,14 @@ const GENERATED: &[&str] = &[
     "tests/released/1c3e35a/site.rs",
     "tests/released/1c3e35a/source.rs",
     "tests/released/1c3e35a/tidewire.rs",
+    "tests/released/c106233/applier.rs",
+    "tests/released/c106233/connectors.rs",
+    "tests/released/c106233/core.rs",
+    "tests/released/c106233/mailbox.rs",
+    "tests/released/c106233/shipper.rs",
+    "tests/released/c106233/site.rs",
+    "tests/released/c106233/source.rs",
+    "tests/released/c106233/tidewire.rs",
 ];
 /// Files whose wording is not ours to choose: released programs, the generated protocol, the samples of the rule itself.
 const QUOTED: &[&str] = &["tests/released/", "core/feed/proto/replication.rs", "tests/tidy/src/wording.rs"];

@@ -6,6 +6,7 @@
 //! scenario, so add a new scenario for anything new that is stored.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files beside real processes")]
 
+mod change_events;
 mod deadlines;
 mod disk_values;
 mod homes;
@@ -14,6 +15,7 @@ mod losses;
 mod mailboxes;
 mod merged;
 mod outbox;
+mod problems;
 mod retirement;
 mod sagas;
 mod site;
@@ -23,15 +25,19 @@ mod webhooks;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
+use tidewire::{Cluster, ClusterConfig};
 
 use super::clock::RecordedClock;
 use super::{differences, released};
 
 const VERSION_0_3: &str = "53daf2c";
 const VERSION_0_4: &str = "1c3e35a";
+const VERSION_0_5: &str = "c106233";
 
 /// The directory in which the sites of a scenario run, each in its own folder.
 struct Workspace {
@@ -72,6 +78,24 @@ impl Workspace {
 
     fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
+    }
+
+    /// Opens the site `eu` in this process, runs `work`, and shuts the site down.
+    fn embed<T>(&self, work: impl AsyncFnOnce(&Cluster) -> T) -> T {
+        let mut config = ClusterConfig::new("eu", self.path("eu"));
+        config.listen.replication = "127.0.0.1:0".parse().expect("an address");
+        let mut builder = Cluster::builder(config);
+        if let Some(clock) = &self.clock {
+            builder = builder.wall(Arc::new(clock.clone()));
+        }
+        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
+        runtime.block_on(async {
+            let cluster = builder.open().await.expect("the site opens");
+            let result = tokio::time::timeout(Duration::from_secs(60), work(&cluster)).await;
+            let result = result.map_err(|_| cluster.sources()).expect("the sources make progress");
+            cluster.shutdown().await.expect("the site stops");
+            result
+        })
     }
 }
 
@@ -116,79 +140,91 @@ fn check(scenario: &str, since: &str, write: fn(&Workspace) -> Value, resume: fn
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_merged_values_and_key_streams_resume() {
     check("merged", VERSION_0_3, merged::write, merged::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_sagas_can_be_committed_and_aborted() {
     check("sagas", VERSION_0_3, sagas::write, sagas::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_batches_across_trees_are_recovered_from_their_intents() {
     check("intents", VERSION_0_3, intents::write, intents::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_retirements_and_their_heirs_stay_in_effect() {
     check("retirement", VERSION_0_3, retirement::write, retirement::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_mailbox_messages_are_read() {
     check("mailboxes", VERSION_0_3, mailboxes::write, mailboxes::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_sources_resume_at_their_positions() {
     check("sources", VERSION_0_3, sources::write, sources::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_sites_in_a_store_are_taken_over() {
     check("store", VERSION_0_3, store::write, store::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_values_on_disk_are_read_and_restored() {
     check("disk_values", VERSION_0_4, disk_values::write, disk_values::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_homes_redis_streams_and_long_members_resume() {
     check("homes", VERSION_0_4, homes::write, homes::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_races_with_deadlines_keep_their_results() {
     check("deadlines", VERSION_0_4, deadlines::write, deadlines::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_sinks_of_stream_items_resume() {
     check("outbox", VERSION_0_4, outbox::write, outbox::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_webhook_subscriptions_keep_their_work() {
     check("webhooks", VERSION_0_4, webhooks::write, webhooks::resume);
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn released_reports_of_losses_stay_until_they_are_accepted() {
     check("losses", VERSION_0_4, losses::write, losses::resume);
+}
+
+#[test]
+#[ignore = "needs faketime: scripts/test all"]
+fn released_change_events_continue_without_a_gap_or_a_repeat() {
+    check("change_events", VERSION_0_5, change_events::write, change_events::resume);
+}
+
+#[test]
+#[ignore = "needs faketime: scripts/test all"]
+fn released_problems_keep_their_ids_and_accepted_ones_stay_hidden() {
+    check("problems", VERSION_0_5, problems::write, problems::resume);
 }

@@ -2,12 +2,11 @@
 //!
 //! The built-in sources need a broker or a database, so this scenario embeds a site with a source of its own.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use tidewire::plugin::{Source, SourceBatch, SourceContext, SourceError, SourceSettings, async_trait};
-use tidewire::{Cluster, ClusterConfig, ClusterId};
+use tidewire::{Cluster, ClusterId};
 
 use super::site::select;
 use super::{Workspace, assert_facts};
@@ -45,24 +44,13 @@ impl Source for Numbers {
 
 /// Opens the site with both sources, runs `work`, and shuts the site down.
 fn with_site<T>(workspace: &Workspace, last: u32, work: impl AsyncFnOnce(&Cluster) -> T) -> T {
-    let mut config = ClusterConfig::new("eu", workspace.path("eu"));
-    config.listen.replication = "127.0.0.1:0".parse().expect("an address");
-    let mut builder = Cluster::builder(config);
-    if let Some(clock) = &workspace.clock {
-        builder = builder.wall(Arc::new(clock.clone()));
-    }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
-    runtime.block_on(async {
-        let cluster = builder.open().await.expect("the site opens");
+    workspace.embed(async |cluster: &Cluster| {
         for (name, owner) in SOURCES.into_iter().zip([None, Some(ClusterId::new("eu").expect("an ID"))]) {
             let mut settings = SourceSettings::default();
             settings.owner = owner;
             cluster.add_source_with(TREE, name, Numbers { last }, settings).await.expect("a source");
         }
-        let result = tokio::time::timeout(Duration::from_secs(60), work(&cluster)).await;
-        let result = result.map_err(|_| cluster.sources()).expect("the sources make progress");
-        cluster.shutdown().await.expect("the site stops");
-        result
+        work(cluster).await
     })
 }
 
