@@ -4,7 +4,7 @@ use crate::config::Problem;
 use crate::config::declaration::settings;
 
 /// The releases that this one knows, oldest first.
-const RELEASES: [&str; 5] = ["0.1", "0.2", "0.3", "0.4", "0.5"];
+const RELEASES: [&str; 6] = ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6"];
 
 settings! {
     /// The `[compatibility]` section: what this site may assume about the releases of the other sites.
@@ -12,9 +12,9 @@ settings! {
     #[serde(deny_unknown_fields)]
     #[non_exhaustive]
     pub struct CompatibilitySettings {
-        /// The oldest release that any site runs, from "0.1" to "0.5". Default: unknown.
+        /// The oldest release that any site runs, from "0.1" to "0.6". Default: unknown.
         ///
-        /// With "0.5", the first use of a feature does not wait for peers to connect. See
+        /// With "0.5" or later, the first use of a feature does not wait for peers to connect. See
         /// docs/operate/upgrades.md#new-features-and-older-releases.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub oldest_release: Option<String> = None,
