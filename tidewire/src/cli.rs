@@ -53,7 +53,7 @@ use tidewire_cli::{
 };
 use tidewire_cluster::internal::Types;
 use tidewire_cluster::terminal::{CommandFailure, Printable};
-use tidewire_demo::DemoArgs;
+use tidewire_demo::{DemoArgs, usage_failure};
 
 use crate::serve::ServeArgs;
 
@@ -225,9 +225,7 @@ pub(crate) fn main_with(types: &Types) -> ExitCode {
             let _closed = error.print();
             return ExitCode::from(2);
         }
-        Err(error) if error.use_stderr() => {
-            return CommandFailure::usage(one_line(&error.to_string())).report();
-        }
+        Err(error) if error.use_stderr() => return usage_failure(&error).report(),
         Err(error) => {
             // Prints the help or version to stdout. A closed pipe is not an error.
             let _closed = error.print();
@@ -302,17 +300,6 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
     Ok(ExitCode::SUCCESS)
 }
 
-/// Condenses a clap error to one line, without the usage text.
-fn one_line(message: &str) -> String {
-    let parts: Vec<&str> = message
-        .lines()
-        .map(|line| line.trim().trim_start_matches("error: "))
-        .take_while(|line| !line.starts_with("Usage:"))
-        .filter(|line| !line.is_empty() && !line.starts_with("For more information"))
-        .collect();
-    format!("{}; see `tidewire --help`", parts.join("; ").replace(":; ", ": "))
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::PathBuf;
@@ -344,11 +331,12 @@ mod tests {
 
     #[test]
     fn a_wrong_command_is_answered_in_one_line_with_the_nearest_one() {
-        let error = CommandLine::try_parse_from(["tidewire", "stat"]).expect_err("unknown").to_string();
-        let line = one_line(&error);
+        let error = CommandLine::try_parse_from(["tidewire", "stat"]).expect_err("unknown");
+        let line = usage_failure(&error).to_string();
         assert!(line.contains("stat") && line.contains("'status'") && !line.contains('\n'), "{line}");
-        let missing = CommandLine::try_parse_from(["tidewire", "put", "t"]).expect_err("missing").to_string();
-        assert!(one_line(&missing).contains("<KEY>"), "{}", one_line(&missing));
+        let missing = CommandLine::try_parse_from(["tidewire", "put", "t"]).expect_err("missing");
+        let line = usage_failure(&missing).to_string();
+        assert!(line.contains("<KEY>"), "{line}");
     }
 
     #[test]

@@ -18,6 +18,7 @@ mod topic;
 #[cfg(not(feature = "kafka"))]
 #[path = "no_topic.rs"]
 mod topic;
+mod usage;
 mod verdict;
 mod workload;
 mod writers;
@@ -36,6 +37,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use self::board::Board;
 use self::failure::DemoFailure;
 use self::layout::Paragraph;
+pub use self::usage::usage_failure;
 
 /// How long background work, such as a request to Kafka, may delay the exit.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -82,6 +84,8 @@ async fn play_until_signal(
     board: &Board,
 ) -> Result<ExitCode, DemoFailure> {
     let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+    // With a handler, a write beyond `ulimit -f` fails with an error instead of ending the process without a message.
+    let _file_too_large = listen(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?;
     let code = tokio::select! {
         biased;
         _ = interrupt.recv() => 130,

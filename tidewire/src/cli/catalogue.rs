@@ -122,7 +122,7 @@ fn every_command_in_a_remedy_parses() {
             let is_placeholder = |word: &str| word.chars().all(|c| c.is_ascii_uppercase() || c == '_');
             let words = command.split(' ').map(|word| if is_placeholder(word) { "1" } else { word });
             if let Err(error) = CommandLine::try_parse_from(words) {
-                failures.push(format!("{}: `{command}`: {}", cause.id, super::one_line(&error.to_string())));
+                failures.push(format!("{}: `{command}`: {}", cause.id, super::usage_failure(&error)));
             }
         }
     }
