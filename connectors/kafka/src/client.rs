@@ -47,6 +47,11 @@ const BESIDE: u64 = 512;
 const BATCH_SIZE: &str = "batch.size";
 const BATCH_BYTES: usize = 1_000_000;
 
+/// The two names of the property for the number of requests in flight to a broker.
+const IN_FLIGHT: [&str; 2] = ["max.in.flight.requests.per.connection", "max.in.flight"];
+/// The default and the maximum of that number for an idempotent producer.
+const MOST_IN_FLIGHT: usize = 5;
+
 /// The lower bound of the transaction timeout.
 pub(super) const SHORTEST_PATIENCE: Duration = Duration::from_secs(15);
 
@@ -55,6 +60,18 @@ pub(super) fn shrink_batches(config: &mut KafkaConfig, refused: usize) {
     let now = config.librdkafka.get(BATCH_SIZE).and_then(|bytes| bytes.parse().ok()).unwrap_or(BATCH_BYTES);
     let smaller = (refused.min(now) / 4).max(1);
     config.librdkafka.insert(BATCH_SIZE.to_owned(), smaller.to_string());
+}
+
+/// Returns how many requests the producer may have in flight to a broker. More lookups than that must not use it at once,
+/// or they would time out in its queue.
+///
+/// A broker that does not know a producer accepts any sequence number from it. A new leader can therefore refuse a put,
+/// and store the delete that was sent behind it. In a transaction, the sink notices that and aborts. Without one,
+/// consumers would see it, so each request waits for the response to the previous one.
+pub(super) fn requests_in_flight(config: &KafkaConfig) -> usize {
+    let given = IN_FLIGHT.iter().find_map(|key| config.librdkafka.get(*key)?.parse::<usize>().ok());
+    let default = if config.is_exactly_once() { MOST_IN_FLIGHT } else { 1 };
+    given.unwrap_or(default).clamp(1, MOST_IN_FLIGHT)
 }
 
 /// Returns the base configuration, which is enough for metadata and admin requests.
@@ -98,13 +115,21 @@ pub(super) fn producer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> 
     let kbytes = config.queue_bytes.get() / 1_024;
     let messages = (config.queue_bytes.get() / BESIDE).max(1);
     // The broker says how large a message may be; the batch stays below what brokers take by default.
+    // A request carries one batch, so only the bytes limit a batch, and small messages can fill it too.
     // Only the statistics show that a quota throttles the client.
-    for (key, value) in
-        [("message.max.bytes", 33_554_432), (BATCH_SIZE, BATCH_BYTES), ("statistics.interval.ms", 1_000)]
-    {
+    for (key, value) in [
+        ("message.max.bytes", 33_554_432),
+        (BATCH_SIZE, BATCH_BYTES),
+        ("batch.num.messages", 1_000_000),
+        ("statistics.interval.ms", 1_000),
+    ] {
         if client.get(key).is_none() {
             client.set(key, value.to_string());
         }
+    }
+    // The properties reach librdkafka in no fixed order, so only one of the names may be set.
+    if IN_FLIGHT.iter().all(|key| client.get(key).is_none()) {
+        client.set(IN_FLIGHT[0], requests_in_flight(config).to_string());
     }
     client
         .set("acks", "all")
@@ -203,6 +228,38 @@ pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::KafkaDelivery;
+
+    fn in_flight(client: &ClientConfig) -> String {
+        let native = client.create_native_config().expect("the properties are valid");
+        native.get(IN_FLIGHT[0]).expect("the property exists")
+    }
+
+    #[test]
+    fn only_an_at_least_once_producer_has_one_request_in_flight() {
+        let mut config = KafkaConfig::new("localhost:9092", "orders");
+        assert_eq!(in_flight(&producer(&config).expect("no file is read")), "1");
+        for client in [plain, consumer] {
+            assert_ne!(in_flight(&client(&config).expect("no file is read")), "1");
+        }
+        config.delivery = KafkaDelivery::ExactlyOnce;
+        assert_eq!(
+            in_flight(&transactional(&config, "id", SHORTEST_PATIENCE).expect("no file is read")),
+            "5"
+        );
+    }
+
+    #[test]
+    fn an_operator_can_set_the_requests_in_flight_by_either_name() {
+        for key in IN_FLIGHT {
+            let mut config = KafkaConfig::new("localhost:9092", "orders");
+            config.librdkafka.insert(key.into(), "3".into());
+            let client =
+                producer(&config.clone().validate().expect("it is allowed")).expect("no file is read");
+            assert_eq!(IN_FLIGHT.iter().filter_map(|key| client.get(key)).collect::<Vec<_>>(), ["3"]);
+            assert_eq!((in_flight(&client).as_str(), requests_in_flight(&config)), ("3", 3));
+        }
+    }
 
     #[test]
     fn the_settings_of_an_operator_reach_every_client() {

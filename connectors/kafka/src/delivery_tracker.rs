@@ -317,7 +317,8 @@ impl Deliveries {
 /// Returns whether librdkafka reports a message as delivered only because a later one of its partition was.
 ///
 /// That proves nothing. A broker that does not know the producer yet accepts any sequence number, so if it becomes the
-/// leader between two requests, as with a new topic, it stores only the second.
+/// leader between two requests, as with a new topic, it stores only the second. This needs several requests in flight, so it
+/// happens only in a transaction, or if the operator has allowed them.
 fn is_only_presumed(message: &impl Message) -> bool {
     Offset::from_raw(message.offset()) == Offset::Invalid
 }

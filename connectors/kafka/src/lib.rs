@@ -1,7 +1,8 @@
 //! A sink that delivers the changes of a tree to a Kafka topic, and a [source](KafkaSource) that reads one.
 //!
-//! Delivery is at least once or exactly once. The messages for each key are in log order, and none is skipped. Writes
-//! that lost a conflict produce no message. `docs/connect/kafka.md` explains what this means for consumers of the topic.
+//! Delivery is at least once or exactly once. Apart from duplicates, the messages for each key are in log order, and
+//! none is skipped. Writes that lost a conflict produce no message. `docs/connect/kafka.md` explains what this means
+//! for consumers of the topic.
 //!
 //! This crate is a part of `tidewire-connectors`, which re-exports it. It also has the [mailbox](KafkaMailbox) in a topic.
 //!
@@ -22,6 +23,7 @@
 //!
 //! - A position is durable only after all required brokers have acknowledged its messages.
 //! - A rejected message ends the run, and no later message of its partition arrives before it is sent again.
+//! - Outside a transaction, one request is in flight to each broker by default, so none can overtake a refused one.
 //! - A key that a late request of an earlier client has overwritten is sent again (`LateWatch`).
 //! - The sink waits while the client's queue is full.
 //! - No call blocks a worker thread of the runtime.

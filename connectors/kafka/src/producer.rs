@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use super::config::KafkaConfig;
 use super::delivery_tracker::{Callbacks, DeliveryTracker};
 use super::oauth::OAuthLogin;
-use super::sharing::caller::PRODUCER_LOOKUPS;
 use super::slowdown::ReplicaCheck;
 use super::topic::reader::CallerHandle;
 use super::topic::tracker::TopicTracker;
@@ -56,6 +55,8 @@ pub(super) struct Transactions {
 /// The client of one run.
 pub(super) struct Producer {
     client: Option<Arc<Client>>,
+    /// How many lookups may use the client at once.
+    lookups: usize,
     stop: Arc<AtomicBool>,
     ended: Option<oneshot::Receiver<()>>,
     thread: Option<JoinHandle<()>>,
@@ -72,7 +73,7 @@ impl Producer {
         transactions: Option<Transactions>,
     ) -> Result<Self, SinkError> {
         let (settings, shared) = (config.clone(), progress.clone());
-        let check = config.partition_check.get();
+        let (check, lookups) = (config.partition_check.get(), client::requests_in_flight(config));
         // Reads certificates and secrets.
         let create = move |caller: &CallerHandle| {
             let client = match &transactions {
@@ -95,6 +96,7 @@ impl Producer {
             client: client.clone(),
             progress: progress.clone(),
             topic: topic.to_owned(),
+            lookups,
             check,
             next_check: Instant::now() + check,
             turn: 0,
@@ -116,7 +118,7 @@ impl Producer {
             SinkError::new(SinkErrorKind::Transient, "cannot start the polling thread; retrying")
                 .with_source(error)
         })?;
-        Ok(Self { client: Some(client), stop, ended: Some(ended), thread: Some(thread) })
+        Ok(Self { client: Some(client), lookups, stop, ended: Some(ended), thread: Some(thread) })
     }
 
     pub(super) fn client(&self) -> &Arc<Client> {
@@ -151,12 +153,12 @@ impl Producer {
         tasks: &Tasks,
         topics: Vec<Arc<str>>,
     ) -> Result<Vec<Result<TopicLookup, SinkError>>, SinkError> {
-        let (client, unanswered) = (self.client().clone(), OnceLock::new());
+        let (client, lookups, unanswered) = (self.client().clone(), self.lookups, OnceLock::new());
         let look = move |topic: &Arc<str>| {
             let seen = unanswered.get().copied().map_or_else(|| topic::look(client.client(), topic), Ok);
             Ok(seen.map(|seen| if seen.is_answered() { seen } else { *unanswered.get_or_init(|| seen) }))
         };
-        CallerHandle::run(tasks, move |caller| caller.together(PRODUCER_LOOKUPS, &topics, look)).await
+        CallerHandle::run(tasks, move |caller| caller.together(lookups, &topics, look)).await
     }
 
     /// The id of the brokers' cluster, as the last answer about a topic gave it.
@@ -200,6 +202,7 @@ struct Poller {
     client: Arc<Client>,
     progress: Arc<DeliveryTracker>,
     topic: String,
+    lookups: usize,
     check: Duration,
     next_check: Instant,
     /// Counts the checks, which go to the topics in turn.
@@ -247,7 +250,7 @@ impl Poller {
         if !questions.is_empty() {
             let (_waiting, caller) = CallerHandle::new();
             // After a failure, it is asked for again: in the next round if a message depends on it.
-            let _ = caller.together(PRODUCER_LOOKUPS, &questions, |(topic, partition)| {
+            let _ = caller.together(self.lookups, &questions, |(topic, partition)| {
                 let bounds = self.client.client().fetch_watermarks(&topic.name, *partition, END_PATIENCE);
                 let (_, end) = bounds.map_err(|error| faults::refused("fetching an end offset", &error))?;
                 self.progress.answer(topic, end);

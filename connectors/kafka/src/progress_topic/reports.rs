@@ -13,9 +13,8 @@ use super::{PARTITION, newest_write};
 use crate::delivery_tracker::RECORD;
 use crate::producer::Record;
 use crate::run::KafkaRun;
-use crate::sharing::caller::PRODUCER_LOOKUPS;
 use crate::topic::reader::CallerHandle;
-use crate::{faults, transactions};
+use crate::{client, faults, transactions};
 
 /// The most partitions that a record lists for all its topics together.
 const MOST_ENDS_IN_ALL: usize = 5_000;
@@ -32,7 +31,7 @@ impl KafkaRun {
         }
         let (client, config) = (self.producer().client().clone(), self.config.clone());
         let ask = move |caller: &CallerHandle| {
-            caller.together(PRODUCER_LOOKUPS, &wanted, |(at, topic, partition)| {
+            caller.together(client::requests_in_flight(&config), &wanted, |(at, topic, partition)| {
                 Ok((*at, (*partition, transactions::end_of(&client, &config, (topic, *partition), caller)?)))
             })
         };

@@ -10,9 +10,6 @@ use super::ClientPool;
 
 /// How many topics use a reader at once.
 pub(crate) const READER_LOOKUPS: usize = 32;
-/// How many topics use the producer at once. It has at most five requests in flight to a broker, and the others must not
-/// time out in its queue.
-pub(crate) const PRODUCER_LOOKUPS: usize = 5;
 
 /// Ends blocking work soon after its caller is gone, and holds the clients of that work.
 pub(crate) struct CallerHandle {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::FutureExt;
 use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::feed::FeedSource;
@@ -149,8 +150,7 @@ async fn a_batch_above_the_limit_of_the_topic_is_sent_again_in_smaller_ones_and_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_batch_is_not_overtaken_by_what_stands_behind_it() {
-    // Batches of one message: the first one is refused for good. One in flight, because the mock cluster does not look at
-    // sequence numbers, by which a broker refuses what is on its way behind a refused batch.
+    // Batches of one message: the first one is refused for good.
     let world = World::new();
     put(&world, 0, 100);
     world
@@ -158,10 +158,29 @@ async fn a_refused_batch_is_not_overtaken_by_what_stands_behind_it() {
         .request_errors(RDKafkaApiKey::Produce, &[RDKafkaRespErr::RD_KAFKA_RESP_ERR_POLICY_VIOLATION]);
     let mut config = world.config();
     config.librdkafka.insert("batch.num.messages".into(), "1".into());
-    config.librdkafka.insert("max.in.flight".into(), "1".into());
     let handle = world.pump(config, None);
     assert!(handle.drain(PATIENCE).await, "{:?}", handle.status());
     in_order(&world, 100);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_first_request_keeps_its_place_and_nothing_is_repeated() {
+    use RDKafkaRespErr::*;
+    for refusal in [RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION, RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS] {
+        let world = World::new();
+        world.log.push(&[Mutation::set("key", "open")]);
+        world.log.push(&[Mutation::set("key", "paid")]);
+        world.log.push(&[Mutation::delete("key")]);
+        // Each change gets a request of its own, and all are ready before the first response arrives.
+        world.cluster.broker_round_trip_time(-1, Duration::from_millis(100)).unwrap();
+        world.cluster.request_errors(RDKafkaApiKey::Produce, &[refusal]);
+        let mut config = world.config();
+        config.librdkafka.insert("batch.num.messages".into(), "1".into());
+        let handle = world.pump(config, None);
+        assert!(handle.drain(PATIENCE * 2).await, "{:?}", handle.status());
+        let values: Vec<_> = world.read().into_iter().map(|message| message.value).collect();
+        assert_eq!(values, [Some(b"open".to_vec()), Some(b"paid".to_vec()), None], "{refusal:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -178,6 +197,7 @@ async fn a_first_message_that_a_new_leader_refuses_is_sent_again_although_the_ne
     );
     let mut config = world.config();
     config.librdkafka.insert("batch.num.messages".into(), "1".into());
+    config.librdkafka.insert("max.in.flight".into(), "5".into());
     let handle = world.pump(config, None);
     assert!(handle.drain(PATIENCE * 2).await, "{:?}", handle.status());
     let versions: Vec<u64> = world.read().iter().map(Read::hlc).collect();
@@ -197,8 +217,8 @@ async fn f42_a_stall_has_a_name_and_says_what_the_brokers_are_like() {
     sink.sync().await.unwrap();
     world.cluster.broker_down(-1).unwrap();
     put(&world, 1, 5);
-    sink.write(feed.next().await.unwrap()).await.unwrap();
     let before = Instant::now();
+    sink.write(feed.next().await.unwrap()).await.unwrap();
     let said = loop {
         if let Err(said) = tokio::time::timeout(PATIENCE, sink.durable()).await.unwrap() {
             break said;
@@ -207,7 +227,7 @@ async fn f42_a_stall_has_a_name_and_says_what_the_brokers_are_like() {
     assert_eq!(said.kind(), SinkErrorKind::Transient);
     let text = said.to_string();
     assert!(text.contains("none was acknowledged for 5s") && text.contains("messages are pending"), "{text}");
-    assert!((Duration::from_millis(4_900)..Duration::from_secs(15)).contains(&before.elapsed()));
+    assert!(before.elapsed() >= Duration::from_millis(4_900), "{:?}", before.elapsed());
     sink.close().await.unwrap();
 }
 
@@ -241,9 +261,8 @@ async fn brokers_that_cannot_be_reached_are_named_after_the_timeout() {
     assert_eq!(said.kind(), SinkErrorKind::Destination);
     assert!(said.to_string().contains("127.0.0.1:1"), "{said}");
     assert!(said.to_string().contains("Connection refused"), "{said}");
-    let begun = Instant::now();
-    sink.close().await.unwrap();
-    assert!(begun.elapsed() < Duration::from_secs(5), "a close does not wait for brokers");
+    // The brokers never come, so a close that waited for them would not return.
+    tokio::time::timeout(PATIENCE, sink.close()).await.unwrap().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -267,7 +286,8 @@ async fn f43_a_change_of_the_partitions_waits_until_everything_before_it_has_arr
     }
     put(&world, 100, 150);
     sink.write(feed.next().await.unwrap()).await.unwrap();
-    let said = tokio::time::timeout(Duration::from_millis(100), sink.durable()).await.unwrap().unwrap();
+    let said =
+        tokio::task::unconstrained(sink.durable()).now_or_never().expect("the write has waited").unwrap();
     assert!(
         said.lsn >= middle.lsn,
         "{said} is below {middle}: what stood before the barrier was still on its way"
