@@ -108,16 +108,15 @@ async fn f36_nothing_is_durable_before_the_broker_has_said_so() {
     assert_eq!(sink.sync().await.unwrap(), world.log.end());
     // From here on an answer takes two seconds.
     world.cluster.broker_round_trip_time(-1, Duration::from_secs(2)).unwrap();
-    let before = world.log.end();
+    let (before, sent_at) = (world.log.end(), tokio::time::Instant::now());
     world.log.put("slow", 1);
     sink.write(feed.next().await.unwrap()).await.unwrap();
-    let early = tokio::time::timeout(Duration::from_millis(800), sink.durable()).await;
-    assert!(
-        early.is_err() || early.as_ref().is_ok_and(|said| *said.as_ref().unwrap() == before),
-        "{early:?}"
-    );
-    let said = tokio::time::timeout(PATIENCE, sink.durable()).await.unwrap().unwrap();
-    assert_eq!(said, world.log.end());
+    let mut durable = before;
+    while durable == before {
+        durable = tokio::time::timeout(PATIENCE, sink.durable()).await.unwrap().unwrap();
+    }
+    assert_eq!(durable, world.log.end());
+    assert!(sent_at.elapsed() >= Duration::from_millis(1_900), "{:?}", sent_at.elapsed());
     sink.close().await.unwrap();
 }
 

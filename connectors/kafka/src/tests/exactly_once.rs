@@ -292,9 +292,6 @@ impl ExactlyOnceRig for Topic {
 
     async fn replace(&self) {
         self.0.delete_topic().await;
-        while self.0.has_topic() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
         self.0.create_topic(1, &[]).await;
     }
 }

@@ -128,9 +128,6 @@ async fn needs_kafka_moved_keys_are_reported_only_if_the_topic_keeps_their_old_v
         let (_, is_reported) = deliver(&world, &config, None).await;
         assert!(!is_reported, "{name}");
         brokers.add_partitions(5).await;
-        while brokers.partitions() < 5 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
         // Without a state, only the progress record has the former count.
         assert_eq!(deliver(&world, &config, None).await.1, is_kept, "{name}");
 

@@ -10,6 +10,7 @@ use rdkafka::admin::{
 };
 use rdkafka::client::DefaultClientContext;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
+use tokio::time::Instant;
 
 use super::super::KafkaConfig;
 
@@ -41,20 +42,31 @@ impl Brokers {
         KafkaConfig::new(&self.address, &self.topic)
     }
 
+    /// Creates the topic, and returns once it can be used.
     pub(super) async fn create_topic(&self, partitions: i32, settings: &[(&str, &str)]) {
+        // A deleted topic that the broker still lists would be mistaken for the new one.
+        self.wait_until("is gone", || !self.has_topic()).await;
         let new = NewTopic::new(&self.topic, partitions, TopicReplication::Fixed(1));
         let new = settings.iter().fold(new, |new, (key, value)| new.set(key, value));
         for answer in self.admin.create_topics([&new], &self.options).await.unwrap() {
             answer.unwrap();
         }
-        // The controller answers before the broker knows the topic, and a client remembers for a while that it was missing.
-        for _ in 0..600 {
-            if i32::try_from(self.partitions()) == Ok(partitions) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
+        self.wait_for_leaders(partitions).await;
+    }
+
+    /// The controller answers before the broker lists new partitions, and the broker lists them before it leads them.
+    async fn wait_for_leaders(&self, partitions: i32) {
+        self.wait_until("is listed", || i32::try_from(self.partitions()) == Ok(partitions)).await;
+        let bounds = |at| self.admin.inner().fetch_watermarks(&self.topic, at, Duration::from_secs(10));
+        self.wait_until("has its leaders", || (0..partitions).all(|at| bounds(at).is_ok())).await;
+    }
+
+    async fn wait_until(&self, state: &str, has_state: impl Fn() -> bool) {
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while !has_state() {
+            assert!(Instant::now() < deadline, "timed out waiting until topic {} {state}", self.topic);
+            tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        panic!("the broker does not list topic {}", self.topic);
     }
 
     pub(super) async fn delete_topic(&self) {
@@ -72,6 +84,7 @@ impl Brokers {
         for answer in self.admin.create_partitions([&more], &self.options).await.unwrap() {
             answer.unwrap();
         }
+        self.wait_for_leaders(partitions.try_into().unwrap()).await;
     }
 
     /// Returns the partition count that the brokers report now.

@@ -222,7 +222,7 @@ async fn noticed(
             }
         }
     };
-    let error = tokio::time::timeout(Duration::from_secs(10), noticed).await.unwrap();
+    let error = tokio::time::timeout(Duration::from_mins(1), noticed).await.unwrap();
     sink.close().await.unwrap();
     error
 }

@@ -152,7 +152,6 @@ async fn needs_kafka_a_mailbox_downloads_each_message_once_and_its_trees_share_l
     let (proxy, message) = (Proxy::start(&brokers.address), Bytes::from(vec![7; 100_000]));
     let [writer, reader] = [brokers.address.clone(), proxy.address()]
         .map(|address| KafkaMailbox::new(KafkaMailboxConfig::new(address, &brokers.topic)).unwrap());
-    // A lookup fails until the broker leads the new partition, whereas a write waits for that.
     writer.put(&channel(1), MessageId::MIN, Bytes::from_static(b"first")).await.unwrap();
     for id in (0..10).map(|number| MessageId { series: 1, number }) {
         // This lookup waits for the last fetch to end, which would otherwise get the next message too.
