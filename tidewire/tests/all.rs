@@ -2,5 +2,6 @@
 
 mod command_line;
 mod load_lines;
+mod ports;
 mod processes;
 mod results;

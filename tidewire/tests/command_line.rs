@@ -278,9 +278,7 @@ fn a_token_file_becomes_the_authorization() {
 
 #[test]
 fn an_unreachable_server_is_exit_3_and_names_the_address() {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let url = format!("http://{}", listener.local_addr().expect("bound"));
-    drop(listener);
+    let url = format!("http://127.0.0.1:{}", tidewire_test_features::ports::free_port());
     let output = tidewire(&["get", "orders", "k"], Some(&url), b"");
     assert_eq!(output.status.code(), Some(3));
     assert!(complaint(&output).contains(&url));

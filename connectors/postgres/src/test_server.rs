@@ -1,6 +1,5 @@
 //! [`TestServer`]: the PostgreSQL server that `scripts/stores run` starts for the tests, or one that a test starts itself.
 
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use tidewire_connectors_base::text_file;
 use tidewire_core::random::Random;
+use tidewire_test_features::ports::free_port;
 use tokio::time::{Instant, sleep};
 use tokio_postgres::SimpleQueryMessage;
 
@@ -79,9 +79,8 @@ impl TestServer {
 
     fn launch(kind: &str, primary: Option<&Self>) -> Self {
         let dir = servers_dir().join(format!("server-{:x}", Random::from_os().id()));
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let mut command = Command::new(SCRIPT);
-        command.arg(kind).arg(&dir).arg("--port").arg(port.to_string());
+        command.arg(kind).arg(&dir).arg("--port").arg(free_port().to_string());
         if let Some(primary) = primary {
             command.arg("--of").arg(&primary.dir);
         }

@@ -1,11 +1,12 @@
 //! A real `nats-server` on loopback, whose messages are limited to 128 KiB.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use tempfile::TempDir;
 use tidewire_nats::NatsConfig;
+use tidewire_test_features::ports::free_port;
 
 const MAX_PAYLOAD: usize = 128 * 1024;
 
@@ -18,7 +19,7 @@ pub struct NatsServer {
 impl NatsServer {
     /// Prepares a server that asks for a password, without starting it.
     pub fn new() -> Self {
-        let port = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).unwrap().port();
+        let port = free_port();
         let folder = tempfile::tempdir().unwrap();
         let login = "authorization { user: sites, password: test-only }";
         let settings = format!("listen: \"127.0.0.1:{port}\"\nmax_payload: {MAX_PAYLOAD}\n{login}\n");

@@ -7,6 +7,10 @@
     reason = "the guide's code is a program with a `main`"
 )]
 
+// As a dependency, its crate would enable features that a program does not have.
+#[path = "../../features/src/ports.rs"]
+mod ports;
+
 include!(concat!(env!("OUT_DIR"), "/guide.rs"));
 
 fn projected(path: &std::path::Path) -> Result<Vec<(String, i64)>, BoxError> {
@@ -19,8 +23,7 @@ fn projected(path: &std::path::Path) -> Result<Vec<(String, i64)>, BoxError> {
 async fn the_program_runs_twice_on_the_same_files() -> Result<(), BoxError> {
     let dir = tempfile::tempdir()?;
     for _ in 0..2 {
-        let free = [std::net::TcpListener::bind("127.0.0.1:0")?, std::net::TcpListener::bind("127.0.0.1:0")?];
-        let [eu, us] = free.map(|socket| socket.local_addr().unwrap().to_string());
+        let [eu, us] = [ports::free_port(), ports::free_port()].map(|port| format!("127.0.0.1:{port}"));
         run(dir.path().to_str().unwrap(), &eu, &us).await?;
     }
     assert_eq!(projected(&dir.path().join("orders.db"))?, [("17".to_owned(), 1250)]);

@@ -139,11 +139,11 @@ fn a_site_without_its_runtime_says_so_and_can_be_opened_again() -> TestResult {
 }
 
 async fn reopen_while_old_handles_exist() -> TestResult {
-    let (dir, mut address) = (tempdir()?, SocketAddr::from(([127, 0, 0, 1], 0)));
+    let (dir, address) = (tempdir()?, SocketAddr::from(([127, 0, 0, 1], crate::ports::free_port())));
     let (mut sites, mut trees) = (Vec::new(), Vec::<Tree>::new());
     for run in 0..12 {
         let site = on_disk(&dir, &[]).listen(address).open().await?;
-        address = site.replication_address().ok_or("no address")?.parse()?;
+        assert_eq!(site.replication_address().ok_or("no address")?.parse::<SocketAddr>()?, address);
         if let Some(old) = trees.last() {
             assert!(old.snapshot().await.is_err(), "an old handle wrote to the directory");
         }

@@ -2,39 +2,15 @@
 #![expect(clippy::disallowed_methods, reason = "sets up and reads real files beside a real process")]
 
 use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+pub(super) use tidewire_test_features::ports::{free_port, free_ports};
 
 use super::api::Api;
 use super::{TREE, eventually};
-
-/// A port that nobody listens on, below those that the system gives to outgoing connections: it can be bound again after
-/// every restart.
-pub(super) fn free_port() -> u16 {
-    free_ports(1)
-}
-
-/// The first of `count` consecutive free ports. They are below those of `scripts/kafka` and `scripts/stores`.
-pub(super) fn free_ports(count: u16) -> u16 {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Nextest runs each test in its own process, and gives those that run at the same time different slots. Its process ID
-    // makes it unlikely that two runs use the same range.
-    let slot = std::env::var("NEXTEST_TEST_GLOBAL_SLOT").ok().and_then(|slot| slot.parse::<u32>().ok());
-    let slot =
-        slot.map(|slot| u16::try_from((slot + std::os::unix::process::parent_id()) % 40).expect("small"));
-    let (start, length) = slot.map_or((10_000, 10_000), |slot| (10_000 + slot * 250, 250));
-    let first = u16::try_from(std::process::id() % 99).expect("small") * 101;
-    (0..2_000)
-        .map(|_| start + first.wrapping_add(NEXT.fetch_add(count, Ordering::Relaxed)) % length)
-        .filter(|port| port + count <= start + length)
-        .find(|port| (*port..port + count).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok()))
-        .expect("one of so many ports is free")
-}
 
 /// A server, running or not.
 #[derive(Debug)]
@@ -63,7 +39,7 @@ impl Server {
         server
     }
 
-    /// Servers that all exchange writes with each other, started.
+    /// Servers that all exchange writes with each other. Returns once all links are up.
     pub(super) fn mesh<const N: usize>(ids: [&'static str; N]) -> [Self; N] {
         let mut servers = ids.map(Self::new);
         let peers = servers.each_ref().map(|server| (server.id, server.replication));
@@ -72,10 +48,14 @@ impl Server {
             server.configure(&others, "");
             server.start();
         }
+        for server in &servers {
+            ids.iter().filter(|id| **id != server.id).for_each(|id| server.await_link_to(id));
+        }
         servers
     }
 
-    /// Servers of which each takes from the one before it and sends on to the next, round and round, started.
+    /// Servers of which each takes from the one before it and sends on to the next, in a circle. Returns once all links
+    /// are up.
     pub(super) fn ring<const N: usize>(ids: [&'static str; N]) -> [Self; N] {
         let mut servers = ids.map(Self::new);
         let ports = servers.each_ref().map(|server| (server.id, server.replication));
@@ -91,7 +71,18 @@ impl Server {
             std::fs::write(server.config(), text).expect("written");
             server.start();
         }
+        for (at, server) in servers.iter().enumerate() {
+            server.await_link_to(ids[(at + 1) % N]);
+        }
         servers
+    }
+
+    /// Waits until the link that sends to `peer` is up and has nothing left to send.
+    fn await_link_to(&self, peer: &str) {
+        let api = self.api();
+        eventually(&format!("the link from {} to {peer} is caught up", self.id), 60, || {
+            api.peer(peer, "send").filter(|link| link["state"] == "caught_up")
+        });
     }
 
     /// Writes the configuration file.
@@ -231,7 +222,9 @@ impl Server {
             let said = read(&log);
             let ended = self.child.as_mut().and_then(|child| child.try_wait().expect("a child of ours"));
             assert!(ended.is_none(), "{} ended with {ended:?}:\n{said}", self.id);
-            said.contains("listening").then_some(())
+            // A transport listens before the client ports are served.
+            let is_ready = |line: &str| line.contains("listening") && !line.contains("transport listening");
+            said.lines().any(is_ready).then_some(())
         });
     }
 

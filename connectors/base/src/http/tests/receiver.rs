@@ -92,7 +92,9 @@ impl Receiver {
     pub(super) async fn start_with<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         accept: impl Fn(TcpStream) -> BoxFuture<'static, Option<S>> + Send + Sync + 'static,
     ) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        // The port stays closed once the receiver has stopped.
+        let port = tidewire_test_features::ports::free_port();
+        let listener = TcpListener::bind(("127.0.0.1", port)).await.expect("a free port");
         let address = listener.local_addr().expect("bound").to_string();
         let (tasks, told) = (Tasks::new(Threads::Spawn), Arc::new(Told::default()));
         let (inner, shared) = (tasks.clone(), told.clone());
