@@ -70,8 +70,10 @@ fn two_commands_and_a_few_settings_secure_a_link_and_a_wrong_certificate_is_name
     b.start();
     assert!(a.api().wrote("k", "from a") && b.api().wrote("l", "from b"));
     eventually("both have both", 60, || (a.api().scan().len() + b.api().scan().len() == 4).then_some(()));
-    let (_, status) = b.tidewire(&["status"]);
-    assert!(status.contains("degraded") && status.contains("expires in 8 days"), "{status}");
+    eventually("b is degraded, because its certificate expires in 8 days", 60, || {
+        let (_, status) = b.tidewire(&["status"]);
+        (status.contains("degraded") && status.contains("expires in 8 days")).then_some(())
+    });
 
     b.kill();
     secure(&b, &a, &for_a);

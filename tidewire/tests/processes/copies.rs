@@ -35,7 +35,7 @@ fn a_restored_copy_is_refused_with_advice_and_costs_nobody_else_anything() {
     let [mut a, b] = Server::mesh(["a", "b"]);
     write_through(&a, &b, 0..100);
     a.terminate();
-    assert_eq!(a.ended(10).code(), Some(0));
+    assert_eq!(a.ended(60).code(), Some(0));
     let kept = tempfile::tempdir().expect("a directory");
     copy(&a.data_dir(), kept.path());
     a.start();

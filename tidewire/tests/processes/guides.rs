@@ -131,7 +131,7 @@ fn follow_text(guide: &str, text: String, seconds: u64) {
     assert!(steps.iter().any(|step| step.output.is_some()), "{guide} shows no output to compare");
     let mut terminal = Terminal::open();
     for Step { commands, output: sample } in steps {
-        let deadline = now() + Duration::from_secs(60);
+        let deadline = now() + Duration::from_secs(seconds);
         loop {
             let (succeeded, output) = terminal.run(&commands, seconds);
             if succeeded && sample.as_ref().is_none_or(|sample| shows(&output, sample)) {

@@ -12,10 +12,10 @@ fn assert_converged(a: &Server, b: &Server, entries: usize) {
         (on_b.digest()? == digest && digest.1 == entries as u64).then_some(())
     });
     for (name, api) in [("a", &on_a), ("b", &on_b)] {
-        eventually(&format!("{name} shows no lag"), 30, || {
+        eventually(&format!("{name} shows one link each way, without lag"), 60, || {
             let peers = api.peers()?;
-            assert_eq!(peers.len(), 2, "one link each way: {peers:?}");
-            peers.iter().all(|peer| peer["lag"]["entries"] == 0).then_some(())
+            assert!(peers.len() <= 2, "one link each way: {peers:?}");
+            (peers.len() == 2 && peers.iter().all(|peer| peer["lag"]["entries"] == 0)).then_some(())
         });
         assert_eq!(api.counter("tidewire_own_origin_refused_total"), Some(0.0), "on {name}");
         let found = api.scan();

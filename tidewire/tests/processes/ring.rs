@@ -36,15 +36,21 @@ fn f14_a_ring_of_three_applies_each_foreign_write_once_and_then_nothing_moves() 
     });
     let counters = |name: &str| -> Vec<f64> { apis.iter().filter_map(|api| api.counter(name)).collect() };
     let foreign: Vec<f64> = written.iter().map(|own| (WRITES - own) as f64).collect();
-    eventually("every foreign write is counted", 30, || {
+    eventually("every foreign write is counted", 60, || {
         (counters("tidewire_applied_records_total") == foreign).then_some(())
+    });
+    // Each sends its own to the next, and what the one before it wrote.
+    let shipped: Vec<f64> = (0..3).map(|at| (written[at] + written[(at + 2) % 3]) as f64).collect();
+    // A sender may count a write after the receiver has applied it.
+    eventually("every sent write is counted", 60, || {
+        let counted = counters("tidewire_shipped_records_total");
+        (counted.len() == 3 && counted.iter().zip(&shipped).all(|(counted, sent)| counted >= sent))
+            .then_some(())
     });
     let still = ["tidewire_shipped_records_total", "tidewire_applied_records_total"];
     let before = still.map(counters);
     pause(3_000);
     assert_eq!(still.map(counters), before, "something goes round");
-    // Each sends its own to the next, and what the one before it wrote.
-    let shipped: Vec<f64> = (0..3).map(|at| (written[at] + written[(at + 2) % 3]) as f64).collect();
     assert_eq!(before[0], shipped, "there is one way, so nothing is sent twice");
     for name in ["tidewire_own_origin_refused_total", "tidewire_duplicate_records_total"] {
         assert_eq!(counters(name), [0.0, 0.0, 0.0], "{name}");

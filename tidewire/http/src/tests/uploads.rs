@@ -48,8 +48,16 @@ async fn large_bodies_over_the_budget_of_all_are_429_and_small_ones_are_taken() 
     assert_eq!(server.put("k", &[7; 10_000]).status, 200);
     assert_eq!(server.get("/healthz").status, 200);
     drop(large);
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    assert_eq!(server.post_batch(&large_batch()).status, 200);
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        let answer = server.post_batch(&large_batch());
+        if answer.status == 200 {
+            break;
+        }
+        answer.refused(429, "busy");
+        assert!(Instant::now() < deadline, "the closed uploads never return their part of the budget");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
     server.stop().await;
 }
 

@@ -107,6 +107,15 @@ fn told(api: &Api) -> Vec<Told> {
     api.all_changes().into_iter().map(told).collect()
 }
 
+/// Waits until the server's only sink has delivered everything. No dot tells a reader that a range delete has arrived.
+fn await_delivery(server: &Server) {
+    let api = server.api();
+    eventually("the sink is caught up", sized(300, 900) as u64, || {
+        pause(100);
+        (api.json("/v1/status")?["sinks"][0]["state"] == "caught_up").then_some(())
+    });
+}
+
 /// Reads until every dot in `wanted` has been seen and nothing more comes.
 fn read(broker: &Broker, name: &str, wanted: &BTreeSet<&str>) -> Vec<Message> {
     read_until_quiet(broker, name, wanted, 20)
@@ -171,6 +180,7 @@ fn needs_kafka_kills_of_the_server_and_the_broker_lose_and_reorder_nothing() {
     let of_keys = told.iter().filter(|change| change.op != "delete_range");
     let wanted: BTreeSet<&str> = of_keys.map(|change| change.dot.as_str()).collect();
     assert!(u64::try_from(wanted.len()).expect("fits") >= changes, "{} changes", wanted.len());
+    await_delivery(&server);
     let messages = read(&broker, &name, &wanted);
     let fresh = fresh(&messages);
     println!(

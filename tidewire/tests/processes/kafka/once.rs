@@ -12,7 +12,8 @@ use super::super::{eventually, now, pause, random, sized};
 use super::broker::Broker;
 use super::topic::{Message, read_in_java};
 use super::{
-    BATCH, KEYS, PARTITIONS, RANGE, Told, check_last_values, check_order, fresh, key, operations, read, told,
+    BATCH, KEYS, PARTITIONS, RANGE, Told, await_delivery, check_last_values, check_order, fresh, key,
+    operations, read, told,
 };
 
 /// What happens to the server, or to the broker.
@@ -70,10 +71,12 @@ impl Troubles<'_> {
 /// Writes batches until all troubles are over.
 fn write_meanwhile(server: &mut Server, troubles: &mut Troubles<'_>, count: usize) {
     let random = random("exactly once");
+    // The number of batches depends on the machine's speed, so it must not change the other choices.
+    let lifetimes = random.fork();
     let (mut batch, mut seen) = (0, BTreeMap::<Trouble, usize>::new());
     for _ in 0..count {
         // The sink stores its position once a second: some lives end before that, others behind it.
-        let next = now() + std::time::Duration::from_millis(200 + random.below(1_500));
+        let next = now() + std::time::Duration::from_millis(200 + lifetimes.below(1_500));
         while now() < next {
             let operations = operations(batch, random.below(KEYS));
             let api = server.api();
@@ -112,6 +115,7 @@ fn needs_kafka_each_change_arrives_once_whatever_fails() {
     let of_keys = told.iter().filter(|change| change.op != "delete_range");
     let wanted: BTreeSet<&str> = of_keys.map(|change: &Told| change.dot.as_str()).collect();
     let (tree, begun) = (server.api().scan(), now());
+    await_delivery(&server);
     let count = check_once(&read(&broker, &name, &wanted), &wanted, &tree);
     println!("all {count} messages are there after {:?}", begun.elapsed());
     check_once(&read_in_java(&broker, &name, count), &wanted, &tree);

@@ -111,7 +111,7 @@ pub(super) fn second_opinion(
     found
 }
 
-/// Creates a topic.
+/// Creates a topic, and waits until all of its partitions have a leader that answers.
 pub(super) fn create(brokers: &str, topic: &str, partitions: i32) {
     use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
     use rdkafka::client::DefaultClientContext;
@@ -122,5 +122,11 @@ pub(super) fn create(brokers: &str, topic: &str, partitions: i32) {
     let options = AdminOptions::new().operation_timeout(Some(Duration::from_secs(30)));
     for answer in futures::executor::block_on(admin.create_topics([&new], &options)).expect("an answer") {
         answer.expect("created");
+    }
+    let consumer: BaseConsumer = client.create().expect("a consumer");
+    for partition in 0..partitions {
+        super::super::eventually(&format!("partition {partition} of {topic} has a leader"), 60, || {
+            consumer.fetch_watermarks(topic, partition, Duration::from_secs(5)).ok()
+        });
     }
 }

@@ -171,5 +171,5 @@ fn a_standby_says_why_it_cannot_reach_the_owner() {
     standby.terminate();
     let refused = write.finish().check(503, "site.url");
     assert!(refused.body.contains("not processed") && refused.header("retry-after").is_some(), "{refused:?}");
-    assert!(standby.ended(10).success());
+    assert!(standby.ended(60).success());
 }

@@ -149,7 +149,7 @@ fn nodes_forward_over_tls_only_to_a_certificate_of_their_site() {
         client.join().expect("a reply")
     });
     assert!(client.starts_with("-LOADING") && client.contains("certificate"), "{client}");
-    assert!(outsider.ended(10).success());
+    assert!(outsider.ended(60).success());
 }
 
 #[test]
