@@ -5,8 +5,8 @@ use std::net::TcpStream;
 use std::process::Command;
 use std::time::Duration;
 
-use super::now;
 use super::server::Server;
+use super::{now, time_limit};
 
 /// Files that the server may open; half of them may be connections.
 const FILES: usize = 256;
@@ -38,9 +38,10 @@ fn idle_connections_give_way_and_a_stream_stays() {
             idle.push(stream);
         }
         let begun = now();
+        // The client would give up before the server has timed out two rounds of connections without a request.
         assert!(server.api().wrote("k", "v"));
         // An upload may pause for a second, and there are two for each place.
-        let most = Duration::from_secs(if first == upload { 5 } else { 2 });
+        let most = time_limit(if first == upload { 5 } else { 2 });
         assert!(begun.elapsed() < most, "{first:?}: {:?}", begun.elapsed());
     }
     let mut said = Vec::new();

@@ -2,10 +2,9 @@
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::time::Duration;
 
 use super::server::Server;
-use super::{now, pause, sized};
+use super::{eventually, now, pause, time_limit};
 
 const TREES: usize = 1_000;
 
@@ -38,13 +37,13 @@ fn a_thousand_idle_trees_open_within_ten_seconds_and_cost_neither_threads_nor_ti
             resident / 1_024,
             disk >> 20
         );
-        // The goal of 10 s is checked by the nightly run. In CI, builds compete for the processor and the disk.
-        assert!(took < Duration::from_secs(sized(40, 10) as u64), "{start}: {took:?}");
+        assert!(took < time_limit(10), "{start}: {took:?}");
         assert!(resident < 1 << 20, "{start}: {resident} KiB");
         assert!(disk < 2 << 30, "{start}: {disk} bytes");
         if start == "again" {
             // Threads that helped to open them go away after ten seconds.
             pause(12_000);
+            eventually("fewer than 40 threads are left", 60, || (server.threads() < 40).then_some(()));
             let (threads, before) = (server.threads(), server.switches());
             pause(5_000);
             let switches = server.switches() - before;

@@ -105,6 +105,12 @@ fn sized(plain: usize, full: usize) -> usize {
     if std::env::var("TIDEWIRE_ACCEPTANCE").is_ok_and(|wanted| wanted == "full") { full } else { plain }
 }
 
+/// The limit for something that should take at most `seconds`. Only a run at full size enforces that. Any other run
+/// shares the processor with other tests, so its limit only detects a hang.
+fn time_limit(seconds: usize) -> Duration {
+    Duration::from_secs(sized(seconds.max(60), seconds) as u64)
+}
+
 /// The seed that the environment gives, or 1.
 fn seed() -> u64 {
     std::env::var("TIDEWIRE_SEED").ok().map_or(1, |text| text.parse().expect("a number"))

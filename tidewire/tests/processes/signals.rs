@@ -1,11 +1,12 @@
 //! Claims about a server that is stopped or killed while it takes writes.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::time::Duration;
 
 use super::load::Stream;
 use super::server::Server;
-use super::{eventually, now, pause, random, sized};
+use super::{eventually, now, pause, random, sized, time_limit};
 
 /// Writes, ends the server in some way once enough is acknowledged, starts it again, and checks what was acknowledged.
 fn write_and_end(server: &mut Server, stream: &Stream, more: usize, end: impl FnOnce(&mut Server)) {
@@ -30,7 +31,7 @@ fn a_server_told_to_stop_under_load_exits_0_and_keeps_what_it_acknowledged() {
         write_and_end(&mut server, &stream, 200, |server| {
             let begun = now();
             server.terminate();
-            let status = server.ended(10);
+            let status = server.ended(time_limit(10).as_secs());
             assert_eq!(status.code(), Some(0), "after {:?}", begun.elapsed());
             println!("stopped in {:?}", begun.elapsed());
         });
@@ -44,16 +45,20 @@ fn a_second_signal_exits_at_once_with_1() {
     server.start();
     // A request that never ends keeps the server waiting.
     let mut request = TcpStream::connect(("127.0.0.1", server.http_port())).expect("it listens");
-    let head = "PUT /v1/trees/t/keys/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\nhalf";
+    let head = "PUT /v1/trees/t/keys/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n";
     request.write_all(head.as_bytes()).expect("sent");
-    pause(100);
+    request.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout");
+    let mut status = [0; 12];
+    request.read_exact(&mut status).expect("the server asks for the body");
+    assert_eq!(&status, b"HTTP/1.1 100");
+    request.write_all(b"half").expect("sent");
     server.terminate();
-    eventually("it says that it stops", 10, || server.log().contains("stopping").then_some(()));
+    eventually("it says that it stops", 60, || server.log().contains("stopping").then_some(()));
     pause(100);
     assert!(server.runs(), "nothing held it up:\n{}", server.log());
     let begun = now();
     server.terminate();
-    assert_eq!(server.ended(5).code(), Some(1), "after {:?}", begun.elapsed());
+    assert_eq!(server.ended(time_limit(5).as_secs()).code(), Some(1), "after {:?}", begun.elapsed());
 }
 
 #[test]

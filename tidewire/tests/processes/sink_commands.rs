@@ -1,13 +1,13 @@
 //! Sinks that a real server is given by command: kept over a kill, changed, refused, and given up for those of the file.
 #![expect(clippy::disallowed_methods, reason = "writes the files that the commands read")]
 
-use std::time::Duration;
+use std::sync::LazyLock;
 
-use super::server::Server;
-use super::{TREE, eventually, now};
+use super::server::{Server, free_port};
+use super::{TREE, eventually, now, time_limit};
 
 /// Nothing listens there.
-const BROKERS: &str = "127.0.0.1:7599";
+static BROKERS: LazyLock<String> = LazyLock::new(|| format!("127.0.0.1:{}", free_port()));
 
 #[test]
 fn a_sink_by_command_is_kept_until_the_file_lists_it() {
@@ -15,7 +15,8 @@ fn a_sink_by_command_is_kept_until_the_file_lists_it() {
     server.start();
     let file = server.config().with_file_name("sink.toml");
     let add = |server: &Server, more: &str| {
-        let kafka = format!("name = \"out\"\ntree = \"{TREE}\"\ntype = \"kafka\"\nbrokers = \"{BROKERS}\"\n");
+        let kafka =
+            format!("name = \"out\"\ntree = \"{TREE}\"\ntype = \"kafka\"\nbrokers = \"{}\"\n", *BROKERS);
         std::fs::write(&file, format!("[[sinks]]\n{kafka}{more}")).expect("written");
         server.tidewire(&["sinks", "add", file.to_str().expect("text")])
     };
@@ -80,7 +81,7 @@ fn orders_do_not_wait_long_for_a_sink_whose_broker_is_away() {
     let mut server = Server::new("a");
     server.start();
     let file = server.config().with_file_name("sink.toml");
-    let sink = format!("name = \"out\"\ntree = \"{TREE}\"\ntype = \"kafka\"\nbrokers = \"{BROKERS}\"\n");
+    let sink = format!("name = \"out\"\ntree = \"{TREE}\"\ntype = \"kafka\"\nbrokers = \"{}\"\n", *BROKERS);
     std::fs::write(&file, format!("[[sinks]]\n{sink}")).expect("written");
     assert_eq!(server.tidewire(&["sinks", "add", file.to_str().expect("text")]).0, Some(0));
     // With something to deliver the end of the sink takes its whole time.
@@ -97,7 +98,7 @@ fn orders_do_not_wait_long_for_a_sink_whose_broker_is_away() {
         for order in orders.collect::<Vec<_>>() {
             let ((code, said), took) = order.join().expect("an answer");
             assert!(code == Some(0) || said.contains("another settings change"), "{said}");
-            assert!(took < Duration::from_secs(5), "{took:?}: {said}");
+            assert!(took < time_limit(5), "{took:?}: {said}");
         }
     });
 }

@@ -1,10 +1,13 @@
 //! Tests links over gRPC on the loopback interface.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_connectors_base::transports::grpc::{CLOSE_GRACE, GrpcConfig, GrpcTransport, MAX_STREAMS};
+use tidewire_connectors_base::transports::grpc::{
+    CLOSE_GRACE, GrpcConfig, GrpcTransport, MAX_STREAMS, STREAM_WINDOW_BYTES,
+};
 use tidewire_core::error::LinkErrorKind;
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::conformance::{self, Sides};
@@ -133,9 +136,11 @@ async fn a_closed_listener_leaves_no_task_even_if_links_do_not_end() {
     let (mut mine, _theirs) = joined(&address, &mut *listener).await;
     let _mute = transport().dial(&target(&address)).await.unwrap();
     let _idle = TcpStream::connect(&address).await.unwrap();
+    tokio::time::pause();
     let start = Instant::now();
     listener.close().await;
     assert!(start.elapsed() < CLOSE_GRACE + Duration::from_secs(1), "{:?}", start.elapsed());
+    tokio::time::resume();
     let end = timeout(Duration::from_secs(5), mine.receiver.receive()).await.unwrap();
     assert!(!matches!(end, Ok(Some(_))), "{end:?}");
     drop((mine, _theirs, _mute, _idle));
@@ -294,22 +299,29 @@ async fn a_live_tree_gets_its_turn_beside_one_that_drains_a_backlog() {
     let (mut live, mut heard) = answered(&transport, &mut *listener).await;
     assert_eq!(transport.connections(), 1);
     let mut tasks = tokio::task::JoinSet::new();
+    const PAGE_BYTES: u32 = 256 * 1024;
     tasks.spawn(async move {
-        let block = Bytes::from(vec![7; 256 * 1024]);
+        let block = Bytes::from(vec![7; PAGE_BYTES as usize]);
         while backlog.sender.send(page(1, block.clone())).await.is_ok() {}
     });
-    tasks.spawn(async move { while let Ok(Some(_)) = sink.receiver.receive().await {} });
+    let drained = Arc::new(AtomicU32::new(0));
+    let counter = drained.clone();
+    tasks.spawn(async move {
+        while let Ok(Some(_)) = sink.receiver.receive().await {
+            counter.fetch_add(1, Ordering::Relaxed);
+        }
+    });
     let mut behind = Vec::new();
     for number in 0..50 {
-        let start = Instant::now();
+        let before = drained.load(Ordering::Relaxed);
         live.sender.send(page(number, Bytes::from_static(b"live"))).await.unwrap();
-        timeout(Duration::from_secs(5), heard.receiver.receive()).await.expect("its turn comes").unwrap();
-        behind.push(start.elapsed());
+        timeout(Duration::from_secs(60), heard.receiver.receive()).await.expect("its turn comes").unwrap();
+        behind.push(drained.load(Ordering::Relaxed) - before);
         sleep(Duration::from_millis(2)).await;
     }
     behind.sort();
-    // The far side reads hundreds of megabytes a second meanwhile: behind even one full window it would be more.
-    assert!(behind[25] < Duration::from_millis(50), "{behind:?}");
+    // One window of the backlog may already be on its way. The second allows for the time until this task runs again.
+    assert!(behind[25] <= 2 * STREAM_WINDOW_BYTES / PAGE_BYTES, "pages that arrived first: {behind:?}");
     tasks.shutdown().await;
 }
 

@@ -1,6 +1,6 @@
 //! Requests made from the server's own description of its API, right and wrong ones.
 //!
-//! `TIDEWIRE_REQUESTS` is for how many seconds they are made; a plain run makes them for a moment.
+//! A plain run makes a fixed number of them. `TIDEWIRE_REQUESTS` makes it continue for that many seconds.
 
 mod client;
 mod consumers;
@@ -15,15 +15,17 @@ use tidewire_core::random::Random;
 use self::client::{Answer, ask};
 use self::making::{Call, Description};
 use super::server::Server;
-use super::{eventually, now, pause, random};
+use super::{eventually, now, pause, random, time_limit};
 
 /// Senders at the same time.
 const AT_A_TIME: usize = 4;
+/// The least number of requests from each sender.
+const REQUESTS: usize = 100;
 /// No answer may take longer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const PATIENCE_SECONDS: usize = 5;
 /// The limit for retiring a site, which waits up to 40 s for peers that earlier requests have made unreachable.
 /// Completing its return waits 8 s for them.
-const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
+const RETIREMENT_PATIENCE_SECONDS: usize = 45;
 /// What one server and a sink into a file never get to, with the reason.
 const OUT_OF_REACH: [(&str, &str); 20] = [
     ("acceptProblem", "no example knows the ID of a problem"),
@@ -87,7 +89,7 @@ fn letter(server: &Server) -> Option<[String; 3]> {
 fn check(call: &Call, answer: &Answer, kinds: &BTreeSet<String>) {
     let shown = || format!("{call}\n{} {}", answer.status, String::from_utf8_lossy(&answer.body));
     let waits_for_peers = call.target.contains("/retire") || call.target.contains("/complete");
-    let patience = if waits_for_peers { RETIREMENT_PATIENCE } else { PATIENCE };
+    let patience = time_limit(if waits_for_peers { RETIREMENT_PATIENCE_SECONDS } else { PATIENCE_SECONDS });
     assert!(answer.took < patience, "{:?}: {}", answer.took, shown());
     assert_ne!(answer.status, 500, "{}", shown());
     if answer.status >= 400 && call.method != "HEAD" && !call.target.starts_with("/readyz") {
@@ -165,7 +167,7 @@ fn send(
     time: Duration,
 ) -> usize {
     let (begun, mut count) = (now(), 0);
-    while begun.elapsed() < time {
+    while count < REQUESTS || begun.elapsed() < time {
         let call = description.any_call(random);
         check(&call, &ask(port, &call), kinds);
         count += 1;
@@ -177,7 +179,7 @@ fn send(
 fn requests_made_from_the_description_never_break_the_server() {
     let random = random("requests_made_from_the_description_never_break_the_server");
     let seconds = std::env::var("TIDEWIRE_REQUESTS").ok().map(|text| text.parse().expect("seconds"));
-    let time = seconds.map_or(Duration::from_millis(1_500), Duration::from_secs);
+    let time = seconds.map_or(Duration::ZERO, Duration::from_secs);
     let (mut server, peer) = world();
     let description = server.api().json("/openapi.json").expect("a description");
     let address = format!("http://127.0.0.1:{}", peer.replication_port());

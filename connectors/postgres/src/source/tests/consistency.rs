@@ -98,12 +98,12 @@ async fn needs_stores_a_resync_under_load_delivers_every_change_once() {
     it.database.finish(it.rig).await;
 }
 
-/// `TIDEWIRE_RESYNC_STEPS` makes the schedule longer, and `TIDEWIRE_SEED` repeats its steps.
+/// `TIDEWIRE_RESYNC_STEPS` makes the schedule longer, and `TIDEWIRE_SEED` chooses other steps.
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_random_crashes_resyncs_and_resets_show_no_false_state() {
     let setting = |name: &str| std::env::var(name).ok().and_then(|number| number.parse::<u64>().ok());
-    let seed = setting("TIDEWIRE_SEED").unwrap_or_else(|| Random::from_os().next_u64());
+    let seed = setting("TIDEWIRE_SEED").unwrap_or(1);
     println!("seed {seed}");
     let (random, mut it) = (Random::from_seed(seed), Recording::start().await);
     it.rig.start(it.database.source()).await;

@@ -19,7 +19,7 @@ use super::{check_last_values, check_order, fresh, read_until_quiet, told};
 /// The first three sites. Each is the home of a stream and of its consumer, which are both named after it.
 const NAMES: [&str; 3] = ["eu-west", "us-east", "ap-south"];
 /// The time within which a survivor must show a write of the other.
-const SHOWN_WITHIN: Duration = Duration::from_secs(10);
+const SHOWN_WITHIN_SECONDS: usize = 10;
 /// The limit for every wait that has no promised bound.
 const PATIENCE_SECONDS: u64 = 60;
 
@@ -145,22 +145,22 @@ fn check_survivors(survivors: [&Server; 2], clients: &Clients, killed: Instant) 
     first.max(exchange_writes(survivors, "later", now()))
 }
 
-/// Writes on both survivors, and demands that each shows the other's write within 10 s of `since`. The writes of a site
+/// Writes on both survivors, and demands that each shows the other's write in time after `since`. The writes of a site
 /// are shown in order, so this covers all of their earlier writes too.
 fn exchange_writes(survivors: [&Server; 2], name: &str, since: Instant) -> Duration {
     let key = |site: &Server| format!("probe/{}/{name}", site.id());
     for site in survivors {
         assert!(site.api().wrote(&key(site), name), "{} refuses a write", site.id());
     }
-    let [first, second] = survivors;
+    let ([first, second], limit) = (survivors, crate::processes::time_limit(SHOWN_WITHIN_SECONDS));
     for (writer, reader) in [(first, second), (second, first)] {
         let api = reader.api();
-        while api.value(&key(writer)).is_none() && since.elapsed() <= SHOWN_WITHIN {
+        while api.value(&key(writer)).is_none() && since.elapsed() <= limit {
             pause(20);
         }
         assert!(
-            since.elapsed() <= SHOWN_WITHIN,
-            "{} does not show {} within {SHOWN_WITHIN:?}:\n{}",
+            since.elapsed() <= limit,
+            "{} does not show {} within {limit:?}:\n{}",
             reader.id(),
             key(writer),
             reader.tidewire(&["status"]).1
