@@ -3,9 +3,7 @@
 import http.client
 import json
 import os
-import random
 import signal
-import socket
 import ssl
 import subprocess
 import sys
@@ -13,22 +11,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from ports import free_port
+
 HOST = "127.0.0.1"
 REQUEST_ERRORS = (OSError, http.client.HTTPException)
-
-
-def free_ports() -> int:
-    """Returns the first of three adjacent free ports, below the range that outgoing connections use."""
-    while True:
-        port = random.randrange(12_000, 30_000, 4)
-        with socket.socket() as first, socket.socket() as second, socket.socket() as third:
-            try:
-                first.bind((HOST, port))
-                second.bind((HOST, port + 1))
-                third.bind((HOST, port + 2))
-            except OSError:
-                continue
-        return port
 
 
 def holds_within(seconds: float, condition: Callable[[], object]) -> bool:
@@ -64,7 +50,7 @@ class Site:
     """One server, in its folder under `root`."""
 
     def __init__(self, binary: Path, root: Path, name: str) -> None:
-        self.binary, self.name, self.folder, self.port = binary, name, root / name, free_ports()
+        self.binary, self.name, self.folder, self.port = binary, name, root / name, free_port(3)
         self.argument = f"{name}={HOST}:{self.port}"
         self.config, self.log = self.folder / "tidewire.toml", root / f"{name}.log"
         self.process: subprocess.Popen[bytes] | None = None

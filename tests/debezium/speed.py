@@ -17,7 +17,6 @@ from pathlib import Path
 
 from brokers import wait_for
 from confluent_kafka import IsolationLevel
-from confluent_kafka.admin import NewTopic
 from connect import Worker
 from servers import PUBLICATION, Servers
 from topics import Topics
@@ -80,7 +79,7 @@ class Race:
 
     def copy(self, prefix: str) -> float:
         servers, topic = self.servers, f"{prefix}.public.orders"
-        self.topics.admin.create_topics([NewTopic(topic, 4, 1)])[topic].result()
+        self.topics.create(topic, 4)
         os.sync()
         started = time.time()
         if prefix.startswith("debezium"):

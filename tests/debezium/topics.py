@@ -19,7 +19,7 @@ from confluent_kafka import (
     Message,
     TopicPartition,
 )
-from confluent_kafka.admin import AdminClient, OffsetSpec
+from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 # Decimals stay bytes, as they are in JSON.
 fastavro.read.LOGICAL_READERS.clear()
@@ -35,6 +35,12 @@ class Topics:
         wanted = {TopicPartition(topic.topic, number): OffsetSpec.latest() for topic in topics for number in topic.partitions}
         replies = self.admin.list_offsets(wanted, isolation_level=level) if wanted else {}
         return {(place.topic, place.partition): end for place, reply in replies.items() if (end := reply.result().offset)}
+
+    def create(self, topic: str, partitions: int) -> None:
+        """Creates a topic, and waits until the leader of each partition answers."""
+        self.admin.create_topics([NewTopic(topic, partitions, 1)])[topic].result()
+        wanted = {TopicPartition(topic, number): OffsetSpec.latest() for number in range(partitions)}
+        wait_for(f"the leaders of {topic}", lambda: all(reply.exception() is None for reply in self.admin.list_offsets(wanted).values()))
 
     def exists(self, topic: str) -> bool:
         return topic in self.admin.list_topics(timeout=60).topics

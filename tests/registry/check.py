@@ -3,7 +3,6 @@
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 import time
@@ -12,6 +11,7 @@ from decimal import Decimal
 from pathlib import Path
 from uuid import UUID
 
+from ports import free_port
 from read import messages, read
 
 BINARY, BROKERS, REGISTRY, FOLDER, REGISTRY_PID = sys.argv[1:]
@@ -53,12 +53,7 @@ JSON_SCHEMA = {
 TOPICS = ["avro-columns", "json-columns", "avro-file", "json-file"]
 
 
-def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return f"127.0.0.1:{listener.getsockname()[1]}"
-
-
-HTTP, REPLICATION = free_address(), free_address()
+HTTP, REPLICATION = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
 
 
 def tidewire(*arguments):

@@ -7,7 +7,6 @@ exactly-once sink into the tree `copy`. A mailbox replicates both trees, and eac
 import http.client
 import json
 import random
-import socket
 import subprocess
 import threading
 from contextlib import closing
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from history import Write
+from ports import free_port
 
 TREES = ("orders", "copy")
 KEYS = 40
@@ -22,11 +22,6 @@ KEYS = 40
 
 def section(heading: str, **settings: object) -> str:
     return f"{heading}\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items())
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return int(listener.getsockname()[1])
 
 
 def connectors(site: str, brokers: str) -> str:
