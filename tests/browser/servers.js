@@ -5,6 +5,7 @@ import { accessSync, closeSync, constants, mkdtempSync, openSync, readFileSync, 
 import { createConnection, createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { chromium } from 'playwright-core';
+import { freePort } from './ports.js';
 
 const { TIDEWIRE, BROWSER_SCRATCH, CHROMIUM, BROWSER_PICTURES } = process.env;
 const HOST = '127.0.0.1';
@@ -12,32 +13,33 @@ const HOST = '127.0.0.1';
 const pause = (ms) => new Promise((done) => { setTimeout(done, ms); });
 
 /** How long anything may take on a machine that is busy. */
-const PATIENCE = 30_000;
+const PATIENCE = 90_000;
 
-/** Asks until the answer is yes. */
+/** Asks until the answer is yes. The deadline also ends a question that gets no answer. */
 export async function until(what, holds, patience = PATIENCE) {
-  for (const begun = performance.now(); performance.now() - begun < patience;) {
-    if (await holds()) return;
-    await pause(50);
+  let timer;
+  const deadline = new Promise((_, fail) => { timer = setTimeout(() => fail(new Error(`not in time: ${what}`)), patience); });
+  try {
+    while (!await Promise.race([deadline, holds()])) await Promise.race([deadline, pause(50)]);
+  } finally {
+    clearTimeout(timer);
   }
-  throw new Error(`not in time: ${what}`);
+}
+
+/**
+ * Returns the `skip` option of a test that needs something. If CI is set, its absence is an error.
+ * @param {unknown} isPresent
+ * @param {string} what
+ * @returns {string | false}
+ */
+export function skipWithout(isPresent, what) {
+  if (!isPresent && process.env.CI) throw new Error(`${what} is missing, and nothing may be left out when CI is set`);
+  return !isPresent && `LEFT OUT: ${what} is missing`;
 }
 
 export const listening = (server) => new Promise((done, failed) => {
   server.once('error', failed).listen(0, HOST, () => done(server.address().port));
 });
-
-/** Ports that were handed out. The system may offer one again while its server is not running. */
-const reserved = new Set();
-
-async function freePort() {
-  const server = createServer();
-  const port = await listening(server);
-  await new Promise((done) => { server.close(done); });
-  if (reserved.has(port)) return freePort();
-  reserved.add(port);
-  return port;
-}
 
 /** One site. `more` is the rest of its configuration. */
 export class Site {
@@ -73,7 +75,7 @@ export class Site {
     await until(`${this.id} serves`, async () => {
       if (isOver) throw new Error(readFileSync(join(this.dir, 'log'), 'utf8'));
       return fetch(`${this.url}/readyz?sinks=false`).then((answer) => answer.status !== 503, () => false);
-    }, 4 * PATIENCE);
+    }, 2 * PATIENCE);
     return this;
   }
 

@@ -32,7 +32,7 @@ def sink(name, settings=""):
 
 
 def execute(binary, *arguments):
-    done = subprocess.run([binary, *arguments], capture_output=True, text=True, env=servers.environment(), check=False)
+    done = subprocess.run([binary, *arguments], capture_output=True, text=True, env=servers.environment(), timeout=180, check=False)
     assert done.returncode == 0, f"{arguments}: {done.stderr[:2000]}"
     return done.stdout
 

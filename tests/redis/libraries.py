@@ -18,7 +18,7 @@ HERE = Path(__file__).parent
 
 def install(name):
     command = [servers.ROOT / "scripts/cached-install", HERE / name]
-    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=660, check=True).stdout.strip()
 
 
 def urls(sites, database=0):
@@ -171,7 +171,12 @@ def node_libraries(sites, match):
 
 
 def succeeds(*command):
-    return bool(shutil.which(command[0])) and subprocess.run(command, capture_output=True, check=False).returncode == 0
+    return bool(shutil.which(command[0])) and subprocess.run(command, capture_output=True, timeout=60, check=False).returncode == 0
+
+
+def leave_out(reason: str) -> None:
+    print(reason)
+    assert not os.environ.get("CI"), "nothing may be left out when CI is set"
 
 
 def build(sites, match=""):
@@ -193,12 +198,12 @@ def build(sites, match=""):
                for name in ("FixedWindow", "MovingWindow", "SlidingWindowCounter")},
         }
     else:
-        print("pip is missing: the Python libraries are LEFT OUT")
+        leave_out("pip is missing: the Python libraries are LEFT OUT")
     built = {name: scenario for name, scenario in built.items() if match in name}
     if shutil.which("npm") and succeeds("node", "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)"):
         built["the Node libraries"] = node_libraries(sites, match)
     else:
-        print("Node 20 or later with npm is missing: the Node libraries are LEFT OUT")
+        leave_out("Node 20 or later with npm is missing: the Node libraries are LEFT OUT")
     return built
 
 

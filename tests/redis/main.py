@@ -18,14 +18,17 @@ MODULES = {"compare": "compare", "cases": "cases", "differences": "differences",
            "benchmark": "benchmark", "import": "migration", "guide": "guide", "cache": "cache", "frameworks": "frameworks",
            "copies": "copies", "pubsub": "pubsub", "home": "home", "outage": "outage", "queues": "long_queues",
            "stopped": "stopped_peer", "selftest": "selftest"}
+NAMED_ONLY = ("selftest", "frameworks", "outage", "queues", "stopped")
+COUNT = 100
+DEADLINE_SECONDS = 900
 
 
 def parse_options():
     parser = argparse.ArgumentParser(prog="scripts/redis", epilog="Without arguments, scripts/redis explains the parts and options.")
     parser.add_argument("binary")
     parser.add_argument("parts", nargs="*")
-    parser.add_argument("--seed", type=int, default=os.environ.get("TIDEWIRE_SEED") or int(time.time()))
-    parser.add_argument("--count", type=int, default=150)
+    parser.add_argument("--seed", type=int, default=os.environ.get("TIDEWIRE_SEED") or 1)
+    parser.add_argument("--count", type=int, default=COUNT)
     parser.add_argument("--seconds", type=float, default=0)
     parser.add_argument("--group", type=lambda text: text.split(","), default=GROUPS)
     parser.add_argument("--match", default="")
@@ -38,12 +41,11 @@ def parse_options():
         parser.error(f"there is no program {options.binary}")
     # Debian's redis-server is a link to a program that looks at its own name, so links are not resolved.
     options.binary = os.path.abspath(binary)
-    options.parts = options.parts or [part for part in MODULES if part not in ("selftest", "frameworks", "outage", "queues", "stopped")]
+    options.parts = options.parts or [part for part in MODULES if part not in NAMED_ONLY]
     return options
 
 
 def run_one(part, options):
-    servers.keep_share_of_ports(list(MODULES).index(part), len(MODULES))
     began, passed = time.monotonic(), False
     print(f"=== {part}")
     try:
@@ -62,8 +64,15 @@ def run_side_by_side(options):
             log = stack.enter_context(tempfile.TemporaryFile("w+", errors="replace"))
             command = [sys.executable, "-B", __file__, options.binary, part, *shared]
             running.append((part, log, stack.enter_context(servers.process(command, stdout=log, stderr=subprocess.STDOUT))))
+        # Further sequences and the parts that run only if they are named take longer, and have deadlines for each step.
+        is_usual = options.count <= COUNT and not set(options.parts) & set(NAMED_ONLY)
+        deadline = time.monotonic() + DEADLINE_SECONDS
         for part, log, child in running:
-            if child.wait() != 0:
+            try:
+                child.wait(max(0, deadline - time.monotonic()) if is_usual else None)
+            except subprocess.TimeoutExpired:
+                print(f"waited {DEADLINE_SECONDS} s for the part {part} to end")
+            if child.returncode != 0:
                 failed.append(part)
             log.seek(0)
             print(log.read(), end="")

@@ -39,7 +39,8 @@ def fill(redis):
 def run_import(binary, source, target, *options, status=0):
     """Takes ports or URLs. Returns the result as JSON, or the error message."""
     source, target = (f"redis://{HOST}:{end}" if isinstance(end, int) else end for end in (source, target))
-    result = subprocess.run([binary, "import", source, "--to", target, "--json", *options], capture_output=True, text=True, check=False)
+    result = subprocess.run([binary, "import", source, "--to", target, "--json", *options], capture_output=True, text=True,
+                            timeout=180, check=False)
     assert result.returncode == status, result
     return json.loads(result.stdout) if status < 2 else result.stderr
 
@@ -174,7 +175,7 @@ def a_nameless_certificate_needs_its_ca(binary: str) -> None:
     with servers.scratch() as folder, servers.site(binary) as target:
         for name, more in ("ca", ""), ("other", ""), ("redis", "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE"):
             command = f"openssl req -x509 -newkey rsa:2048 -nodes -keyout {name}.key -out {name}.crt -subj /CN={name} {more}"
-            subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
+            subprocess.run(command.split(), cwd=folder, check=True, capture_output=True, timeout=180)
         port = servers.free_port()
         source, files = f"rediss://{HOST}:{port}", ("--tls-cert-file", f"{folder}/redis.crt", "--tls-key-file", f"{folder}/redis.key")
         with servers.redis("--tls-port", port, "--tls-auth-clients", "no", *files):

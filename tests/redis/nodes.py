@@ -2,7 +2,6 @@
 
 import json
 import signal
-import socket
 import subprocess
 import traceback
 import urllib.request
@@ -23,10 +22,6 @@ class Node:
     def __init__(self, stack, binary, site):
         self.stack, self.binary, self.site, self.child = stack, binary, site, None
         self.port, self.http, self.replication = (servers.free_port() for _ in range(3))
-        # A node may start much later, so its ports are kept from other tests until then.
-        self.reserved = stack.enter_context(ExitStack())
-        for port in self.port, self.http, self.replication:
-            self.reserved.enter_context(socket.socket()).bind((HOST, port))
         self.folder = Path(stack.enter_context(servers.scratch()))
         self.proxy = stack.enter_context(servers.Proxy(self.replication))
         for role in ROLES:
@@ -49,7 +44,6 @@ class Node:
         return self
 
     def start(self):
-        self.reserved.close()
         log = self.stack.enter_context((self.folder / "log").open("a"))
         self.stack.push(self.check_log)
         self.child = self.stack.enter_context(servers.process(

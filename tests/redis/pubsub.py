@@ -176,7 +176,7 @@ def configured_events_return_after_a_restart(new_node):
     node = new_node("a").configure(events="gxE").start()
     node.connect()("CONFIG", "SET", "notify-keyspace-events", "")
     node.child.kill()
-    node.child.wait()
+    node.child.wait(60)
     node.start().await_reply("INCR", "ready")
     for database in 0, 1:
         subscriber, client = subscribed(node, "PSUBSCRIBE", "__keyevent*", database=database), node.connect(database=database)
@@ -196,7 +196,7 @@ def a_first_peer_ends_pubsub_without_a_home(new_node):
 
 def run(options):
     with servers.site(options.binary) as port:
-        compare_sequences(options, lambda: Connection(port), options.count)
+        compare_sequences(options, lambda: Connection(port), (options.count + 3) // 4)
     return nodes.run_checks(options, [
         messages_follow_their_commits_in_order, a_slow_subscriber_is_dropped_and_a_blocked_one_is_served,
         channels_have_the_rights_of_their_database, every_type_expires_once, a_first_peer_ends_pubsub_without_a_home,

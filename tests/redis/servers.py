@@ -2,7 +2,6 @@
 
 import functools
 import os
-import random
 import socket
 import subprocess
 import tempfile
@@ -11,28 +10,11 @@ import time
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from ports import free_port
 from resp import HOST, Connection
 
 ROOT = Path(__file__).resolve().parents[2]
 DATABASES = ("sessions", "cache")
-# Below the range that Linux uses for outgoing connections.
-_ports = list(range(12000, 32000))
-_given_ports = set()
-
-
-def keep_share_of_ports(index, count):
-    """A port stays free until its server starts, so processes that run side by side must not choose from the same ports."""
-    _ports[:] = _ports[index::count]
-
-
-def free_port():
-    for port in random.SystemRandom().sample(_ports, 200):
-        with socket.socket() as probe, suppress(OSError):
-            probe.bind((HOST, port))
-            if port not in _given_ports:
-                _given_ports.add(port)
-                return port
-    raise RuntimeError("found no free port")
 
 
 def eventually(what, condition, seconds=60):
@@ -53,7 +35,7 @@ def environment():
 
 @functools.cache
 def is_redis(binary):
-    return subprocess.run([binary, "--version"], capture_output=True, check=True).stdout.startswith(b"Redis")
+    return subprocess.run([binary, "--version"], capture_output=True, timeout=60, check=True).stdout.startswith(b"Redis")
 
 
 @contextmanager
@@ -172,7 +154,9 @@ class Proxy:
                 threading.Thread(target=self.serve, args=(self.listener.accept()[0],), daemon=True).start()
 
     def serve(self, client):
-        with suppress(OSError), client, socket.create_connection((HOST, self.target)) as server:
+        with suppress(OSError), client, socket.create_connection((HOST, self.target), 60) as server:
+            # A link may be idle for any time. It ends with the proxy.
+            server.settimeout(None)
             ends = {client, server}
             with self.lock:
                 if self.is_cut:

@@ -36,7 +36,7 @@ def await_copies(home: Node, count: int) -> None:
 
 def kill(node: Node) -> None:
     node.child.kill()
-    node.child.wait()
+    node.child.wait(60)
 
 
 def pass_jobs(home: Node, count: int) -> None:
