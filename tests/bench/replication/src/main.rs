@@ -1,6 +1,5 @@
 //! Tidewire's replication beside that of others, on this machine. See ../../README.md.
 
-#[path = "../../src/failure.rs"]
 mod failure;
 #[path = "../../../../tidewire/cluster/src/local/quartiles.rs"]
 mod figures;
@@ -9,7 +8,6 @@ mod jars;
 mod kind;
 mod limits;
 mod live;
-#[path = "../../src/machine.rs"]
 mod machine;
 mod measure;
 mod memory;
@@ -23,7 +21,6 @@ mod service;
 mod sights;
 mod system;
 mod systems;
-#[path = "../../src/engines/tide_site.rs"]
 mod tide_site;
 mod wan;
 mod workload;

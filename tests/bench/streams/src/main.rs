@@ -5,14 +5,12 @@ mod activity;
 mod bare;
 mod bare_http;
 mod client;
-#[path = "../../src/failure.rs"]
+#[path = "../../replication/src/failure.rs"]
 mod failure;
 #[path = "../../../../tidewire/cluster/src/local/quartiles.rs"]
 mod figures;
-#[path = "../../src/latencies.rs"]
-#[allow(dead_code, reason = "other benches count what this one leaves out")]
 mod latencies;
-#[path = "../../src/machine.rs"]
+#[path = "../../replication/src/machine.rs"]
 mod machine;
 #[path = "../../replication/src/ports.rs"]
 mod ports;

@@ -28,8 +28,6 @@ pub struct Site {
     pub clock: Arc<HybridClock>,
     pub runner: CommitRunner,
     pub random: Random,
-    #[allow(dead_code, reason = "the replication bench counts no syncs")]
-    pub metrics: Metrics,
     pub wal_metrics: WalMetrics,
     pub tree_metrics: TreeMetrics,
 }
@@ -53,7 +51,6 @@ pub async fn new_site(dir: &Path) -> Outcome<Site> {
         random: Random::from_os(),
         wal_metrics: WalMetrics::new(&metrics),
         tree_metrics: TreeMetrics::new(&metrics),
-        metrics,
     })
 }
 

@@ -2,28 +2,17 @@
 
 use std::time::Duration;
 
-/// Measured durations, in tenths of a microsecond; and how many there were beside those that count.
+/// Measured durations, in tenths of a microsecond.
 #[derive(Clone, Debug, Default)]
-pub struct Latencies(Vec<u32>, u64);
+pub struct Latencies(Vec<u32>);
 
 impl Latencies {
     pub fn record(&mut self, took: Duration) {
         self.0.push(u32::try_from(took.as_nanos() / 100).unwrap_or(u32::MAX));
     }
 
-    /// One that does not count, while warming up for instance.
-    pub fn pass(&mut self) {
-        self.1 += 1;
-    }
-
     pub fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
-        self.1 += other.1;
-    }
-
-    /// All there were.
-    pub fn all(&self) -> u64 {
-        self.0.len() as u64 + self.1
     }
 
     pub fn len(&self) -> usize {
