@@ -10,40 +10,62 @@ permissions:
 
 jobs:
   build:
-    # The oldest system that the binary should run on, because it needs the glibc of this machine or a later one.
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-24.04
+    # The oldest system that the binary should run on, because it needs the glibc of this container (2.35) or a later one.
+    container: ubuntu:22.04
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4
+      # Before the checkout, which makes a real clone only if Git is there.
+      - name: Install the tools
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates curl git python3 g++ make pkg-config libssl-dev dpkg-dev
+          curl --proto '=https' --fail --silent --show-error --output /tmp/rustup.sh https://sh.rustup.rs
+          sh /tmp/rustup.sh -y --no-modify-path --profile minimal --default-toolchain 1.95
+          echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - name: Install the tools
-        run: |
-          sudo apt-get update
-          sudo apt-get install -y --no-install-recommends g++ make pkg-config libssl-dev dpkg-dev
-          rustup toolchain install 1.95 --profile minimal
-          rustup default 1.95
       - name: Compare the tag with the version
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p tidewire | sed 's/.*[#@]//')"
       - run: scripts/release
-      - name: Make room for the image's own build
-        run: rm -rf target/dist
-      - run: scripts/release image
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
-          name: release
+          name: archives
+          path: target/archives/tidewire*
+          if-no-files-found: error
+
+  # The image is built by the runner's Docker, with the system that its Dockerfile names.
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Install Cargo, which reads the version
+        run: |
+          rustup toolchain install 1.95 --profile minimal
+          rustup default 1.95
+      - run: scripts/release image
+      - uses: actions/upload-artifact@v7
+        with:
+          name: image
           path: target/archives/tidewire*
           if-no-files-found: error
 
   publish:
-    needs: build
-    runs-on: ubuntu-22.04
+    needs: [build, image]
+    runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
-          name: release
+          merge-multiple: true
       - name: Create a draft release
         env:
           GH_TOKEN: ${{ github.token }}
