@@ -6,7 +6,6 @@
 use std::alloc::System;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use cap::Cap;
 use tidewire_core::random::Random;
@@ -120,7 +119,7 @@ pub(crate) fn fuzz(decoders: &[Decoder]) {
         }
         samples.push(corpus.into_iter().map(|(_, _, bytes)| bytes).collect::<Vec<_>>());
     }
-    let mut seeds = Seeds::new(CLAIM, Duration::from_secs(2), 0.25);
+    let mut seeds = Seeds::fixed(CLAIM, 25);
     let mut taken = vec![[0; 2]; decoders.len()];
     while let Some(seed) = seeds.next() {
         let random = Random::from_seed(seed);

@@ -19,7 +19,7 @@ fn marks(rig: &SourceRig) -> usize {
 
 #[tokio::test(start_paused = true)]
 async fn each_change_is_applied_once_through_any_crash() {
-    for seed in Seeds::new("a source applies each change once", Duration::from_secs(2), 0.1) {
+    for seed in Seeds::fixed("a source applies each change once", 4) {
         let (random, upstream) = (Random::from_seed(seed), MemoryUpstream::new());
         let mut rig = SourceRig::open("here", Limits::tiny(), seed).await;
         for _ in 0..12 {

@@ -193,9 +193,7 @@ async fn values_that_survive_a_concurrent_range_delete_follow_it() {
 
 #[tokio::test(start_paused = true)]
 async fn readers_and_observers_end_with_the_contents_of_the_tree() {
-    for seed in
-        Seeds::new("readers_and_observers_end_with_the_contents_of_the_tree", Duration::from_millis(600), 0.1)
-    {
+    for seed in Seeds::fixed("readers_and_observers_end_with_the_contents_of_the_tree", 10) {
         let ((_site, tree), random) = (open("a", seed).await, Random::from_seed(seed));
         let observer = Arc::new(Mirror::default());
         let _observing = tree.observe(observer.clone());

@@ -2,7 +2,6 @@
 //! unsynced bytes.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -12,10 +11,9 @@ use crate::testing::Seeds;
 
 #[tokio::test(start_paused = true)]
 async fn whatever_a_crash_leaves_after_any_disk_operation_opens_with_all_that_was_acknowledged() {
-    let mut seeds = Seeds::new(
+    let mut seeds = Seeds::for_operations(
         "whatever_a_crash_leaves_after_any_disk_operation_opens_with_all_that_was_acknowledged",
-        Duration::from_secs(3),
-        0.4,
+        300,
     );
     let (mut moments, mut by_snapshot) = (0, 0);
     while let Some(seed) = seeds.next() {

@@ -1,7 +1,6 @@
 //! Runs the model test on an in-memory log, with one and with many groups in flight.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::Site;
 use super::run::{Other, Run};
@@ -14,11 +13,8 @@ use crate::wal::{MemSource, WalCall, WalFault, WalFaults};
 
 #[tokio::test(start_paused = true)]
 async fn the_tree_agrees_with_the_model_on_any_log_however_many_groups_are_in_flight() {
-    let mut seeds = Seeds::new(
-        "the_tree_agrees_with_the_model_on_any_log_however_many_groups_are_in_flight",
-        Duration::from_secs(2),
-        0.4,
-    );
+    let mut seeds =
+        Seeds::fixed("the_tree_agrees_with_the_model_on_any_log_however_many_groups_are_in_flight", 5);
     let mut figures = [0; 4];
     while let Some(seed) = seeds.next() {
         for in_flight in [1, 2, 16] {

@@ -4,8 +4,6 @@
 //! disks, kills and power failures in random order. The limits are small enough that segments are constantly rolled
 //! over, trimmed and reused.
 
-use std::time::Duration;
-
 use super::run::{Other, Run};
 use crate::testing::Seeds;
 
@@ -31,11 +29,8 @@ async fn seeds_in_which_a_snapshot_that_was_not_read_was_taken_for_damaged() {
 
 #[tokio::test(start_paused = true)]
 async fn the_tree_agrees_with_a_small_model_through_faults_trims_snapshots_and_crashes() {
-    let mut seeds = Seeds::new(
-        "the_tree_agrees_with_a_small_model_through_faults_trims_snapshots_and_crashes",
-        Duration::from_secs(3),
-        1.0,
-    );
+    let mut seeds =
+        Seeds::fixed("the_tree_agrees_with_a_small_model_through_faults_trims_snapshots_and_crashes", 16);
     let (mut figures, mut trimmed) = ([0; 4], 0);
     while let Some(seed) = seeds.next() {
         let run = whole_run(seed).await;

@@ -74,8 +74,7 @@ async fn run_seed(seed: u64) {
 
 #[test]
 fn sites_converge_through_faulty_mailboxes_and_crashes() {
-    let mut seeds =
-        Seeds::new("sites_converge_through_faulty_mailboxes_and_crashes", Duration::from_secs(1), 0.1);
+    let mut seeds = Seeds::fixed("sites_converge_through_faulty_mailboxes_and_crashes", 2);
     while let Some(seed) = seeds.next() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         runtime.unwrap().block_on(run_seed(seed));

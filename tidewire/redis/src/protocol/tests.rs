@@ -1,7 +1,5 @@
 //! Tests of the wire format. The expected texts are those of Redis 7.0, except where Tidewire's own limits apply.
 
-use std::time::Duration;
-
 use tidewire_core::random::Random;
 use tidewire_core::testing::{Seeds, mutate};
 
@@ -144,7 +142,7 @@ fn encode(command: &[Vec<u8>], is_inline: bool) -> Vec<u8> {
 #[test]
 fn no_bytes_make_the_redis_parser_panic_take_memory_or_depend_on_splits() {
     let claim = "no_bytes_make_the_redis_parser_panic_take_memory_or_depend_on_splits";
-    let mut seeds = Seeds::new(claim, Duration::from_millis(500), 0.25);
+    let mut seeds = Seeds::fixed(claim, 20);
     while let Some(seed) = seeds.next() {
         let random = Random::from_seed(seed);
         for _ in 0..100 {

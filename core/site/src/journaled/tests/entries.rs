@@ -1,7 +1,6 @@
 //! The encoding of entries.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::id::{ClusterId, GroupSequence, Hlc, Incarnation, Lsn, TreeName};
@@ -76,8 +75,7 @@ fn the_encoding_is_stable() {
 #[test]
 fn no_bytes_make_the_decoder_of_entries_panic() {
     let samples: Vec<Bytes> = samples().iter().map(encode).collect();
-    let mut seeds =
-        Seeds::new("no_bytes_make_the_decoder_of_entries_panic", Duration::from_millis(300), 0.05);
+    let mut seeds = Seeds::fixed("no_bytes_make_the_decoder_of_entries_panic", 100);
     while let Some(seed) = seeds.next() {
         let random = Random::from_seed(seed);
         let any = || &samples[usize::try_from(random.below(samples.len() as u64)).unwrap()];

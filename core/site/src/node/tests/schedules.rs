@@ -71,7 +71,7 @@ async fn run(seed: u64) {
 #[test]
 fn trims_and_recreated_trees_survive_power_failures_on_both_nodes() {
     let name = "trims_and_recreated_trees_survive_power_failures_on_both_nodes";
-    let mut seeds = Seeds::new(name, Duration::from_millis(1_500), 0.5);
+    let mut seeds = Seeds::fixed(name, 8);
     while let Some(seed) = seeds.next() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         runtime.unwrap().block_on(Box::pin(run(seed)));

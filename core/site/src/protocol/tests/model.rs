@@ -395,7 +395,7 @@ fn run_seed(seed: u64) -> BTreeMap<&'static str, u64> {
 
 #[test]
 fn the_protocol_keeps_its_promises_in_random_schedules() {
-    let mut seeds = Seeds::new("the_protocol_keeps_its_promises_in_random_schedules", ms(1_500), 0.5);
+    let mut seeds = Seeds::fixed("the_protocol_keeps_its_promises_in_random_schedules", 20);
     let mut totals = BTreeMap::<_, u64>::new();
     while let Some(seed) = seeds.next() {
         let events = run_seed(seed);

@@ -208,11 +208,7 @@ fn expected(writes: &[ModelWrite], arrivals: &[Version]) -> Vec<(Bytes, Version,
 async fn the_reader_and_the_count_match_the_model_for_any_order_and_any_memory() {
     let mut total = 0;
     // With seed 136, a key survives a range delete and is then forgotten.
-    for seed in [136].into_iter().chain(Seeds::new(
-        "the_reader_and_the_count_match_the_model",
-        Duration::from_secs(2),
-        0.05,
-    )) {
+    for seed in [136].into_iter().chain(Seeds::fixed("the_reader_and_the_count_match_the_model", 6)) {
         let random = Random::from_seed(seed);
         let below = |bound: u8| u8::try_from(random.below(bound.into())).expect("small");
         let mut replicas =

@@ -201,9 +201,7 @@ fn replay(seed: u64, history: BTreeMap<Version, Step>) -> Vec<Bytes> {
 
 #[tokio::test(start_paused = true)]
 async fn deletes_agree_with_a_model_under_concurrent_writes() {
-    for seed in
-        Seeds::new("deletes_agree_with_a_model_under_concurrent_writes", Duration::from_millis(400), 0.1)
-    {
+    for seed in Seeds::fixed("deletes_agree_with_a_model_under_concurrent_writes", 6) {
         let (mut site, random) = (Site::new("a", seed), Random::from_seed(seed));
         let tree = open(&mut site).await;
         // The scan needs another step for these keys, during which the earlier ones change.
