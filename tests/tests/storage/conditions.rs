@@ -1,13 +1,15 @@
 //! Writes under conditions: each sees all that was written before it, and many at once are fair to each other.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tidewire_cluster::{Cluster, ClusterConfig, Condition, ErrorDetail, Tree};
 use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 const WRITERS: usize = 64;
+/// How many writes each of them completes at least.
+const TURNS: u64 = 3;
 
 #[test]
 fn a_condition_sees_every_write_that_has_its_place_before_it() {
@@ -69,30 +71,38 @@ async fn of_64_writers_that_increment_one_key_none_loses_a_step_or_waits_long_an
     let cluster = Cluster::open(config).await.expect("it opens");
     let tree = cluster.tree("t").await.expect("it opens");
     tree.put("count", "0").await.expect("written");
-    let end = Instant::now() + Duration::from_secs(if full { 60 } else { 2 });
+    // All writers keep competing until each has had its turns, so the run never ends if one of them starves.
+    let (end, unserved) =
+        (Instant::now() + Duration::from_secs(if full { 60 } else { 0 }), AtomicUsize::new(WRITERS + 1));
+    let continues_after = |turn: u64| {
+        unserved.fetch_sub(usize::from(turn == TURNS), Ordering::Relaxed);
+        unserved.load(Ordering::Relaxed) > 0 || Instant::now() < end
+    };
     let (added, plain, slowest) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
     let adding = (0..WRITERS).map(|_| async {
-        while Instant::now() < end {
+        let mut turn = 0;
+        while continues_after(turn) {
             let begun = Instant::now();
             increment(&tree).await;
+            turn += 1;
             added.fetch_add(1, Ordering::Relaxed);
             slowest.fetch_max(begun.elapsed().as_millis().try_into().expect("short"), Ordering::Relaxed);
         }
     });
     let beside = async {
-        while Instant::now() < end {
+        while continues_after(plain.load(Ordering::Relaxed)) {
             tree.put("plain", "v").await.expect("written");
             plain.fetch_add(1, Ordering::Relaxed);
         }
     };
-    tokio::join!(futures::future::join_all(adding), beside);
+    let writers = futures::future::join(futures::future::join_all(adding), beside);
+    timeout(Duration::from_secs(180), writers).await.expect("every writer gets its turns");
     let [added, plain, slowest] = [added, plain, slowest].map(AtomicU64::into_inner);
     println!(
         "{added} increments by {WRITERS} writers, the slowest in {slowest} ms, beside {plain} plain writes"
     );
     assert_eq!(tree.get("count").expect("it is there").value, added.to_string());
-    // Beside other tests a writer may wait for the processor, too.
-    let most = if full { 1_000 } else { 10_000 };
-    assert!(added > 0 && plain > 0 && slowest < most, "the slowest took {slowest} ms");
+    // Only the acceptance run, which has the machine to itself, checks the latency.
+    assert!(!full || slowest < 1_000, "the slowest took {slowest} ms");
     cluster.shutdown().await.expect("stopped");
 }

@@ -33,6 +33,9 @@ const WRITERS: usize = 4;
 const LIVES: u64 = 4;
 const READY: &str = "ready to be killed";
 const TOLD: &str = "told ";
+const TRIMMED: &str = "the log is trimmed";
+/// A run with fewer answered writes has shown too little.
+const FEWEST_WRITES: usize = 201;
 
 /// What one writer does next.
 #[derive(Clone, Debug)]
@@ -117,7 +120,7 @@ async fn open(dir: &Path) -> (Cluster, Tree) {
         snapshot_chunk_bytes: 1 << 10,
         ..Limits::default()
     };
-    let network = MemNetwork::new(&Random::from_os());
+    let network = MemNetwork::new(&Random::from_seed(1));
     let builder = Cluster::builder(config).limits(limits);
     let builder = builder.transport(Arc::new(network.endpoint(&ClusterId::new("a").expect("a name"))));
     let cluster = builder.open().await.expect("what a kill leaves opens");
@@ -155,6 +158,9 @@ fn write_until_killed(told: &str) {
         while Instant::now() < end {
             tree.snapshot().await.expect("a disk without faults");
             cluster.gc("t", false).await.expect("a disk without faults");
+            if tree.bounds().first > Lsn::ZERO {
+                println!("\n{TRIMMED}");
+            }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     });
@@ -162,7 +168,15 @@ fn write_until_killed(told: &str) {
 }
 
 /// Lets the process live for a while, kills it, and returns how many writes of each writer were answered.
-fn live_and_die(dir: &Path, seed: u64, done: &[u64; WRITERS], life: Duration) -> [u64; WRITERS] {
+///
+/// The time of its life starts when its output satisfies `is_ready`.
+fn live_and_die(
+    dir: &Path,
+    seed: u64,
+    done: &[u64; WRITERS],
+    is_ready: impl Fn(&str) -> bool,
+    life: Duration,
+) -> [u64; WRITERS] {
     let said = dir.join("said");
     let mut told = format!("{seed}\n{}", dir.join("data").display());
     for done in done {
@@ -177,7 +191,7 @@ fn live_and_die(dir: &Path, seed: u64, done: &[u64; WRITERS], life: Duration) ->
         .spawn()
         .expect("this binary starts");
     let patience = Instant::now() + Duration::from_secs(60);
-    while !text(&said).contains(READY) {
+    while !is_ready(&text(&said)) {
         let ended = child.try_wait().expect("a child of ours");
         assert!(ended.is_none() && Instant::now() < patience, "{ended:?}: {}", text(&dir.join("stderr")));
         std::thread::sleep(Duration::from_millis(2));
@@ -228,13 +242,19 @@ fn what_a_process_was_told_before_it_was_killed_is_there_afterwards() {
     if let Ok(told) = std::env::var(CHILD) {
         return write_until_killed(&told);
     }
-    let mut seeds = Seeds::new(CLAIM, Duration::from_secs(2), 1.0);
+    let mut seeds = Seeds::fixed(CLAIM, 2);
     let (mut writes, mut trimmed, mut by_snapshot, mut landed) = (0, 0, 0, 0);
     while let Some(seed) = seeds.next() {
         let (dir, random) = (tempfile::tempdir().expect("a directory"), Random::from_seed(seed));
         let mut done = [0; WRITERS];
         for life in 0..LIVES {
-            let told = live_and_die(dir.path(), seed, &done, Duration::from_millis(5 + random.below(250)));
+            // However slow the machine is, the last life has many writes, a snapshot and a trim.
+            let is_ready = |output: &str| {
+                let is_busy = || output.contains(TRIMMED) && output.matches(TOLD).count() > FEWEST_WRITES;
+                output.contains(READY) && (life + 1 < LIVES || is_busy())
+            };
+            let told =
+                live_and_die(dir.path(), seed, &done, is_ready, Duration::from_millis(5 + random.below(250)));
             let wal = dir.path().join("data/trees/t/wal");
             let log = LogFiles::open(Arc::new(RealDisk), &wal).expect("a log");
             assert_eq!(log.check(&mut |_, _| ()).expect("readable").damage, None, "after life {life}");
@@ -259,7 +279,7 @@ fn what_a_process_was_told_before_it_was_killed_is_there_afterwards() {
         "{writes} writes; {trimmed} trimmed logs and {by_snapshot} snapshots found; {landed} writes without an answer"
     );
     assert!(
-        writes > 200 && trimmed > 0 && by_snapshot > 0,
+        writes >= FEWEST_WRITES as u64 && trimmed > 0 && by_snapshot > 0,
         "{writes} writes, {trimmed} trimmed, {by_snapshot}"
     );
 }

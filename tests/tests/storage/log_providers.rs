@@ -18,6 +18,7 @@ struct Storage {
     disk: MemDisk,
     meta: MemMeta,
     memory: MemSource,
+    random: Random,
     is_isolated: bool,
 }
 
@@ -33,7 +34,13 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T, Error>, parts: &[&str]) 
 
 impl Storage {
     fn new() -> Self {
-        Self { disk: MemDisk::new(), meta: MemMeta::new(), memory: MemSource::new(4), is_isolated: false }
+        Self {
+            disk: MemDisk::new(),
+            meta: MemMeta::new(),
+            memory: MemSource::new(4),
+            random: Random::from_seed(1),
+            is_isolated: false,
+        }
     }
 
     async fn open(&self, trees: &[TreeConfig]) -> Result<Cluster, Error> {
@@ -44,6 +51,7 @@ impl Storage {
             Cluster::builder(config).disk(Arc::new(self.disk.clone())).transport(Arc::new(transport));
         let builder =
             builder.meta(Arc::new(self.meta.clone())).named_log_provider(Arc::new(self.memory.clone()));
+        let builder = builder.random(self.random.fork());
         builder.isolated(self.is_isolated).simulated(Duration::from_millis(3)).open().await
     }
 

@@ -310,9 +310,11 @@ fn what_hangs_goes_on_after_healing() {
         while faults.count(DiskOperation::Write) == before {
             std::thread::yield_now();
         }
-        assert!(!writer.is_finished());
-        assert!(file.is_empty().unwrap());
+        // The scope waits for the writer, so nothing may panic before the disk is healed.
+        let (is_finished, is_empty) = (writer.is_finished(), file.is_empty());
         faults.heal();
+        assert!(!is_finished);
+        assert!(is_empty.unwrap());
     });
     assert_eq!(get(&disk, "/data/a").unwrap(), b"late");
 }

@@ -169,6 +169,21 @@ fn batches_do_not_hang_with_a_pause_that_never_ends() {
     });
 }
 
+/// Runs `work` while the disk hangs. The disk heals even if the test fails, because the runtime waits for its threads.
+async fn while_hanging<T>(faults: &DiskFaults, work: impl Future<Output = T>) -> T {
+    struct HealOnDrop<'a>(&'a DiskFaults);
+
+    impl Drop for HealOnDrop<'_> {
+        fn drop(&mut self) {
+            self.0.heal();
+        }
+    }
+
+    let _heal = HealOnDrop(faults);
+    faults.hang();
+    timeout(Duration::from_secs(60), Box::pin(work)).await.expect("nothing waits for the disk forever")
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_hangs_with_a_disk_that_hangs_while_the_intents_are_written() {
     let mut machine = Machine { threads: Threads::Spawn, ..Machine::new(1, &TREES).with_slow_logs() };
@@ -176,10 +191,9 @@ async fn nobody_hangs_with_a_disk_that_hangs_while_the_intents_are_written() {
     let faults = DiskFaults::from_seed(1);
     let node =
         machine.start(Arc::new(FaultyDisk::new(Arc::new(MemDisk::new()), faults.clone()))).await.unwrap();
-    faults.hang();
-    let (batch, behind) = (node.count_up().await, node.trees[0].put("behind", "").await);
-    let status = node.coordinator.status();
-    faults.heal();
+    let writes =
+        async { (node.count_up().await, node.trees[0].put("behind", "").await, node.coordinator.status()) };
+    let (batch, behind, status) = while_hanging(&faults, writes).await;
     assert_unavailable(batch, Some(ErrorDetail::OutcomeUnknown));
     assert_unavailable(behind, None);
     assert!(status.stuck.is_some());
@@ -189,18 +203,19 @@ async fn nobody_hangs_with_a_disk_that_hangs_while_the_intents_are_written() {
 }
 
 /// The site may have been started again in the same process by then, and the file would belong to that run.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stop_that_has_timed_out_does_not_remove_the_intents_later() {
-    let machine = Machine { threads: Threads::Spawn, ..Machine::new(1, &TREES) };
+#[test]
+fn a_stop_that_has_timed_out_does_not_remove_the_intents_later() {
     let (memory, faults) = (MemDisk::new(), DiskFaults::from_seed(1));
-    let node =
-        machine.start(Arc::new(FaultyDisk::over_memory(memory.clone(), faults.clone()))).await.unwrap();
-    node.count_up().await.expect("committed");
-    faults.hang();
-    node.coordinator.stop(Duration::from_millis(200)).await;
-    faults.heal();
-    // Nothing awaits the removal any more, so it gets time to finish.
-    sleep(Duration::from_millis(500)).await;
-    node.kill().await;
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    runtime.block_on(async {
+        let machine = Machine { threads: Threads::Spawn, ..Machine::new(1, &TREES) };
+        let node =
+            machine.start(Arc::new(FaultyDisk::over_memory(memory.clone(), faults.clone()))).await.unwrap();
+        node.count_up().await.expect("committed");
+        while_hanging(&faults, node.coordinator.stop(Duration::from_millis(200))).await;
+        node.kill().await;
+    });
+    // Nothing awaits the removal any more, but the runtime waits for its blocking threads.
+    drop(runtime);
     assert!(memory.exists(&Path::new(DATA).join(INTENTS_FILE)).unwrap());
 }

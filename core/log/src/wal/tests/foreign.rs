@@ -11,7 +11,7 @@ use crate::error::StorageErrorKind;
 use crate::id::{ClusterId, Hlc, Incarnation, Offset, OriginTag, PartitionId};
 use crate::limits::Limits;
 use crate::record::{Block, BlockBuilder, Mutation, ReadyGroup};
-use crate::wal::{Chain, WalCall, WalFault, WalStorage, Writer};
+use crate::wal::{Chain, FaultyStorage, WalCall, WalFault, WalFaults, WalStorage, Writer};
 
 const LONG: usize = 300 * 1024;
 const SOON: Duration = Duration::from_secs(10);
@@ -91,7 +91,7 @@ async fn send(writer: &Writer, hlcs: &[u64], bytes: usize) {
 )]
 async fn a_long_group_is_written_while_the_one_before_it_is_applied_and_a_short_one_is_not() {
     for (bytes, written) in [(LONG, 2), (1_000, 1)] {
-        let log = Threaded::with(Limits { linger: Duration::ZERO, ..Limits::default() }, 0).await;
+        let log = Threaded::with(Limits { linger: Duration::ZERO, ..Limits::default() }).await;
         enroll(&*log.storage).await;
         log.faults.order(WalCall::Append, 1, WalFault::Hang);
         send(&log.writer, &[10], bytes).await;
@@ -108,11 +108,22 @@ async fn a_long_group_is_written_while_the_one_before_it_is_applied_and_a_short_
     }
 }
 
+/// Releases the threads that a log blocks. The runtime of a failed test would otherwise wait for them forever.
+struct ReleaseOnDrop(WalFaults, Arc<FaultyStorage>);
+
+impl Drop for ReleaseOnDrop {
+    fn drop(&mut self) {
+        self.0.heal();
+        self.1.release();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn f26_who_commits_in_its_own_thread_is_answered_though_the_next_write_of_a_peer_hangs() {
-    let log = Threaded::lending(1).await;
+async fn f26_a_local_write_is_answered_though_the_next_write_of_a_peer_hangs() {
+    let log = Threaded::new().await;
     enroll(&*log.storage).await;
     log.writer.append(&[Mutation::set("first", "v")]).await.expect("taken");
+    let _release = ReleaseOnDrop(log.faults.clone(), log.storage.clone());
     log.faults.order(WalCall::Append, 1, WalFault::Block);
     log.faults.order(WalCall::Append, 2, WalFault::Block);
     let (writer, own) = (log.writer.clone(), [Mutation::set("own", vec![7; LONG])]);
@@ -123,11 +134,24 @@ async fn f26_who_commits_in_its_own_thread_is_answered_though_the_next_write_of_
     send(&log.writer, &[10], LONG).await;
     // Until no committer is left from the first write: one has to be sent for.
     log.until(Duration::from_millis(500), |_| false).await;
-    log.storage.release();
-    let answered = log.until(SOON, |log| answered.load(Ordering::Relaxed) && log.groups() == [1, 1]).await;
+    // A call is counted before it blocks, so a single release could come too early.
+    let release_append = |number: u64| {
+        if log.faults.count(WalCall::Append) == number {
+            log.storage.release();
+        }
+    };
+    let is_answered = |log: &Threaded| {
+        release_append(2);
+        answered.load(Ordering::Relaxed) && log.groups().starts_with(&[1, 1])
+    };
+    let answered = log.until(SOON, is_answered).await;
     let hangs = log.until(SOON, |log| log.faults.count(WalCall::Append) == 3).await;
-    log.storage.release();
     assert!(answered && hangs);
+    let is_applied = |log: &Threaded| {
+        release_append(3);
+        log.groups().len() == 3
+    };
+    assert!(log.until(SOON, is_applied).await);
     log.comes_to(&[1, 1, 1]).await;
     log.ends().await;
 }
