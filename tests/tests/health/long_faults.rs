@@ -87,8 +87,9 @@ async fn accept_missed_deletes(world: &World, checkpoint: Option<Cursor>) {
 
 #[test]
 fn whatever_is_stuck_for_a_minute_among_long_faults_shows_in_health() {
+    const SEEDS: u64 = 16;
     let mut seen = BTreeSet::new();
-    for seed in seeds(16) {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let faults = ReaderFaults::default();
             let mut world = start(seed, &faults).await;
@@ -116,7 +117,7 @@ fn whatever_is_stuck_for_a_minute_among_long_faults_shows_in_health() {
     let wanted =
         [WorkKind::Sending, WorkKind::Receiving, WorkKind::Sink, WorkKind::Consumer, WorkKind::Writer];
     assert!(
-        wanted.iter().all(|kind| seen.contains(kind)) || !enough_seeds(16),
+        wanted.iter().all(|kind| seen.contains(kind)) || !enough_seeds(SEEDS),
         "too little was stuck: {seen:?}"
     );
 }

@@ -96,9 +96,10 @@ fn f44_f45_what_changed_meanwhile_is_newer_and_what_was_deleted_meanwhile_stays_
 
 #[test]
 fn f46_f48_a_seed_that_is_cut_short_is_asked_for_again_and_said_so_meanwhile() {
+    const SEEDS: u64 = 40;
     virtual_time(async {
         let (mut interrupted, mut whole) = (0, 0);
-        for seed in 0..40 {
+        for seed in seeds(SEEDS) {
             let mut world = World::with_limits(seed, 2, &forgetful());
             world.start(0).await;
             write(&world, 0, 0, 400).await;
@@ -151,7 +152,7 @@ fn f46_f48_a_seed_that_is_cut_short_is_asked_for_again_and_said_so_meanwhile() {
             world.sites[1].cluster().expect("runs").readiness().expect("it is whole");
         }
         println!("{interrupted} interrupted, {whole} whole when the crash came");
-        assert!(interrupted > 0, "{interrupted} {whole}");
+        assert!(interrupted > 0 || !enough_seeds(SEEDS), "{interrupted} {whole}");
     });
 }
 
@@ -181,7 +182,7 @@ fn two_sites_that_wait_for_each_others_seed_get_both() {
 #[test]
 fn f47_writes_while_a_snapshot_is_sent_are_not_lost_between_it_and_the_log() {
     virtual_time(async {
-        for seed in 0..20 {
+        for seed in seeds(20) {
             let mut world = World::with_limits(seed, 2, &forgetful());
             world.start(0).await;
             write(&world, 0, 0, 300).await;

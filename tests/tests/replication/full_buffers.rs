@@ -79,10 +79,11 @@ async fn run(seed: u64, met: &mut Met) {
 
 #[test]
 fn f16_three_sites_whose_writes_wait_for_each_other_with_full_buffers_all_go_on() {
+    const SEEDS: u64 = 30;
     let mut met = Met::default();
-    for seed in seeds(30) {
+    for seed in seeds(SEEDS) {
         virtual_time(run(seed, &mut met));
     }
     println!("{met:?}");
-    assert!(!enough_seeds(30) || met.full > 50 && met.several > 5, "the buffers were full: {met:?}");
+    assert!(!enough_seeds(SEEDS) || met.full > 50 && met.several > 5, "the buffers were full: {met:?}");
 }

@@ -304,8 +304,9 @@ fn fewer_keys_are_dropped_after_a_restart_and_more_are_seeded() {
 
 #[test]
 fn interests_change_at_any_moment_between_faults() {
+    const SEEDS: u64 = 20;
     let mut taken = 0;
-    for seed in seeds(20) {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let limits = if seed % 3 == 0 { collecting() } else { Limits::tiny() };
             let mut world = World::with_limits(seed, 3, &limits);
@@ -334,7 +335,7 @@ fn interests_change_at_any_moment_between_faults() {
             taken += reseeds(&world, 1) + reseeds(&world, 2);
         });
     }
-    assert!(!enough_seeds(20) || taken > 3, "{taken} seeds");
+    assert!(!enough_seeds(SEEDS) || taken > 3, "{taken} seeds");
 }
 
 #[test]

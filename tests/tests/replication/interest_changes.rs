@@ -160,11 +160,12 @@ async fn run(seed: u64, met: &mut Met) {
 
 #[test]
 fn a_site_ends_with_what_it_is_to_hold_however_often_and_whenever_that_changes_while_it_runs() {
+    const SEEDS: u64 = 40;
     let mut met = Met::default();
-    for seed in seeds(40) {
+    for seed in seeds(SEEDS) {
         virtual_time(run(seed, &mut met));
     }
-    if enough_seeds(40) {
+    if enough_seeds(SEEDS) {
         assert!(met.seeds > 20 && met.dropped > 20, "{met:?}");
         assert!(met.faults.iter().all(|count| *count > 0), "{met:?}");
     }

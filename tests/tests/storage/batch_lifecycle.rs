@@ -79,8 +79,9 @@ fn a_batch_in_one_tree_leaves_the_data_directory_readable_by_older_releases() {
 
 #[test]
 fn a_start_completes_a_batch_in_trees_that_the_program_opens_later() {
+    const SEEDS: u64 = 12;
     let mut completed = 0;
-    for seed in seeds(12) {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             // Only a batch whose logs are synced takes virtual time, in which the site can crash.
             let mut world = World::with_limits(seed, 1, &Limits { intents_bytes: 0, ..Limits::tiny() });
@@ -113,7 +114,7 @@ fn a_start_completes_a_batch_in_trees_that_the_program_opens_later() {
             write(&cluster, &trees, "next").await.expect("committed");
         });
     }
-    assert!(completed > 0 || !enough_seeds(12), "no crash interrupted a batch");
+    assert!(completed > 0 || !enough_seeds(SEEDS), "no crash interrupted a batch");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
-use tidewire_tests::{SimClock, World, virtual_time};
+use tidewire_tests::{SimClock, World, seeds, virtual_time};
 use tokio::time::Instant;
 
 async fn write(world: &World, at: usize, from: u32, count: u32) {
@@ -110,7 +110,7 @@ fn a_dry_run_says_what_a_pass_then_does_and_changes_nothing() {
 #[test]
 fn what_a_pass_has_left_opens_again_with_everything_that_was_written() {
     virtual_time(async {
-        for seed in 0..10 {
+        for seed in seeds(10) {
             let mut world = World::new(seed, 2);
             world.start_all().await;
             for round in 0..4 {

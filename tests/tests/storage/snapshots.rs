@@ -7,8 +7,9 @@ use tidewire_tests::{Site, Workload, World, enough_seeds, seeds, virtual_time};
 
 #[test]
 fn no_loss_of_power_while_snapshots_are_written_takes_back_what_was_acknowledged() {
+    const SEEDS: u64 = 25;
     let (mut finished, mut opened_by_one) = (0, 0);
-    for seed in seeds(25) {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let mut world = World::new(seed, 2 + usize::try_from(seed % 2).expect("0 or 1"));
             world.start_all().await;
@@ -38,5 +39,5 @@ fn no_loss_of_power_while_snapshots_are_written_takes_back_what_was_acknowledged
     }
     println!("{finished} snapshots, {opened_by_one} openings by one");
     let met = finished > 100 && opened_by_one > 100;
-    assert!(!enough_seeds(25) || met, "{finished} snapshots, {opened_by_one} openings by one");
+    assert!(!enough_seeds(SEEDS) || met, "{finished} snapshots, {opened_by_one} openings by one");
 }

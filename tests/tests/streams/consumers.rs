@@ -72,8 +72,9 @@ fn demand_each_once(world: &World) -> u64 {
 
 #[test]
 fn one_holder_moves_the_checkpoint_and_no_item_is_missed_or_done_twice() {
+    const SEEDS: u64 = 15;
     let (mut all, mut endured) = (0, Endured::default());
-    for seed in seeds(15) {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let mut world = World::of_three(seed).await;
             let home = world.sites[0].tree().expect("it runs");
@@ -125,7 +126,7 @@ fn one_holder_moves_the_checkpoint_and_no_item_is_missed_or_done_twice() {
         });
     }
     endured.demand_all();
-    assert!(all > 300 || !enough_seeds(15), "{all} items");
+    assert!(all > 300 || !enough_seeds(SEEDS), "{all} items");
 }
 
 #[test]

@@ -99,8 +99,9 @@ async fn lose_the_home(world: &mut World, restores: bool) -> Items {
 
 #[test]
 fn an_item_that_the_heir_answered_stays() {
+    const SEEDS: u64 = 12;
     let (mut shortened, mut rolled_back) = (0, 0);
-    for seed in seeds(12) {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let mut world = World::of_three(seed).await;
             let restores = world.random.chance(0.25);
@@ -150,7 +151,7 @@ fn an_item_that_the_heir_answered_stays() {
         });
     }
     assert!(
-        shortened > 1 && rolled_back > 3 || !enough_seeds(12),
+        shortened > 1 && rolled_back > 3 || !enough_seeds(SEEDS),
         "{shortened} shortened, {rolled_back} rolled back"
     );
 }

@@ -84,8 +84,9 @@ async fn fail_over(world: &mut World, mut answered: Answered) -> usize {
 
 #[test]
 fn a_moved_stream_loses_nothing_and_can_be_taken_over() {
+    const SEEDS: u64 = 12;
     let (mut appended, mut moves, mut lost) = (0, 0, 0);
-    for seed in seeds(12) {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let mut world = World::new(seed, 3);
             world.start_all().await;
@@ -122,7 +123,7 @@ fn a_moved_stream_loses_nothing_and_can_be_taken_over() {
         });
     }
     let is_enough = appended > 300 && moves > 10 && lost >= 60;
-    assert!(is_enough || !enough_seeds(12), "{appended} items, {moves} moves, {lost} left out");
+    assert!(is_enough || !enough_seeds(SEEDS), "{appended} items, {moves} moves, {lost} left out");
 }
 
 #[test]

@@ -13,7 +13,7 @@ use tidewire_core::feed::FeedSource;
 use tidewire_core::record::Frame;
 use tidewire_core::tree::{LogView, Tree};
 use tidewire_core::wal::file::LogFiles;
-use tidewire_tests::{costly_seeds, seeds, virtual_time};
+use tidewire_tests::{costly_seeds, enough_seeds, seeds, virtual_time};
 
 use super::{DATA, Machine, Node, put};
 
@@ -264,8 +264,9 @@ fn a_start_is_refused_without_a_tree_of_an_earlier_batch_and_the_other_trees_nee
 
 #[test]
 fn offline_commands_find_whole_logs_after_a_power_failure() {
+    const SEEDS: u64 = 20;
     let mut were_damaged = 0;
-    for seed in 0..20 {
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let (mut machine, disk, value) = (Machine::new(seed, &TREES), MemDisk::new(), "v".repeat(400));
             machine.limits.intents_bytes = 1 << 20;
@@ -287,5 +288,5 @@ fn offline_commands_find_whole_logs_after_a_power_failure() {
             assert_eq!(checkup.segments.iter().map(|segment| segment.groups).sum::<u64>(), 6, "seed {seed}");
         });
     }
-    assert!(were_damaged > 0, "no power failure left a gap before an intact group");
+    assert!(were_damaged > 0 || !enough_seeds(SEEDS), "no power failure left a gap before an intact group");
 }
