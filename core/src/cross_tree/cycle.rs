@@ -51,8 +51,6 @@ pub(super) struct Cycle<'a> {
     /// The trees that were only read. They stay closed too, so that no later write to them is visible before the batch.
     only_read: Vec<ClosedTree>,
     decided: Vec<(Request, Outcome)>,
-    /// Whether the coordinator's thread may wait for the disk.
-    may_block: bool,
     /// Set once a step has failed.
     retry_pause: Option<Duration>,
 }
@@ -75,7 +73,6 @@ impl<'a> Cycle<'a> {
         shared: &'a CoordinatorShared,
         trees: Vec<Tree>,
         mut requests: Vec<Request>,
-        may_block: bool,
     ) -> Self {
         let results = join_all(trees.iter().map(Tree::close_log)).await;
         let mut closed = Vec::with_capacity(trees.len());
@@ -112,7 +109,7 @@ impl<'a> Cycle<'a> {
             let intent = Intent { tree, origin, incarnation, end, part, redo: None };
             members.push(Member { closed, intent, is_started: false });
         }
-        Self { shared, members, only_read, decided, may_block, retry_pause: None }
+        Self { shared, members, only_read, decided, retry_pause: None }
     }
 
     /// Commits the batches and opens the logs. Returns the outcomes that the callers have not been given yet, or `None`
@@ -160,11 +157,7 @@ impl<'a> Cycle<'a> {
             draft: is_small.then(|| closed.log.draft(&intent.part)).flatten(),
         };
         let (file, intents) = (shared.file.clone(), self.members.iter().map(encode).collect());
-        let written = match self.may_block.then(|| self.members[0].closed.log.lend_thread()).flatten() {
-            Some(_lent) => file.write(intents),
-            None => shared.tasks.blocking(move || file.write(intents)).await.ok()?,
-        };
-        let cause = match written {
+        let cause = match shared.tasks.blocking(move || file.write(intents)).await.ok()? {
             Ok(started) => {
                 self.members
                     .iter_mut()
@@ -186,11 +179,10 @@ impl<'a> Cycle<'a> {
     async fn append_parts(&mut self) -> Option<()> {
         let mut missing: Vec<usize> = (0..self.members.len()).collect();
         loop {
-            let (mut started, last) = (Vec::with_capacity(missing.len()), missing.last().copied());
+            let mut started = Vec::with_capacity(missing.len());
             for at in std::mem::take(&mut missing) {
-                // This thread may write the last log, while committers write the others.
                 let Member { closed, intent, is_started } = &mut self.members[at];
-                let start = || closed.log.start_append(&intent.part, self.may_block && Some(at) == last);
+                let start = || closed.log.start_append(&intent.part);
                 started.push((at, if std::mem::take(is_started) { Ok(()) } else { start() }));
             }
             let mut cause = None;
@@ -241,7 +233,7 @@ impl<'a> Cycle<'a> {
         }
         self.report_failure(&cause);
         let pause = next_pause(self.retry_pause);
-        (self.retry_pause, self.may_block) = (Some(pause), false);
+        self.retry_pause = Some(pause);
         sleep(pause).await;
     }
 

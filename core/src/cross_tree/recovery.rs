@@ -218,7 +218,7 @@ fn state_of_part(tree: &Tree, intent: &Intent) -> PartState {
 async fn append(tree: &Tree, intent: &Intent) -> Result<(), Error> {
     let mut closed = tree.close_log().await?;
     closed.log.bind(&intent.part);
-    closed.log.start_append(&intent.part, false).map_err(|error| log_failure(tree, error))?;
+    closed.log.start_append(&intent.part).map_err(|error| log_failure(tree, error))?;
     closed.log.durable().await.map_err(|error| log_failure(tree, error))?;
     ClosedTree::apply_together(&[&closed]);
     closed.log.release();

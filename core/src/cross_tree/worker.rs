@@ -8,16 +8,11 @@ use tokio::time::{Instant, sleep};
 
 use super::coordinator::CoordinatorShared;
 use super::cycle::{Cycle, next_pause, trees_of};
-use super::queue::{CycleState, Request, Work, blocked_by};
+use super::queue::{CycleState, Request, blocked_by};
 use crate::error::{Error, ErrorKind};
 use crate::tasks::Threads;
 use crate::tree::Tree;
 
-/// A cycle this short may block a thread of the runtime for several callers. It has up to two syncs in sequence.
-const BRIEF: Duration = Duration::from_millis(2);
-/// For this long after a cycle, the logs' threads and watchdogs are still awake, so the next cycle may block its thread
-/// without delaying them.
-const RECENT: Duration = Duration::from_millis(50);
 /// The longest wait for the callers of the previous cycle, in time and in yields. Time may be paused in a test.
 const LONGEST_GATHERING: (Duration, usize) = (Duration::from_millis(1), 1_000);
 
@@ -49,8 +44,8 @@ impl Worker {
                 self.sync_logs().await;
             }
             let Some((trees, requests)) = self.take_requests() else { continue };
-            let (began, may_block) = (Instant::now(), self.may_block(&requests));
-            let cycle = Cycle::begin(&shared, trees, requests, may_block).await;
+            let began = Instant::now();
+            let cycle = Cycle::begin(&shared, trees, requests).await;
             let Some(decided) = cycle.finish().await else { return };
             shared.queue.lock().cycle = None;
             self.company = decided.len() + self.waiting();
@@ -86,8 +81,7 @@ impl Worker {
     /// Lets the callers of the last cycle submit again, so that they share the next one instead of forming two halves.
     async fn gather(&mut self) {
         let Some((ended, took)) = self.last else { return };
-        // Other tasks on this thread would otherwise wait while it blocks. A single caller and this task wake each other
-        // in turns, so a task that has yielded, such as the leader of another log, would wait for many cycles.
+        // Callers that are ready to run submit first.
         yield_now().await;
         if self.company <= 1
             || self.shared.tasks.threads() == Threads::Inline
@@ -119,14 +113,6 @@ impl Worker {
         let names = trees.iter().map(|tree| tree.identity().tree.clone()).collect();
         queue.cycle = Some(CycleState { began: Instant::now(), trees: names, failure: None });
         Some((trees, requests))
-    }
-
-    /// Returns whether the cycle may wait for the disk on this thread, which saves waking others. As for a single log,
-    /// it may if its caller is alone or the disk is fast.
-    fn may_block(&self, requests: &[Request]) -> bool {
-        let Some((ended, took)) = self.last else { return false };
-        let is_local = requests.iter().all(|request| matches!(request.work, Work::Local(_)));
-        is_local && ended.elapsed() < RECENT && (took < BRIEF || self.company.max(requests.len()) == 1)
     }
 }
 

@@ -46,6 +46,5 @@ pub use {
         ClosedLog, Decider, DraftGroup, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup,
         SubmittedJob, WritePause,
     },
-    provider::lender::LentThread,
     provider::redo::{FileWrite, RedoStorage},
 };

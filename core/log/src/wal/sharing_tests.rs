@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::FutureExt;
+use parking_lot::Mutex;
 
 use super::file::{FileStorage, Manifest};
 use super::{CommitRunner, DurableGroups, WalMetrics, WalStorage, Writer, WriterConfig, WriterStart};
@@ -32,11 +34,16 @@ impl CeilingStore for Nowhere {
 }
 
 #[derive(Default)]
-struct Groups(AtomicU64);
+struct Groups {
+    count: AtomicU64,
+    /// While a test holds this, no group is applied.
+    gate: Mutex<()>,
+}
 
 impl DurableGroups for Groups {
     fn apply(&self, _group: &Arc<Group>) {
-        self.0.fetch_add(1, Ordering::Relaxed);
+        self.count.fetch_add(1, Ordering::Relaxed);
+        drop(self.gate.lock());
     }
 }
 
@@ -91,43 +98,23 @@ impl Rig {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_writer_that_commits_in_its_own_thread_does_not_keep_others_from_sharing_its_sync() {
-    let rig = Arc::new(Rig::new().await);
-    // The first write after a quiet time is a committer's; after it a caller commits in its own thread.
+async fn writers_that_arrive_during_a_commit_share_the_next_sync() {
+    let rig = Rig::new().await;
+    let mut writes: Vec<_> = (0..64).map(|writer| Box::pin(rig.put(writer.to_string()))).collect();
     rig.put("first".to_owned()).await;
-    // One worker is busy with something else: all writers live on the other one.
-    let (release, held) = std::sync::mpsc::sync_channel::<()>(0);
-    let (started, starts) = tokio::sync::oneshot::channel();
-    #[expect(clippy::disallowed_methods, reason = "the test ends it")]
-    let busy = tokio::spawn(async move {
-        started.send(()).expect("the test waits");
-        let _ended = held.recv();
-    });
-    starts.await.expect("a worker is free");
-    let writers: Vec<_> = (0..64)
-        .map(|writer| {
-            let rig = rig.clone();
-            #[expect(clippy::disallowed_methods, reason = "the test joins them")]
-            tokio::spawn(async move {
-                for step in 0..20 {
-                    rig.put(format!("{writer}-{step}")).await;
-                }
-            })
-        })
-        .collect();
-    for writer in writers {
-        writer.await.expect("no writer panics");
+    {
+        // The committer stops in the first group that it applies, however many of the writes that has.
+        let _gate = rig.groups.gate.lock();
+        assert!(writes.iter_mut().all(|write| write.now_or_never().is_none()));
     }
-    drop(release);
-    busy.await.expect("ends");
-    let groups = rig.groups.0.load(Ordering::Relaxed);
-    assert!(groups * 4 < 64 * 20, "{groups} syncs for {} writes", 64 * 20);
+    futures::future::join_all(writes).await;
+    let groups = rig.groups.count.load(Ordering::Relaxed) - 1;
+    assert!(groups <= 2, "{groups} syncs for 64 writes");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_write_whose_future_is_dropped_while_it_gives_way_to_others_is_committed() {
+async fn a_write_whose_future_is_dropped_is_committed() {
     let rig = Rig::new().await;
-    // The first write after a quiet time is a committer's; after it a caller commits in its own thread.
     rig.put("first".to_owned()).await;
     let before = rig.storage.bounds().next;
     for at in 0..50_u64 {

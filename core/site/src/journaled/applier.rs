@@ -2,11 +2,8 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use parking_lot::MutexGuard;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::wal::LentThread;
 use tokio::time::{Instant, sleep_until};
 
 use super::directory::{Directory, Effect};
@@ -14,9 +11,6 @@ use super::entry::Entry;
 use super::handle::{Shared, closed, storage_error};
 use super::queue::{Pending, Waiter};
 use crate::protocol::ConfirmedSlot;
-
-/// A store that takes longer than this to commit hides the cost of waking a thread.
-const FAST_COMMIT: Duration = Duration::from_millis(2);
 
 /// The task's handle. However the task ends, dropping this ends the ownership and fails all waiting callers.
 struct Applier(Arc<Shared>);
@@ -49,17 +43,9 @@ impl Applier {
         }
     }
 
-    /// Applies a slot, on this thread if waking two others would be a noticeable part of the commit.
     async fn apply(&self, slot: ConfirmedSlot) -> Result<(), Error> {
         let shared = self.0.clone();
-        let lend = || shared.queue.lock().lend_thread(slot.entries.len());
-        if slot.commit_time < FAST_COMMIT
-            && let Some(thread) = lend()
-            && let Some(directory) = shared.directory.try_lock()
-        {
-            return shared.apply_slot(directory, slot, Some(&thread));
-        }
-        self.0.dir.tasks.blocking(move || shared.apply_slot(shared.directory.lock(), slot, None)).await?
+        self.0.dir.tasks.blocking(move || shared.apply_slot(slot)).await?
     }
 }
 
@@ -84,12 +70,8 @@ impl Drop for Applier {
 
 impl Shared {
     /// Applies a whole slot, so that a cut sees all of it or none. Blocks.
-    fn apply_slot(
-        &self,
-        mut guard: MutexGuard<'_, Option<Directory>>,
-        slot: ConfirmedSlot,
-        thread: Option<&LentThread>,
-    ) -> Result<(), Error> {
+    fn apply_slot(&self, slot: ConfirmedSlot) -> Result<(), Error> {
+        let mut guard = self.directory.lock();
         let directory = guard.as_mut().ok_or_else(closed)?;
         directory.is_being_copied = self.trims.try_read().is_err();
         let entries = self.queue.lock().take_slot(&slot.entries)?;
@@ -108,10 +90,7 @@ impl Shared {
         self.queue.lock().finish_slot();
         for pending in entries {
             match pending.waiter {
-                Waiter::Log(done) => match thread {
-                    Some(thread) => done.complete_on(thread),
-                    None => done.complete(Ok(())),
-                },
+                Waiter::Log(done) => done.complete(Ok(())),
                 Waiter::Task(sender) => _ = sender.send(()),
                 Waiter::Nobody => {}
             }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{GroupSequence, TreeName};
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::wal::{Completion, LentThread};
+use tidewire_core::wal::Completion;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -18,8 +18,6 @@ use crate::protocol::{EntryId, Journal};
 const MAX_QUEUED_BYTES: u64 = 512 * 1024 * 1024;
 /// The memory that an entry takes in addition to its encoding.
 const OVERHEAD_BYTES: u64 = 256;
-/// Applying more bytes than this would keep a thread of the runtime from its other tasks for too long.
-const SMALL_SLOT_BYTES: u64 = 128 * 1024;
 /// The longest time that intents wait for their parts, which normally follow within microseconds.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
 
@@ -173,16 +171,6 @@ impl EntryQueue {
                 }
             }
         }
-    }
-
-    /// Borrows the calling thread for the next `count` entries, if they are small groups and the runtime can spare it.
-    pub(super) fn lend_thread(&self, count: usize) -> Option<LentThread> {
-        let (mut bytes, mut last) = (0, None);
-        for (_, pending) in self.submitted.iter().take(count) {
-            let Waiter::Log(done) = &pending.waiter else { return None };
-            (bytes, last) = (bytes + pending.memory, Some(done));
-        }
-        last.filter(|_| bytes <= SMALL_SLOT_BYTES)?.lend_thread()
     }
 
     /// Removes the entries of a confirmed slot. Call [`finish_slot`](Self::finish_slot) when they are applied.

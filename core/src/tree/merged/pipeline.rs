@@ -293,7 +293,7 @@ impl Tree {
 
     /// Queues a pipeline after those that were submitted in the same lane, without waiting for its round.
     ///
-    /// If the caller has nothing else to do, [`run`](Self::run) is faster, because it may commit on the caller's thread.
+    /// If the caller has nothing else to do, [`run`](Self::run) is faster on an event loop, which may commit it.
     pub async fn submit<P: Pipeline>(&self, lane: &mut Lane, pipeline: P) -> Submitted<P> {
         let turn = Turn { number: lane.submitted, decided: lane.decided.clone() };
         lane.submitted += 1;
@@ -302,7 +302,7 @@ impl Tree {
         Submitted { tree: self.clone(), job, pipeline: PhantomData }
     }
 
-    /// Runs a pipeline that reads only `keys`, and leaves the caller's thread free while it is committed.
+    /// Runs a pipeline that reads only `keys`, and leaves its commit to a committer.
     pub(in crate::tree) async fn run_in_background<P: Pipeline>(
         &self,
         pipeline: P,

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use super::committer::Committer;
 use super::flight::{Landed, OldestGroup};
 use super::foreign::Chain;
 use super::pending::Foreign;
@@ -20,7 +19,6 @@ use crate::clock::HybridClock;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Offset, PartitionId};
 use crate::record::{Group, ReadyGroup, RecordBuffer};
-use crate::wal::LentThread;
 
 /// The longest time that a log stays open for writers who had to wait. It elapses only if they write nothing.
 const TURN: Duration = Duration::from_millis(10);
@@ -266,31 +264,18 @@ impl ClosedLog {
         self.shared.changed.notify_waiters();
     }
 
-    /// Returns the permission to block the caller's thread, or `None` if the runtime cannot spare it.
-    pub fn lend_thread(&self) -> Option<LentThread> {
-        self.shared.runner.lend_thread()
-    }
-
-    /// Starts to append `part` as one group. With `may_block`, the caller's thread may do the writing.
+    /// Starts to append `part` as one group.
     ///
     /// # Errors
     /// Fails if the log has failed, is halted or is stopping.
-    pub fn start_append(&self, part: &LogPart, may_block: bool) -> Result<(), Error> {
+    pub fn start_append(&self, part: &LogPart) -> Result<(), Error> {
         let shared = &self.shared;
         let mut state = shared.state.lock();
         if let Some(error) = state.obstacle() {
             return Err(error);
         }
         state.push_part(part, &shared.clock);
-        let Some(_lent) = may_block.then(|| shared.runner.lend_thread()).flatten() else {
-            shared.send_for_work(state);
-            return Ok(());
-        };
-        let shift = state.slot.begin();
-        drop(state);
-        if let Some(shift) = shift {
-            Committer::drive_once(shared, shift);
-        }
+        shared.send_for_work(state);
         Ok(())
     }
 

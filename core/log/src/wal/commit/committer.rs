@@ -26,8 +26,8 @@ const MANY_WRITERS: usize = 16;
 pub(super) struct Committer {
     shared: Arc<WriterShared>,
     shift: u64,
-    /// Whether it runs on the thread of a caller, who waits for only one group.
-    lent: bool,
+    /// Whether it runs on the thread of an event loop, which commits only one group.
+    is_on_loop: bool,
     /// The event loop that started this shift. Most writers are probably its tasks.
     event_loop: Option<Arc<LoopShared>>,
 }
@@ -48,8 +48,8 @@ impl CommitJob for Committer {
 }
 
 impl Committer {
-    fn new(shared: &Arc<WriterShared>, shift: u64, lent: bool) -> Self {
-        Self { shared: shared.clone(), shift, lent, event_loop: shared.runner.event_loop() }
+    fn new(shared: &Arc<WriterShared>, shift: u64, is_on_loop: bool) -> Self {
+        Self { shared: shared.clone(), shift, is_on_loop, event_loop: shared.runner.event_loop() }
     }
 
     /// Asks the runner for a committer.
@@ -57,22 +57,12 @@ impl Committer {
         shared.runner.submit(Arc::new(Self::new(shared, shift, false)));
     }
 
-    /// Commits one group in the caller's thread, and leaves the rest to a committer.
+    /// Commits one group on the thread of an event loop, and leaves the rest to a committer.
     pub(super) fn drive_once(shared: &Arc<WriterShared>, shift: u64) {
         let watch = PanicWatch(shared);
         let committer = Self::new(shared, shift, true);
         // One step hands the group over, the next takes the answer, which a provider that blocks has given by then.
         if committer.step() && committer.step() {
-            committer.hand_over();
-        }
-        drop(watch);
-    }
-
-    /// Applies a group that has just become durable in the caller's thread, and leaves the rest to a committer.
-    fn apply_once(shared: &Arc<WriterShared>, shift: u64) {
-        let watch = PanicWatch(shared);
-        let committer = Self::new(shared, shift, true);
-        if committer.step() {
             committer.hand_over();
         }
         drop(watch);
@@ -129,7 +119,7 @@ impl Committer {
         if !state.slot.resume(self.shift) {
             return Step::Rest;
         }
-        let step = state.next_step(&self.shared, self.lent);
+        let step = state.next_step(&self.shared, self.is_on_loop);
         match step {
             Step::Append(..) | Step::Reconcile(_) => state.slot.call(),
             Step::Rest => self.rest(&mut state),
@@ -170,7 +160,7 @@ impl Committer {
         let wake = landed.ticket.publish(Ok(()));
         if let Some(event_loop) = &self.event_loop {
             event_loop.wake(wake);
-        } else if self.lent || writers < MANY_WRITERS {
+        } else if writers < MANY_WRITERS {
             drop(wake);
         } else {
             shared.runner.wake_on_runtime(wake);
@@ -235,7 +225,7 @@ impl WriterShared {
     /// Returns the completion for an append. `beside` means that the append runs in parallel with the committer.
     pub(super) fn answered(self: &Arc<Self>, attempt: u64, beside: bool) -> Completion {
         let shared = self.clone();
-        Completion::for_append(self.runner.lender(), move |answer, is_lent| {
+        Completion::new(move |answer| {
             let ok = answer.is_ok();
             let mut state = shared.state.lock();
             if beside {
@@ -249,10 +239,8 @@ impl WriterShared {
                 }
                 let shift = state.flights.head_is_answered().then(|| state.slot.begin()).flatten();
                 drop(state);
-                match shift {
-                    Some(shift) if is_lent => Committer::apply_once(&shared, shift),
-                    Some(shift) => Committer::submit(&shared, shift),
-                    None => {}
+                if let Some(shift) = shift {
+                    Committer::submit(&shared, shift);
                 }
                 return;
             }

@@ -88,6 +88,21 @@ impl EventLoop {
     }
 }
 
+#[cfg(test)]
+impl EventLoop {
+    /// Makes the current thread act as a loop without a standby, whose commits run in the returned future. A test can
+    /// then poll each writer by hand, in virtual time.
+    pub(in crate::wal) fn adopt_thread() -> impl Future<Output = ()> + Send {
+        let shared = CURRENT.with(|current| current.get_or_init(Arc::default).clone());
+        async move {
+            while let Some(commit) = shared.next_commit().await {
+                commit();
+                shared.state.lock().is_busy = false;
+            }
+        }
+    }
+}
+
 /// A runtime that may be dropped inside another one.
 struct OwnRuntime(Option<Runtime>);
 

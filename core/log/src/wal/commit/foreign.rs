@@ -90,8 +90,8 @@ impl WriterShared {
             }
         }
         state.pending.add_writer();
-        let (ticket, records) = (state.pending.ticket.clone(), state.pending.records());
+        let ticket = state.pending.ticket.clone();
         let part = self.start(state);
-        Ok(Some((Placed { ticket, records, part }, chain)))
+        Ok(Some((Placed { ticket, part }, chain)))
     }
 }

@@ -70,7 +70,7 @@ impl Gathering {
 
 impl WriterState {
     /// Whether a committer would wait for more jobs. It never delays other writes or the groups of other sites.
-    pub(super) fn wants_to_gather(&self, linger: Duration) -> bool {
+    fn wants_to_gather(&self, linger: Duration) -> bool {
         let gathering = &self.queue.gathering;
         gathering.skipped_groups == 0
             && !linger.is_zero()

@@ -24,7 +24,7 @@ pub struct Job {
     pub reads_any_key: bool,
     /// The memory in bytes that the job occupies while it waits.
     pub held: usize,
-    /// Whether the caller has nothing else to do, and may therefore commit on its own thread.
+    /// Whether the caller has nothing else to do, and may therefore lead its group.
     pub may_lead: bool,
     /// Whether the job may wait for as long as a sync takes, so that more jobs share the next one.
     pub may_wait: bool,
@@ -75,8 +75,8 @@ impl Writer {
             Err(error) => Err(error),
         };
         match accepted {
-            Ok((role, records)) if may_lead => role.play(shared, records).await,
-            Ok((role, _)) => role.decline(shared),
+            Ok(role) if may_lead => role.play(shared).await,
+            Ok(role) => role.decline(shared),
             Err(error) => queued.into_iter().for_each(|queued| queued.fail(&error)),
         }
         SubmittedJob(waiter)

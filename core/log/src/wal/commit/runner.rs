@@ -11,7 +11,6 @@ use super::event_loop::LoopShared;
 use super::ticket::WakeWriters;
 use crate::random::Random;
 use crate::tasks::{Tasks, Threads};
-use crate::wal::provider::lender::{LentThread, ThreadLender};
 
 /// The time that an idle committer thread stays alive. Occasional writes reuse it, and an idle log has no thread.
 const STAY: Duration = Duration::from_millis(200);
@@ -24,37 +23,26 @@ pub(super) trait CommitJob: Send + Sync + 'static {
 
 /// An executor for committers. Idle trees have no committer.
 ///
-/// Callers may commit on their own threads, but at least one runtime thread always remains free. Otherwise, a hanging
-/// disk would block the timers that detect it.
+/// No thread of the caller's runtime ever waits for the disk. Even one blocked worker can stop the whole runtime: the
+/// others cannot steal a task that has yielded there, and may sleep while nobody polls the sockets and timers.
 #[derive(Clone, Debug)]
 pub struct CommitRunner {
     tasks: Tasks,
     /// In simulation: how long a write takes at most.
     latency: Duration,
     random: Random,
-    lender: ThreadLender,
     crew: Arc<Crew>,
 }
 
 impl CommitRunner {
-    /// Creates a runner that uses the threads of `tasks`. Call this inside the runtime that the writers run on.
+    /// Creates a runner that uses the threads of `tasks`.
     pub fn new(tasks: Tasks) -> Self {
-        let workers = Handle::try_current().map_or(0, |runtime| runtime.metrics().num_workers());
-        let lender =
-            ThreadLender::new(if tasks.threads() == Threads::Spawn { workers.saturating_sub(1) } else { 0 });
-        Self { lender, ..Self::simulated(tasks, Duration::ZERO, Random::from_seed(0)) }
+        Self::simulated(tasks, Duration::ZERO, Random::from_seed(0))
     }
 
     /// Creates a runner for simulation, in which a write takes up to `latency` of virtual time.
     pub fn simulated(tasks: Tasks, latency: Duration, random: Random) -> Self {
-        Self { tasks, latency, random, lender: ThreadLender::new(0), crew: Arc::default() }
-    }
-
-    /// Behaves as on a runtime with `threads + 1` workers.
-    #[cfg(any(test, feature = "test-util"))]
-    #[doc(hidden)]
-    pub fn lending(self, threads: usize) -> Self {
-        Self { lender: ThreadLender::new(threads), ..self }
+        Self { tasks, latency, random, crew: Arc::default() }
     }
 
     /// Returns `true` if jobs run in parallel.
@@ -62,27 +50,9 @@ impl CommitRunner {
         self.tasks.threads() == Threads::Spawn
     }
 
-    /// Whether a caller's thread may be used at all.
-    pub(super) fn lends_threads(&self) -> bool {
-        self.lender.limit > 0
-    }
-
     /// Returns the event loop that the caller runs on, if it may commit.
     pub(super) fn event_loop(&self) -> Option<Arc<LoopShared>> {
         self.has_threads().then(LoopShared::current).flatten()
-    }
-
-    /// The caller's thread, if it may be used now. A task of an event loop must not block, because it would stall all others.
-    pub(crate) fn lend_thread(&self) -> Option<LentThread> {
-        if !self.lends_threads() || self.event_loop().is_some() {
-            return None;
-        }
-        self.lender.lend()
-    }
-
-    /// Returns the lender, unless no thread may ever be lent.
-    pub(super) fn lender(&self) -> Option<ThreadLender> {
-        self.lends_threads().then(|| self.lender.clone())
     }
 
     /// Runs a job soon.

@@ -73,7 +73,7 @@ pub(super) struct WriterState {
     pub(super) company: usize,
     /// The last group was made durable and applied within [`BRIEF`].
     pub(super) is_brief: bool,
-    /// Whether a caller is about to commit the pending group on its own thread.
+    /// Whether a caller is about to give the pending group to its event loop.
     pub(super) has_leader: bool,
     /// Commits in a row that were led without giving way.
     pub(super) hasty: u8,
@@ -188,13 +188,13 @@ impl WriterState {
         is_written && self.repair.is_none() && !self.slot.is_on()
     }
 
-    /// The next step of the active committer: the oldest group first, then a repair, then the pending group. `lent`: in
-    /// the thread of a caller.
-    pub(super) fn next_step(&mut self, shared: &Arc<WriterShared>, lent: bool) -> Step {
+    /// The next step of the active committer: the oldest group first, then a repair, then the pending group. One that
+    /// is on the thread of an event loop takes no second group.
+    pub(super) fn next_step(&mut self, shared: &Arc<WriterShared>, is_on_loop: bool) -> Step {
         if self.is_resting() {
             return Step::Rest;
         }
-        if !lent && self.goes_beside(shared) {
+        if !is_on_loop && self.goes_beside(shared) {
             let (group, done) = self.send_off(shared, true);
             return Step::AppendBeside(group, done);
         }

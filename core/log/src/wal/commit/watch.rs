@@ -1,8 +1,6 @@
 //! The watchdog of a writer, which abandons overdue groups and retries the repair of a failed log.
 //!
 //! It ticks only while the log is active, so an idle tree has no timer. The first write after an idle period wakes it.
-//! That write does not commit on its own thread, because a task woken by a thread that then blocks may have to wait for
-//! that thread.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +14,7 @@ use super::state::WriterState;
 use super::writer::{Writer, WriterShared};
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 
-/// How often the watch looks at a log whose writers may commit in their own threads.
+/// How often the watch looks at a log whose groups may have leaders.
 const NOTICE: Duration = Duration::from_millis(50);
 
 impl Writer {
@@ -41,7 +39,7 @@ impl WriterShared {
             reloads.mark_seen();
             let quiet = self.limits.commit_deadline() / 8;
             // A leader that nobody polls is noticed by the next write, or here.
-            let tick = if self.runner.lends_threads() { quiet.min(NOTICE) } else { quiet };
+            let tick = if self.runner.has_threads() { quiet.min(NOTICE) } else { quiet };
             let next = {
                 let mut state = self.state.lock();
                 if state.stirs() {

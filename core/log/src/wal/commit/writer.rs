@@ -53,8 +53,8 @@ pub trait DurableGroups: Send + Sync + 'static {
 
     /// Returns `true` if a task is waiting for applied groups, or has been woken by one and has not run yet.
     ///
-    /// While this is `false`, a caller may commit several groups in a row without yielding, because no task needs its
-    /// thread.
+    /// While this is `false`, an event loop may commit several groups in a row without a yield, because no task needs
+    /// its thread.
     fn is_followed(&self) -> bool {
         true
     }
@@ -232,9 +232,8 @@ impl Writer {
             let (queued, waiter) = Queued::new(Write::Conditional(write.clone()));
             let mut queued = Some(queued);
             let accepted = self.0.with_room(|| self.0.queue(&mut queued)).await;
-            let (part, records) =
-                accepted.inspect_err(|error| queued.into_iter().for_each(|it| it.fail(error)))?;
-            part.play(&self.0, records).await;
+            let part = accepted.inspect_err(|error| queued.into_iter().for_each(|it| it.fail(error)))?;
+            part.play(&self.0).await;
             match waiter.answer().await? {
                 Ok(hlc) => return Ok(hlc),
                 Err(_) if tries > 0 => tries -= 1,
@@ -319,6 +318,12 @@ impl Writer {
     #[cfg(test)]
     pub(in crate::wal) fn is_applying(&self) -> bool {
         self.0.state.lock().flights.is_applying()
+    }
+
+    /// Whether a committer is at work, and would also take the next write.
+    #[cfg(test)]
+    pub(in crate::wal) fn has_committer(&self) -> bool {
+        self.0.state.lock().slot.is_on()
     }
 
     /// Whether a committer waits for more writers: the moment that it waits has begun.
@@ -412,10 +417,7 @@ impl WriterShared {
     }
 
     /// Takes a write and has it wait for its round, if there is room for it.
-    pub(super) fn queue(
-        self: &Arc<Self>,
-        write: &mut Option<Queued>,
-    ) -> Result<Option<(CommitRole, usize)>, Error> {
+    pub(super) fn queue(self: &Arc<Self>, write: &mut Option<Queued>) -> Result<Option<CommitRole>, Error> {
         let mut state = self.admit()?;
         let free = self.limits.pending_bytes.saturating_sub(state.queue.bytes());
         let Some(queued) = write.take_if(|queued| state.queue.is_empty() || queued.write.held() <= free)
@@ -424,8 +426,7 @@ impl WriterShared {
             return Ok(None);
         };
         state.queue.push(queued);
-        let records = state.pending.records();
-        Ok(Some((self.start(state), records)))
+        Ok(Some(self.start(state)))
     }
 
     /// Gives mutations their positions, if there is room for them. The inner `None` means that `guard` refused.
@@ -448,8 +449,8 @@ impl WriterShared {
             state.push(&mutation.view(), hlc, mutations.len() > 1);
         }
         state.pending.add_writer();
-        let (ticket, records) = (state.pending.ticket.clone(), state.pending.records());
+        let ticket = state.pending.ticket.clone();
         let part = self.start(state);
-        Ok(Some(Some((hlc, Placed { ticket, records, part }))))
+        Ok(Some(Some((hlc, Placed { ticket, part }))))
     }
 }

@@ -1,11 +1,9 @@
 //! [`Completion`], through which a log provider reports the result of a request.
 
-use super::lender::{LentThread, ThreadLender};
 use super::outcome::StorageOutcome;
 use crate::error::{StorageError, StorageErrorKind};
 
-/// The second argument says whether the thread is lent, so that the group may be applied on it.
-type OnAnswer = Box<dyn FnOnce(Result<(), StorageError>, bool) + Send>;
+type OnAnswer = Box<dyn FnOnce(Result<(), StorageError>) + Send>;
 
 /// The callback for the result of one [`append`](crate::wal::WalStorage::append) or
 /// [`reconcile`](crate::wal::WalStorage::reconcile).
@@ -27,7 +25,6 @@ type OnAnswer = Box<dyn FnOnce(Result<(), StorageError>, bool) + Send>;
 pub struct Completion {
     answer: Option<OnAnswer>,
     outcome: StorageOutcome,
-    lender: Option<ThreadLender>,
 }
 
 impl std::fmt::Debug for Completion {
@@ -48,27 +45,7 @@ impl Completion {
         outcome: StorageOutcome,
         answer: impl FnOnce(Result<(), StorageError>) + Send + 'static,
     ) -> Self {
-        Self { answer: Some(Box::new(|result, _| answer(result))), outcome, lender: None }
-    }
-
-    /// Creates the completion of an append. With a `lender`, the group may be applied on the thread that completes it.
-    pub(in crate::wal) fn for_append(
-        lender: Option<ThreadLender>,
-        answer: impl FnOnce(Result<(), StorageError>, bool) + Send + 'static,
-    ) -> Self {
-        Self { answer: Some(Box::new(answer)), outcome: StorageOutcome::default(), lender }
-    }
-
-    /// Returns the permission to block the calling task briefly, if the runtime can spare its thread.
-    #[doc(hidden)]
-    pub fn lend_thread(&self) -> Option<LentThread> {
-        self.lender.as_ref()?.lend()
-    }
-
-    /// Reports success, and applies the group on this thread instead of waking a committer. Hold no locks.
-    #[doc(hidden)]
-    pub fn complete_on(mut self, _thread: &LentThread) {
-        self.give(Ok(()), true);
+        Self { answer: Some(Box::new(answer)), outcome }
     }
 
     /// Returns the outcome, which a provider can watch to stop early if the caller abandons the request.
@@ -87,10 +64,10 @@ impl Completion {
 
     /// Reports the result of the request.
     pub fn complete(mut self, result: Result<(), StorageError>) {
-        self.give(result, false);
+        self.give(result);
     }
 
-    fn give(&mut self, result: Result<(), StorageError>, is_lent: bool) {
+    fn give(&mut self, result: Result<(), StorageError>) {
         let Some(answer) = self.answer.take() else { return };
         let result = match result {
             Ok(()) if self.outcome.land() => Ok(()),
@@ -105,14 +82,14 @@ impl Completion {
                 Ok(())
             }
         };
-        answer(result, is_lent);
+        answer(result);
     }
 }
 
 impl Drop for Completion {
     fn drop(&mut self) {
         let said = "the log provider dropped a write without reporting its result";
-        self.give(Err(StorageError::new(StorageErrorKind::Io, said)), false);
+        self.give(Err(StorageError::new(StorageErrorKind::Io, said)));
     }
 }
 

@@ -14,7 +14,6 @@ mod faulty;
 #[cfg(any(test, feature = "test-util"))]
 mod faulty_source;
 mod identity;
-pub(super) mod lender;
 #[cfg(any(test, feature = "test-util"))]
 mod mem_source;
 #[cfg(any(test, feature = "test-util"))]

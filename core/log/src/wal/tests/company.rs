@@ -47,7 +47,7 @@ async fn a_committer_waits_no_longer_than_a_moment_from_the_first_who_came() {
 #[tokio::test(start_paused = true)]
 async fn a_committer_does_not_wait_for_more_writers_than_can_come_in_time() {
     let limits = Limits { linger: Duration::from_micros(1), ..Limits::default() };
-    let log = Threaded::with(limits, 0).await.with_three_writers().await;
+    let log = Threaded::with(limits).await.with_three_writers().await;
     // Time stands still: a wait would never end.
     log.comes_to(&[1, 2]).await;
     log.ends().await;
@@ -56,7 +56,7 @@ async fn a_committer_does_not_wait_for_more_writers_than_can_come_in_time() {
 #[tokio::test(start_paused = true)]
 async fn a_reloaded_linger_applies_to_an_open_log() {
     let limits = Limits { linger: LINGER, ..Limits::default() };
-    let log = Threaded::with(limits.clone(), 0).await.with_three_writers().await;
+    let log = Threaded::with(limits.clone()).await.with_three_writers().await;
     log.comes_to(&[1]).await;
     log.lingers().await;
     // Time stands still, so only the reload can end the wait.
@@ -82,10 +82,14 @@ async fn a_committer_waits_for_writers_and_not_for_as_many_records() {
 async fn a_committer_rests_when_nothing_is_pending_however_many_wrote_before() {
     let tick = Duration::from_millis(10);
     let limits = Limits { linger: tick * 100, commit_deadline: tick * 8, ..Limits::default() };
-    let log = Threaded::with(limits, 0).await.with_three_writers().await;
+    let log = Threaded::with(limits).await.with_three_writers().await;
     log.comes_to(&[1]).await;
     log.put("d", 1);
     log.comes_to(&[1, 3]).await;
+    assert!(
+        log.until(Duration::from_secs(10), |log| !log.writer.has_committer()).await,
+        "it waits for company"
+    );
     // While a committer is at work the watch ticks, every eighth of the deadline.
     let (mut quiet, mut before) = (0, 0);
     for _ in 0..40 {

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use futures::FutureExt;
+use tokio::time::timeout;
 
 use super::rig::{PARTITIONS, cluster, writer_over};
 use crate::disk::{DiskFaults, DiskOperation, FaultyDisk, MemDisk};
@@ -48,57 +49,64 @@ async fn works_again(writer: &Writer) {
     timeout(Duration::from_secs(30), healed).await.expect("writes work once the disk answers");
 }
 
+/// Heals the disk when it is dropped. A runtime waits for its blocked threads, so a failed test would otherwise hang.
+struct HealOnDrop(DiskFaults);
+
+impl Drop for HealOnDrop {
+    fn drop(&mut self) {
+        self.0.heal();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn f26_a_disk_that_hangs_fails_writes_at_the_deadline_in_every_tree_and_they_work_again_when_it_answers()
  {
     let (memory, faults, tasks) = (MemDisk::new(), DiskFaults::from_seed(1), Tasks::new(Threads::Spawn));
     let (runner, metrics) = (CommitRunner::new(tasks.clone()), Metrics::default());
-    let limits = Limits { commit_deadline: DEADLINE, ..Limits::default() };
+    // The deadline is short only while the disk hangs, so that no write to the sound disk misses it on a busy machine.
+    let (limits, patient) = (Limits::default(), Limits::default());
+    let impatient = Limits { commit_deadline: DEADLINE, ..Limits::default() };
     let (mut writers, mut logs) = (Vec::new(), Vec::new());
     for name in ["a", "b", "c", "d"] {
         let log = log_on(&memory, &faults, name, &tasks);
         let (writer, ..) = writer_over(log.clone(), limits.clone(), runner.clone(), &tasks, &metrics).await;
-        // The second one commits in the caller's thread: a hang then blocks a worker of the runtime.
         for round in 0..2 {
             put(&writer, format!("before {round}")).await.expect("a sound disk");
         }
         writers.push(writer);
         logs.push(log);
     }
+    limits.reload(&patient, &impatient);
+    let healing = HealOnDrop(faults.clone());
     faults.hang();
-    let (began, before) = (Instant::now(), faults.count(DiskOperation::Write));
-    let mut puts = Vec::new();
+    let before = faults.count(DiskOperation::Write);
+    // A caller that blocked its thread could stop the runtime's timers, so this thread waits without them.
+    let (sender, results) = std::sync::mpsc::sync_channel(3 * writers.len());
     for wave in 0..3 {
-        // The first in each tree is alone, and may commit in its caller's thread.
         for writer in &writers {
-            let (writer, (told, answer)) = (writer.clone(), tokio::sync::oneshot::channel());
-            tasks.spawn("put", async move { drop(told.send(put(&writer, format!("hangs {wave}")).await)) });
-            puts.push(answer);
-        }
-        tokio::time::sleep(DEADLINE / 20).await;
-    }
-    // A caller that lent its thread is stuck with it, and there is never more than one on two workers.
-    let mut stuck = Vec::new();
-    for mut answer in puts {
-        match timeout(DEADLINE * 4, &mut answer).await {
-            Ok(answered) => drop(answered.expect("the task ends").expect_err("the disk hangs")),
-            Err(_) => stuck.push(answer),
+            let (writer, sender) = (writer.clone(), sender.clone());
+            tasks.spawn("put", async move {
+                tokio::time::sleep(DEADLINE / 20 * wave).await;
+                drop(sender.send(put(&writer, format!("hangs {wave}")).await));
+            });
         }
     }
-    assert!(stuck.len() <= 1, "{} callers are stuck", stuck.len());
-    assert!(began.elapsed() < DEADLINE * 8, "{:?}", began.elapsed());
-    for writer in &writers {
-        let began = Instant::now();
-        put(writer, "latched".to_owned()).await.expect_err("fails at once");
-        assert!(began.elapsed() < DEADLINE, "{:?}", began.elapsed());
+    for answered in 0..3 * writers.len() {
+        let result = results.recv_timeout(Duration::from_secs(30));
+        result
+            .unwrap_or_else(|_| panic!("only {answered} callers were answered"))
+            .expect_err("the disk hangs");
+    }
+    for (writer, log) in writers.iter().zip(&logs) {
+        let latched = writer.append(&[Mutation::set("latched", "v")]).now_or_never();
+        latched.expect("it does not wait for the disk").expect_err("the log has failed");
+        assert_eq!(log.bounds().records, 2, "the status of a log does not wait for the disk");
     }
     tokio::time::sleep(DEADLINE * 8).await;
     let calls = faults.count(DiskOperation::Write) - before;
     assert!(calls <= 2 * writers.len() as u64, "{calls} threads hang in the disk: two for each tree at most");
-    faults.heal();
-    for answer in stuck {
-        answer.await.expect("the task ends").expect_err("it was given up on");
-    }
+    limits.reload(&impatient, &patient);
+    drop(healing);
     for (writer, log) in writers.iter().zip(&logs) {
         works_again(writer).await;
         let groups = log.read(Lsn::ZERO, 1 << 20).await.expect("readable");

@@ -124,7 +124,7 @@ async fn submit_patient_job(log: &Threaded) {
 /// Returns a log that has taken a minute to sync one job, while two more have arrived.
 async fn after_a_slow_sync() -> Threaded {
     let limits = Limits { linger: LINGER, commit_deadline: Duration::from_secs(600), ..Limits::default() };
-    let log = Threaded::with(limits, 0).await;
+    let log = Threaded::with(limits).await;
     log.faults.order(WalCall::Append, 1, WalFault::Hang);
     submit_patient_job(&log).await;
     assert!(log.until(Duration::from_secs(10), |log| log.faults.hanging() == 1).await);

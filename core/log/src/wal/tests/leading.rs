@@ -1,4 +1,4 @@
-//! Tests of when a caller commits on its own thread, for itself and for others.
+//! Tests of when a writer leads its group, and has its event loop commit it.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -10,9 +10,16 @@ use crate::wal::{EventLoop, WalCall, WalFault};
 /// Longer than a leader is waited for, and less than until the watch looks.
 const LATE: Duration = Duration::from_millis(2);
 
-/// One thread of callers may be used, three write, and the log has been written to.
+/// A log whose writers run on an event loop, which is the test's own thread.
+async fn on_event_loop() -> Threaded {
+    let log = Threaded::new().await;
+    log.tasks.spawn("event loop", EventLoop::adopt_thread());
+    log
+}
+
+/// Three write on an event loop, and the log has been written to.
 async fn three_writers() -> Threaded {
-    let log = Threaded::lending(1).await.with_three_writers().await;
+    let log = on_event_loop().await.with_three_writers().await;
     // The two who waited meanwhile come after the longest wait for a third.
     comes_in_time(&log, &[1, 2]).await;
     log
@@ -22,11 +29,18 @@ async fn three_writers() -> Threaded {
 async fn comes_in_time(log: &Threaded, groups: &[u64]) {
     for _ in 0..1_000 {
         if log.until(Duration::from_millis(5), |log| log.groups() == groups).await {
-            return log.stays_at(groups).await;
+            return rests_at(log, groups).await;
         }
         tokio::time::advance(LINGER).await;
     }
     panic!("{:?} and not {groups:?}", log.groups());
+}
+
+/// Waits until these groups were applied and the committer rests, so that the next writer finds the log idle.
+async fn rests_at(log: &Threaded, groups: &[u64]) {
+    log.comes_to(groups).await;
+    assert!(log.until(Duration::from_secs(10), |log| !log.writer.has_committer()).await, "it keeps working");
+    log.stays_at(groups).await;
 }
 
 /// Whether the last group was committed in this thread.
@@ -50,7 +64,7 @@ async fn whoever_finds_the_log_idle_waits_for_those_who_wrote_with_it_and_commit
     // Nobody more comes: no longer than a moment from the first.
     log.put("f", 1);
     log.stays_at(&[1, 2, 2]).await;
-    tokio::time::advance(LINGER).await;
+    tokio::time::advance(LINGER * 3).await;
     log.comes_to(&[1, 2, 2, 1]).await;
     assert!(here(&log));
     log.ends().await;
@@ -66,13 +80,11 @@ async fn while_commits_take_long_a_committer_commits_for_company() {
     assert!(hangs && log.groups() == [1, 2]);
     tokio::time::advance(Duration::from_millis(1)).await;
     log.storage.release();
-    log.comes_to(&[1, 2, 2]).await;
-    log.stays_at(&[1, 2, 2]).await;
+    rests_at(&log, &[1, 2, 2]).await;
     log.put("f", 1);
     log.put("g", 1);
-    log.comes_to(&[1, 2, 2, 2]).await;
-    log.stays_at(&[1, 2, 2, 2]).await;
-    assert!(!here(&log), "a slow disk would hold a thread of the runtime nearly all the time");
+    rests_at(&log, &[1, 2, 2, 2]).await;
+    assert!(!here(&log), "a slow disk would keep the loop from its sockets nearly all the time");
     log.put("h", 1);
     log.put("i", 1);
     log.comes_to(&[1, 2, 2, 2, 2]).await;
@@ -112,49 +124,40 @@ async fn an_event_loop_commits_small_groups_and_leaves_large_ones_to_a_committer
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_more_threads_are_used_than_may_be_lent() {
-    let log = three_writers().await;
-    let other = log.runner.lend_thread().expect("one may be lent");
-    assert!(log.runner.lend_thread().is_none());
-    log.put("d", 1);
-    log.put("e", 1);
-    log.comes_to(&[1, 2, 2]).await;
-    log.stays_at(&[1, 2, 2]).await;
-    assert!(!here(&log), "another tree has the only one");
-    drop(other);
-    log.put("f", 1);
-    log.put("g", 1);
-    log.comes_to(&[1, 2, 2, 2]).await;
-    assert!(here(&log));
+async fn a_writer_outside_an_event_loop_never_commits_on_its_own_thread() {
+    let log = Threaded::new().await;
+    for count in 1..=10 {
+        log.put("alone", 1);
+        comes_in_time(&log, &[1; 10][..count]).await;
+        assert!(!here(&log));
+    }
     log.ends().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn who_writes_alone_commits_at_once_and_gives_way_to_others_now_and_then() {
-    let log = Threaded::lending(1).await;
+    let log = on_event_loop().await;
     // The first write after a quiet time is a committer's.
     log.put("a", 1);
     comes_in_time(&log, &[1]).await;
     let alone = one("alone");
-    assert!(futures::poll!(std::pin::pin!(log.writer.append(&alone))).is_ready());
-    assert!(here(&log));
-    for _ in 0..3 {
-        let (had, mut turn) = tokio::sync::oneshot::channel();
-        log.tasks.spawn("beside", async move { had.send(()).expect("the test waits") });
-        for _ in 0..4 {
-            log.writer.append(&alone).await.expect("a sound log takes writes");
-        }
-        // With a single thread, no other task runs unless the writer yields.
-        turn.try_recv().expect("one of four commits gives way");
+    // A leader that yields is not polled again here. Once it is dropped, its group is a committer's.
+    let commits_at_once = async || {
+        let (before, mut write) = (log.groups().len(), Box::pin(log.writer.append(&alone)));
+        assert!(futures::poll!(write.as_mut()).is_pending());
+        let at_once = log.until(Duration::from_millis(5), |log| log.groups().len() > before).await;
+        drop(write);
+        rests_at(&log, &[1; 13][..=before]).await;
+        assert_eq!(here(&log), at_once);
+        at_once
+    };
+    for turn in 1..=8 {
+        assert_eq!(commits_at_once().await, turn % 4 != 0, "one of four commits gives way");
     }
     // The follower was woken by the commit before, and may wait for this very thread.
     log.applied.2.store(true, Ordering::Relaxed);
     for _ in 0..4 {
-        let before = log.groups().len();
-        assert!(futures::poll!(std::pin::pin!(log.writer.append(&alone))).is_pending());
-        // Dropped, it is a committer's.
-        assert!(log.until(Duration::from_secs(10), |log| log.groups().len() > before).await);
-        log.until(Duration::from_millis(40), |_| false).await;
+        assert!(!commits_at_once().await);
     }
     log.ends().await;
 }

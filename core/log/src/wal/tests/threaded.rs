@@ -28,27 +28,20 @@ pub(super) struct Threaded {
     pub(super) faults: WalFaults,
     watched: Arc<AtomicU64>,
     pub(super) tasks: Tasks,
-    pub(super) runner: CommitRunner,
 }
 
 impl Threaded {
     pub(super) async fn new() -> Self {
-        Self::lending(0).await
+        Self::with(Limits { linger: LINGER, ..Limits::default() }).await
     }
 
-    /// That may use so many threads of those who write, at once.
-    pub(super) async fn lending(threads: usize) -> Self {
-        Self::with(Limits { linger: LINGER, ..Limits::default() }, threads).await
-    }
-
-    pub(super) async fn with(limits: Limits, threads: usize) -> Self {
+    pub(super) async fn with(limits: Limits) -> Self {
         let (tasks, faults) = (Tasks::new(Threads::Spawn), WalFaults::from_seed(1));
         let memory = Arc::new(MemStorage::new(&cluster(), Incarnation::new(77), 1));
         let storage = Arc::new(FaultyStorage::new(memory, faults.clone(), tasks.clone()));
-        let (runner, metrics) = (CommitRunner::new(tasks.clone()).lending(threads), Metrics::default());
-        let (writer, applied, watched) =
-            writer_over(storage.clone(), limits, runner.clone(), &tasks, &metrics).await;
-        Self { writer, applied, storage, faults, watched, tasks, runner }
+        let (runner, metrics) = (CommitRunner::new(tasks.clone()), Metrics::default());
+        let (writer, applied, watched) = writer_over(storage.clone(), limits, runner, &tasks, &metrics).await;
+        Self { writer, applied, storage, faults, watched, tasks }
     }
 
     pub(super) fn put(&self, key: &'static str, records: usize) {

@@ -208,11 +208,6 @@ impl Drop for TestNode {
 
 impl TestNode {
     pub(super) async fn tree(&self, name: &str) -> Tree {
-        self.tree_lending(name, 0).await
-    }
-
-    /// Opens a tree whose commits may block this many threads of the runtime.
-    pub(super) async fn tree_lending(&self, name: &str, threads: usize) -> Tree {
         let (metrics, tasks) = (Metrics::default(), self.dir.tasks.part());
         let config = TreeConfig {
             cluster: self.id.clone(),
@@ -227,8 +222,7 @@ impl TestNode {
             log: self.journaled.log_source(),
             clock: self.clock.clone(),
             letters: None,
-            runner: CommitRunner::simulated(tasks.clone(), Duration::from_millis(2), self.random.fork())
-                .lending(threads),
+            runner: CommitRunner::simulated(tasks.clone(), Duration::from_millis(2), self.random.fork()),
             tasks,
             random: self.random.fork(),
             wal_metrics: WalMetrics::new(&metrics),

@@ -122,15 +122,12 @@ async fn a_replay_skips_groups_that_the_log_has_and_rejects_gaps() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn writes_to_a_fast_store_need_no_committer_and_survive_a_takeover() {
+async fn writes_to_a_fast_store_survive_a_takeover() {
     let site = TestSite::new().await;
     let node = site.take_over().await;
     node.faults.set_peeks(true);
-    let tree = node.tree_lending("orders", 1).await;
-    fill(&tree, 0..2).await;
-    let began = tokio::time::Instant::now();
-    fill(&tree, 2..200).await;
-    assert!(began.elapsed().is_zero(), "only a committer takes virtual time");
+    let tree = node.tree("orders").await;
+    fill(&tree, 0..200).await;
     let written = tree.scan(b"", None, 1_000);
     drop(node);
 
