@@ -63,23 +63,38 @@ async fn needs_stores_a_server_that_ignores_conditions_is_refused() {
     assert!(report.to_string().contains("FAILED  only one writer creates an object"), "{report}");
 }
 
-#[tokio::test]
-#[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_a_wrong_secret_or_bucket_is_named() {
+/// `name` is the part of the URL that names the bucket or database.
+async fn a_wrong_secret_or_bucket_is_named(server: &str, name: &str) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("secret");
     let secrets = "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\nAZURE_STORAGE_KEY=d3Jvbmc=";
     write_atomically(&RealDisk, &path, secrets.as_bytes()).unwrap();
-    for (server, name) in [("minio", "/tidewire/"), ("azurite", "/tidewire/"), ("postgres", "/postgres")] {
-        let mut config = new_store(server);
-        let (start, end) = config.url.rsplit_once(name).unwrap();
-        config.url = format!("{start}{}{end}", name.replace('t', "x"));
-        let error = read_error(&config).await;
-        assert!(error.kind() == StoreErrorKind::Invalid && error.to_string().contains("; create"), "{error}");
+    let mut config = new_store(server);
+    let (start, end) = config.url.rsplit_once(name).unwrap();
+    config.url = format!("{start}{}{end}", name.replace('t', "x"));
+    let error = read_error(&config).await;
+    assert!(error.kind() == StoreErrorKind::Invalid && error.to_string().contains("; create"), "{error}");
 
-        let mut config = new_store(server);
-        config.credentials_file.as_mut().or(config.password_file.as_mut()).unwrap().clone_from(&path);
-        let error = read_error(&config).await;
-        assert_eq!(error.kind(), StoreErrorKind::Denied, "{error}");
-    }
+    let mut config = new_store(server);
+    config.credentials_file.as_mut().or(config.password_file.as_mut()).unwrap().clone_from(&path);
+    let error = read_error(&config).await;
+    assert_eq!(error.kind(), StoreErrorKind::Denied, "{error}");
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_wrong_secret_or_bucket_is_named_on_minio() {
+    a_wrong_secret_or_bucket_is_named("minio", "/tidewire/").await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_wrong_secret_or_bucket_is_named_on_azurite() {
+    a_wrong_secret_or_bucket_is_named("azurite", "/tidewire/").await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_wrong_secret_or_bucket_is_named_on_postgres() {
+    a_wrong_secret_or_bucket_is_named("postgres", "/postgres").await;
 }
