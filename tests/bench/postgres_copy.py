@@ -10,13 +10,13 @@ import argparse
 import json
 import os
 import signal
-import socket
 import subprocess
 import time
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from ports import free_port
 from postgres_source import Psql, Subscription, Tidewire, wait_until
 
 STORES = Path(__file__).resolve().parents[2] / "scripts" / "stores"
@@ -59,8 +59,7 @@ class Contender:
 
 
 def start_server(folder: Path, stack: ExitStack) -> str:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port = listener.getsockname()[1]
+    port = free_port()
     subprocess.run([STORES, "postgres", folder, "--port", str(port)], check=True)
     stack.callback(subprocess.run, [STORES, "stop", folder], check=True)
     return f"postgres://tidewiretest@127.0.0.1:{port}"

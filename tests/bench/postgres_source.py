@@ -12,13 +12,14 @@ import contextlib
 import http.client
 import os
 import re
-import socket
 import statistics
 import subprocess
 import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
+
+from ports import free_port
 
 ACCOUNTS = 10_000
 TABLES = """
@@ -63,10 +64,7 @@ class Tidewire:
     """A server with one source."""
 
     def __init__(self, binary: str, folder: Path, source: str) -> None:
-        with socket.socket() as first, socket.socket() as second:
-            first.bind(("127.0.0.1", 0))
-            second.bind(("127.0.0.1", 0))
-            port, replication = first.getsockname()[1], second.getsockname()[1]
+        port, replication = free_port(), free_port()
         config = folder / "tidewire.toml"
         config.write_text(
             f'[cluster]\nid = "bench"\ndata_dir = "{folder}/data"\n'

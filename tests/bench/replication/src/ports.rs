@@ -1,18 +1,10 @@
-//! Ports of loopback that nobody listens on.
+//! Loopback ports, reserved by the same rule as those of the tests.
 
-use std::net::TcpListener;
+#[path = "../../../features/src/ports.rs"]
+#[allow(dead_code, reason = "the benchmarks need only single ports")]
+mod blocks;
 
-use crate::failure::Outcome;
-
-/// So many free ports, all different.
-pub fn free<const N: usize>() -> Outcome<[u16; N]> {
-    let mut held = Vec::with_capacity(N);
-    for _ in 0..N {
-        held.push(TcpListener::bind(("127.0.0.1", 0))?);
-    }
-    let mut ports = [0; N];
-    for (port, listener) in ports.iter_mut().zip(&held) {
-        *port = listener.local_addr()?.port();
-    }
-    Ok(ports)
+/// Returns ports on which nothing listens, all different.
+pub fn free<const N: usize>() -> [u16; N] {
+    std::array::from_fn(|_| blocks::free_port())
 }

@@ -41,7 +41,7 @@ pub struct Jetstream {
 impl Jetstream {
     /// Starts the source, with a stream.
     pub async fn start(program: &Path, dir: &Path, workload: Workload) -> Outcome<Self> {
-        let ports = ports::free::<3>()?;
+        let ports = ports::free::<3>();
         let dir = dir.to_owned();
         std::fs::create_dir_all(&dir)?;
         let program = program.to_owned();

@@ -47,7 +47,7 @@ pub struct Kafka {
 impl Kafka {
     /// Starts both brokers, with an empty topic at the source. Nothing is mirrored yet.
     pub async fn start(jars: &Path, dir: &Path, workload: Workload) -> Outcome<Self> {
-        let ports = ports::free::<4>()?;
+        let ports = ports::free::<4>();
         let mut source = broker(jars, dir, "source", [ports[0], ports[1]])?;
         let mut target = broker(jars, dir, "target", [ports[2], ports[3]])?;
         source.listens(ports[0]).await?;

@@ -56,7 +56,7 @@ impl Drop for Connected {
 impl Postgres {
     /// Makes both clusters; the target holds an empty table and a subscription that is off.
     pub async fn start(programs: &Path, dir: &Path, workload: Workload) -> Outcome<Self> {
-        let ports = ports::free::<2>()?;
+        let ports = ports::free::<2>();
         std::fs::create_dir_all(dir)?;
         let chowned = std::process::Command::new("chown").arg(USER).arg(dir).status()?;
         if !chowned.success() {

@@ -44,7 +44,7 @@ struct Writes {
 impl Tidewire {
     /// Starts the source.
     pub async fn start(program: &Path, dir: &Path, workload: Workload) -> Outcome<Self> {
-        let ports = ports::free::<4>()?;
+        let ports = ports::free::<4>();
         let [http, _, target_http, _] = ports;
         let mut source = serve(program, dir, "source", ports)?;
         source.listens(http).await?;
