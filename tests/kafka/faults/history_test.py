@@ -1,4 +1,4 @@
-"""Shows that the comparison in history.py catches each kind of violation. `scripts/test services` runs it."""
+"""Shows that the comparison in history.py catches each kind of violation. `scripts/test all` runs it."""
 
 import unittest
 

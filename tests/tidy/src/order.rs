@@ -121,7 +121,7 @@ const CLUSTER: Building = Building {
     shared: &["handle"],
 };
 
-/// The crate without code that the tests of every crate depend on.
+/// The crate that the tests of every crate depend on.
 const TEST_FEATURES: &str = "tidewire-test-features";
 /// What each crate of the workspace may depend on.
 const CRATES: &[(&str, &[&str])] = &[
