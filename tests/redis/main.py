@@ -20,7 +20,7 @@ MODULES = {"compare": "compare", "cases": "cases", "differences": "differences",
            "stopped": "stopped_peer", "selftest": "selftest"}
 NAMED_ONLY = ("selftest", "frameworks", "outage", "queues", "stopped")
 COUNT = 100
-DEADLINE_SECONDS = 900
+DEADLINE_SECONDS = 540
 
 
 def parse_options():

@@ -165,7 +165,7 @@ fn the_guide_to_two_sites_works() {
 }
 
 #[test]
-#[ignore = "needs curl: scripts/test"]
+#[ignore = "needs curl: scripts/test all"]
 fn the_guide_to_three_sites_works() {
     follow("three-sites.md", 120);
 }
@@ -181,7 +181,7 @@ fn the_guide_to_orders_and_stock_works() {
 }
 
 #[test]
-#[ignore = "needs curl: scripts/test"]
+#[ignore = "needs curl: scripts/test all"]
 fn the_guide_to_losing_a_site_works() {
     follow("losing-a-site.md", 60);
 }

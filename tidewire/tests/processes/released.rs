@@ -31,7 +31,7 @@ fn released() -> PathBuf {
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn what_released_versions_left_opens_as_it_was_and_goes_on() {
     let folders =
         std::fs::read_dir(released()).expect("it is there").map(|entry| entry.expect("an entry").path());
@@ -41,7 +41,7 @@ fn what_released_versions_left_opens_as_it_was_and_goes_on() {
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
     let scratch = tempfile::tempdir().expect("a directory");
     let folder = match std::env::var("TIDEWIRE_RELEASE") {
@@ -71,7 +71,7 @@ fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
 }
 
 #[test]
-#[ignore = "needs faketime: scripts/test"]
+#[ignore = "needs faketime: scripts/test all"]
 fn the_values_of_released_versions_move_to_disk_and_back() {
     for entry in std::fs::read_dir(released()).expect("it is there") {
         let folder = entry.expect("an entry").path();
