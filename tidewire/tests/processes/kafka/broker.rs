@@ -62,9 +62,12 @@ impl Broker {
     /// What `scripts/kafka` prints.
     pub(super) fn script(&self, arguments: &[&str]) -> String {
         let mut command = Command::new(&self.script);
-        let output = command.args(arguments).stdin(Stdio::null()).stderr(Stdio::inherit()).output();
-        let output = output.expect("the script runs");
-        assert!(output.status.success(), "scripts/kafka {arguments:?}");
+        let output = command.args(arguments).stdin(Stdio::null()).output().expect("the script runs");
+        assert!(
+            output.status.success(),
+            "scripts/kafka {arguments:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         String::from_utf8(output.stdout).expect("text")
     }
 }
