@@ -31,8 +31,8 @@ const ROUND: Duration = Duration::from_micros(10_020);
 /// How long the thread sleeps while no message is pending. Sending one wakes it.
 const IDLE_ROUND: Duration = Duration::from_millis(200);
 
-/// The timeout for fetching a partition's end offset. It allows for a slow network, but is shorter than a close may
-/// take.
+/// How long a response to the lookup of a partition's end offset may take. It allows for a slow network, but delays a
+/// close.
 const END_PATIENCE: Duration = Duration::from_secs(4);
 
 /// The number of extra polls that wait for the report that explains why the client gave up.
@@ -249,9 +249,11 @@ impl Poller {
         }
         if !questions.is_empty() {
             let (_waiting, caller) = CallerHandle::new();
+            // The client also asks for the first offset. With one request in flight, that takes a second round trip.
+            let patience = END_PATIENCE * if self.lookups == 1 { 2 } else { 1 };
             // After a failure, it is asked for again: in the next round if a message depends on it.
             let _ = caller.together(self.lookups, &questions, |(topic, partition)| {
-                let bounds = self.client.client().fetch_watermarks(&topic.name, *partition, END_PATIENCE);
+                let bounds = self.client.client().fetch_watermarks(&topic.name, *partition, patience);
                 let (_, end) = bounds.map_err(|error| faults::refused("fetching an end offset", &error))?;
                 self.progress.answer(topic, end);
                 Ok(())

@@ -56,7 +56,7 @@ pub(super) struct Script {
     pub(super) imposed_settings: Option<TopicSettings>,
     /// What happens to the next requests of a type, and to how many of them.
     pub(super) mishap: Option<(Api, Mishap, u32)>,
-    /// Every partition has two more replicas, on brokers that are down.
+    /// Every partition has two more replicas, on brokers that are down, and so refuses messages.
     pub(super) lacks_replicas: bool,
 }
 
@@ -143,7 +143,7 @@ fn serve(mut connection: Box<dyn Connection>, script: &Mutex<Script>, port: u16)
         let code = match script.next_mishap(api) {
             Some(Mishap::Disconnect) => return Ok(()),
             Some(Mishap::Ignore) => continue,
-            None if api == Api::Produce => continue,
+            None if api == Api::Produce && !script.lacks_replicas => continue,
             Some(Mishap::Refuse(code)) => code as i16,
             None => OK,
         };
@@ -153,6 +153,7 @@ fn serve(mut connection: Box<dyn Connection>, script: &Mutex<Script>, port: u16)
             Api::CreateTopics => script.create_topic(request, code, &mut response),
             Api::DescribeConfigs => script.describe_topic(request, code, &mut response),
             Api::ListOffsets => list_offsets(request, &mut response),
+            Api::Produce => refuse_messages(request, &mut response),
             _ => fixed_response(api, code, &mut response),
         }
         drop(script);
@@ -235,6 +236,17 @@ fn list_offsets(mut request: Bytes, response: &mut Vec<u8>) {
     put_numbers(response, &[1, 0]); // One partition, and its number.
     response.put_i16(OK);
     response.put_bytes(0, 8 + 8); // The timestamp and the offset.
+}
+
+fn refuse_messages(mut request: Bytes, response: &mut Vec<u8>) {
+    let _transaction = get_text(&mut request);
+    request.advance(2 + 4 + 4); // The acknowledgements, the timeout and the number of topics.
+    response.put_i32(1); // One topic.
+    put_text(response, &get_text(&mut request));
+    put_numbers(response, &[1, 0]); // One partition, and its number.
+    response.put_i16(Code::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS as i16);
+    response.put_bytes(0xff, 8 + 8); // No offset, and no timestamp.
+    response.put_i32(0); // No throttling.
 }
 
 /// Writes a response that does not depend on the request.
