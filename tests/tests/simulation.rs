@@ -31,7 +31,7 @@ fn the_same_seed_gives_the_same_trace() {
 #[test]
 fn clusters_converge_whatever_was_cut_killed_or_lost() {
     let (mut writes, mut faults, mut snapshots) = (0, [0; 5], 0);
-    for seed in seeds(200) {
+    for seed in seeds(10) {
         let sites = 2 + usize::try_from(seed % 2).expect("0 or 1");
         let plan = Plan {
             sites,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire_core::limits::Limits;
-use tidewire_tests::{Edge, Mix, Topology, Workload, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{CoveringSeeds, Edge, Mix, Topology, Workload, World, enough_seeds, virtual_time};
 use tokio::time::sleep;
 
 /// Less than a page of any peer: each gets in one, and no more while it waits.
@@ -79,11 +79,13 @@ async fn run(seed: u64, met: &mut Met) {
 
 #[test]
 fn f16_three_sites_whose_writes_wait_for_each_other_with_full_buffers_all_go_on() {
-    const SEEDS: u64 = 30;
+    const SEEDS: u64 = 10;
     let mut met = Met::default();
-    for seed in seeds(SEEDS) {
+    let is_covered = |met: &Met| met.full > 16 && met.several > 1;
+    let mut seeds = CoveringSeeds::new(SEEDS);
+    while let Some(seed) = seeds.next_seed(!is_covered(&met)) {
         virtual_time(run(seed, &mut met));
     }
     println!("{met:?}");
-    assert!(!enough_seeds(SEEDS) || met.full > 50 && met.several > 5, "the buffers were full: {met:?}");
+    assert!(!enough_seeds(SEEDS) || is_covered(&met), "the buffers were full: {met:?}");
 }

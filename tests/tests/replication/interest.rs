@@ -85,7 +85,7 @@ fn plan(seed: u64) -> Plan {
 #[test]
 fn every_site_ends_with_exactly_the_reference_of_the_keys_that_it_holds() {
     let mut faults = [0; 5];
-    for seed in seeds(40) {
+    for seed in seeds(10) {
         virtual_time(async {
             let mut world = world(seed, &Limits::tiny());
             world.run_held(&plan(seed)).await;

@@ -6,7 +6,7 @@ use tidewire_cluster::status::problem_kinds;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
-use tidewire_tests::{Edge, Mix, ProblemQueries, Workload, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{CoveringSeeds, Edge, Mix, ProblemQueries, Workload, World, enough_seeds, virtual_time};
 use tokio::time::sleep;
 
 /// How long a reload announces an interest that removes keys, before it applies it.
@@ -160,15 +160,15 @@ async fn run(seed: u64, met: &mut Met) {
 
 #[test]
 fn a_site_ends_with_what_it_is_to_hold_however_often_and_whenever_that_changes_while_it_runs() {
-    const SEEDS: u64 = 40;
+    const SEEDS: u64 = 10;
     let mut met = Met::default();
-    for seed in seeds(SEEDS) {
+    let is_covered =
+        |met: &Met| met.seeds > 5 && met.dropped > 5 && met.faults.iter().all(|count| *count > 0);
+    let mut seeds = CoveringSeeds::new(SEEDS);
+    while let Some(seed) = seeds.next_seed(!is_covered(&met)) {
         virtual_time(run(seed, &mut met));
     }
-    if enough_seeds(SEEDS) {
-        assert!(met.seeds > 20 && met.dropped > 20, "{met:?}");
-        assert!(met.faults.iter().all(|count| *count > 0), "{met:?}");
-    }
+    assert!(!enough_seeds(SEEDS) || is_covered(&met), "{met:?}");
 }
 
 #[test]

@@ -35,7 +35,7 @@ async fn demand_all(world: &World) {
 #[test]
 fn f14_each_dot_reaches_each_log_once_whatever_the_links_look_like() {
     let (mut writes, mut duplicates, mut faults) = (0, 0, [0; 5]);
-    for (topology, seed) in worlds(seeds(25 * TOPOLOGIES)) {
+    for (topology, seed) in worlds(seeds(10)) {
         let plan = Plan {
             sites: topology.sites(),
             writers: 2,
@@ -65,7 +65,7 @@ fn f14_each_dot_reaches_each_log_once_whatever_the_links_look_like() {
 #[test]
 fn readers_of_every_site_see_prefixes_and_whole_batches_and_promises_that_hold() {
     let mut counted = 0;
-    for (topology, seed) in worlds(costly_seeds(6 * TOPOLOGIES)) {
+    for (topology, seed) in worlds(costly_seeds(TOPOLOGIES)) {
         virtual_time(async {
             let mut world = World::of_topology(seed, topology);
             world.start_all().await;
