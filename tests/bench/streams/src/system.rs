@@ -115,7 +115,7 @@ impl System {
         let program = self.program(kit).ok_or("a program is gone")?;
         let ports = match kit.port {
             Some(port) => [port, port + 1],
-            None => ports::free::<2>()?,
+            None => ports::free::<2>(),
         };
         let dir = kit.dir.join("server");
         std::fs::create_dir_all(&dir)?;
