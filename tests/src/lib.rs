@@ -55,7 +55,7 @@ pub use workload::{Acknowledged, Acknowledgement, Mix, Unanswered, Workload};
 pub use world::{Plan, World};
 
 /// The seeds of a random test: `TIDEWIRE_SEED` names the first, `TIDEWIRE_SEEDS` how many. Without them, only seed 0
-/// runs, or `count` seeds from 0 if `TIDEWIRE_ALL_SEEDS` is set. `scripts/test` sets it, because it optimizes the simulation.
+/// runs, or `count` seeds from 0 if `TIDEWIRE_ALL_SEEDS` is set. `scripts/test all` sets it, because it optimizes the simulation.
 ///
 /// Each is printed before it is used: the last one that a failing test shows is the one to see again.
 pub fn seeds(count: u64) -> impl Iterator<Item = u64> {

@@ -150,7 +150,7 @@ async fn a_batch_above_the_limit_of_the_topic_is_sent_again_in_smaller_ones_and_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_batch_is_not_overtaken_by_what_stands_behind_it() {
-    // Batches of one message: the first one is refused for good.
+    // Batches of one message: the first one is refused permanently.
     let world = World::new();
     put(&world, 0, 100);
     world

@@ -23,8 +23,8 @@ pub(super) trait CommitJob: Send + Sync + 'static {
 
 /// An executor for committers. Idle trees have no committer.
 ///
-/// No thread of the caller's runtime ever waits for the disk. Even one blocked worker can stop the whole runtime: the
-/// others cannot steal a task that has yielded there, and may sleep while nobody polls the sockets and timers.
+/// No thread of the caller's runtime ever waits for a sync. Even one blocked worker can stop the whole runtime: the
+/// others cannot steal a task that has yielded there, and may all sleep without polling the sockets and timers.
 #[derive(Clone, Debug)]
 pub struct CommitRunner {
     tasks: Tasks,
