@@ -33,6 +33,8 @@ pub mod pages;
 #[cfg(any(test, feature = "test-util"))]
 mod payloads;
 mod protocol;
+#[doc(hidden)]
+pub mod refusal;
 mod reports;
 mod seam;
 mod stream;
