@@ -6,14 +6,19 @@ use std::time::Duration;
 use tidewire_core::causal::Watermark;
 use tidewire_core::error::{Error, LinkError, LinkErrorKind, SinkError, SinkErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId};
-
 use tidewire_core::record::Interest;
-use tidewire_core::reports::HomeCheck;
+use tidewire_core::transport::refusal::{RefusalCause, RefusalKind};
 
 use crate::status::ShipperState;
 
 /// The kinds of refusal that are transient, and so do not put the shipper in the `Refused` state.
-const PASSING: [&str; 5] = ["gap", "unavailable", "busy", "shutting_down", HomeCheck::HOME_CHANGED];
+const TRANSIENT: [RefusalKind; 5] = [
+    RefusalKind::Gap,
+    RefusalKind::Unavailable,
+    RefusalKind::Busy,
+    RefusalKind::ShuttingDown,
+    RefusalKind::HomeChanged,
+];
 
 /// The reason why a session with a peer ended or could not start.
 ///
@@ -184,9 +189,13 @@ pub enum ShipError {
     Log(#[from] Error),
 }
 
-/// Returns whether a refusal says that the log of `site` was recreated. Every release uses these words.
+/// Returns whether a refusal says that the log of `site` was recreated.
 pub(crate) fn says_recreated(detail: &str, site: &ClusterId) -> bool {
-    detail.contains(&format!(" {site} was recreated"))
+    RefusalCause::find(detail) == Some(RefusalCause::LogRecreated(site.clone()))
+}
+
+fn is_transient(kind: &str) -> bool {
+    RefusalKind::from_name(kind).is_some_and(|kind| TRANSIENT.contains(&kind))
 }
 
 /// Describes when the last record here was written, relative to the peer's. Empty if either time is unknown.
@@ -205,7 +214,7 @@ fn last_write_gap(held: Hlc, here: Hlc) -> String {
 impl ShipError {
     /// Creates the error for a refused page. The kind determines whether it is retried.
     pub(crate) fn refused_page(peer: &ClusterId, kind: String, detail: String) -> Self {
-        let retry = PASSING.contains(&kind.as_str());
+        let retry = is_transient(&kind);
         Self::Refused { peer: peer.clone(), kind, detail, retry }
     }
 
@@ -213,30 +222,49 @@ impl ShipError {
         Self::Link { peer: peer.clone(), error: LinkError::new(LinkErrorKind::Protocol, what) }
     }
 
+    /// Returns the kind of the refusal, if this is one and this version knows the kind.
+    #[doc(hidden)]
+    pub fn refusal_kind(&self) -> Option<RefusalKind> {
+        let Self::Refused { kind, .. } = self else { return None };
+        RefusalKind::from_name(kind)
+    }
+
+    fn refusal_cause(&self) -> Option<RefusalCause> {
+        let Self::Refused { detail, .. } = self else { return None };
+        RefusalCause::find(detail)
+    }
+
+    /// Returns whether the peer refuses the link because it has no such tree.
+    #[doc(hidden)]
+    pub fn is_tree_missing(&self) -> bool {
+        self.refusal_kind() == Some(RefusalKind::UnknownTree)
+            && matches!(self.refusal_cause(), Some(RefusalCause::NoSuchTree(_)))
+    }
+
     /// Returns whether the peer refuses the log of the site `me`, because it knows an earlier log of that site.
     #[doc(hidden)]
     pub fn is_log_recreated(&self, me: &ClusterId) -> bool {
-        match self {
-            Self::IncarnationChanged { .. } => true,
+        match self.refusal_kind() {
             // The kind is also used for the logs of third sites.
-            Self::Refused { kind, detail, .. } => kind == "incarnation" && says_recreated(detail, me),
-            _ => false,
+            Some(RefusalKind::Incarnation) => {
+                self.refusal_cause() == Some(RefusalCause::LogRecreated(me.clone()))
+            }
+            _ => matches!(self, Self::IncarnationChanged { .. }),
         }
     }
 
     /// Returns whether the peer refuses this site, because a second process has connected to it with the same ID.
     #[doc(hidden)]
     pub fn is_site_duplicate(&self) -> bool {
-        // The kind is also used if a wrong URL leads to a site with the caller's ID.
-        matches!(self, Self::Refused { kind, detail, .. } if kind == "two_copies" && detail.contains("two processes"))
+        self.refusal_kind() == Some(RefusalKind::TwoCopies)
+            && self.refusal_cause() == Some(RefusalCause::TwoProcesses)
     }
 
     /// Returns whether the peer has sealed this site, or may not accept its log.
     pub(crate) fn concerns_membership(&self) -> bool {
-        match self {
-            Self::LogWentBack { .. } | Self::IncarnationChanged { .. } => true,
-            Self::Refused { kind, .. } => matches!(kind.as_str(), "sealed" | "incarnation" | "two_copies"),
-            _ => false,
+        match self.refusal_kind() {
+            Some(RefusalKind::Sealed | RefusalKind::Incarnation | RefusalKind::TwoCopies) => true,
+            _ => matches!(self, Self::LogWentBack { .. } | Self::IncarnationChanged { .. }),
         }
     }
 
@@ -250,8 +278,8 @@ impl ShipError {
             | Self::Unseeded { .. }
             | Self::Withheld { .. }
             | Self::WrongPeer { .. } => ShipperState::Refused,
-            Self::Refused { kind, .. } if kind == "paused" => ShipperState::Paused,
-            Self::Refused { kind, .. } if !PASSING.contains(&kind.as_str()) => ShipperState::Refused,
+            _ if self.refusal_kind() == Some(RefusalKind::Paused) => ShipperState::Paused,
+            Self::Refused { kind, .. } if !is_transient(kind) => ShipperState::Refused,
             _ => ShipperState::Connecting,
         }
     }

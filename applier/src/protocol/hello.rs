@@ -8,11 +8,11 @@ use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
 use tidewire_core::reports::HomeCheck;
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalCause;
 use tidewire_core::transport::wire::{Hello, LEVELLING, PARTIAL, RELAY};
 use tidewire_core::transport::{PROTOCOLS, Protocols, ZSTD, common_capabilities};
 use tidewire_core::tree::TreeIdentity;
 
-use super::refusal_cause::RefusalCause;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// The caller, once its names are well formed.
@@ -194,9 +194,10 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
         Some(before) if *before != caller.incarnation => refuse(
             RefusalKind::Incarnation,
             format!(
-                "the log of {tree} on {peer} was recreated: it is incarnation {}, but {me} holds writes of \
+                "the log of {tree} on {}: it is incarnation {}, but {me} holds writes of \
                  incarnation {before}; restore the old log, delete the tree on every site, or restart {peer} \
                  with `tidewire serve --rejoin`; if other sites have accepted the new log, give {peer} a new name",
+                RefusalCause::LogRecreated(peer.clone()),
                 caller.incarnation
             ),
         ),

@@ -7,6 +7,7 @@ use tidewire_cluster::admin::peers::CompleteReturn;
 use tidewire_cluster::retirement::{RetirementState, ReturnSummary};
 use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::transport::refusal::RefusalCause;
 
 use super::client::{Client, Connection};
 use super::setup::repair::reconnect;
@@ -42,7 +43,7 @@ pub(super) fn complete(
         } else if !steps.is_empty() {
             report.done.extend(steps);
             // The next response repeats these if the steps have not resolved them.
-            report.warnings.retain(|warning| !warning.contains(" has no tree "));
+            report.warnings.retain(|warning| !RefusalCause::is_missing_tree(warning));
             report.state = RetirementState::InProgress;
         }
         if !connection.json {

@@ -8,6 +8,7 @@ use tidewire_core::error::Error;
 use tidewire_core::logging::{RetryLog, log_at, warn_if};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::transport::marks::{decode_watermarks, encode_vector, encode_watermarks};
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::TreeIdentity;
 use tokio::time::Instant;
@@ -434,7 +435,8 @@ impl ReceiverTask {
         status.problem = problem.cloned().or_else(|| self.fork_problem());
         status.kept = self.kept_problem();
         let left_out = self.applier.welcome.iter().flat_map(|welcome| &welcome.not_forwarded);
-        let conflicts = left_out.filter(|refusal| refusal.kind == "incarnation");
+        let conflicts = left_out
+            .filter(|refusal| RefusalKind::from_name(&refusal.kind) == Some(RefusalKind::Incarnation));
         status.conflicting_origins = conflicts.map(|refusal| refusal.detail.clone()).collect();
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tidewire_core::causal::{OriginMarks, Watermarks};
 use tidewire_core::error::Error;
 use tidewire_core::transport::marks::{decode_watermarks, encode_offsets};
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, frame::Body};
 use tokio::time::timeout;
 
@@ -315,8 +316,8 @@ impl ReceiverTask {
         self.connect(&header.hello, id.series).await?;
         let taken = &self.session.as_ref().ok_or(Interruption::Ended)?.taken;
         if lacking(&self.progress.marks, &only(after, |origin| taken.contains(&origin))) > 0 {
-            let (kind, detail) =
-                ("unavailable".to_owned(), "the import of its snapshot was interrupted".to_owned());
+            let kind = RefusalKind::Unavailable.name().to_owned();
+            let detail = "the import of its snapshot was interrupted".to_owned();
             return Err(Interruption::Refused(wire::Refusal { kind, detail, retry: true }));
         }
         // The import has dropped the pages that were waiting, and the seed contains their writes.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
 use tidewire_core::logging::{log_at, warn_if};
-use tidewire_core::reports::HomeCheck;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::SeedLack;
 use tokio::time::Instant;
@@ -196,12 +196,13 @@ impl ReceiverTask {
     pub(super) fn blame(&mut self, id: Option<MessageId>, refusal: &wire::Refusal) {
         let problem = self.refused(id.unwrap_or(self.progress.applied), refusal);
         let Some(id) = id else { return self.reject(problem) };
-        self.refused_unit = Some((id, problem.clone())).filter(|_| refusal.kind != "gap");
+        let is_gap = RefusalKind::from_name(&refusal.kind) == Some(RefusalKind::Gap);
+        self.refused_unit = Some((id, problem.clone())).filter(|_| !is_gap);
         let candidate = self.candidates.entry(id).or_insert_with(Candidate::new);
         // After a gap, the next try compares the watermarks itself and names the missing bundle.
-        candidate.verdict = if refusal.kind == "gap" { Verdict::Arriving } else { Verdict::Blocked(problem) };
+        candidate.verdict = if is_gap { Verdict::Arriving } else { Verdict::Blocked(problem) };
         // The first retry after a gap comes at once, so that a later series does not replace this one needlessly.
-        if refusal.kind != "gap" || std::mem::replace(&mut candidate.has_met_gap, true) {
+        if !is_gap || std::mem::replace(&mut candidate.has_met_gap, true) {
             candidate.retry.delay();
         }
     }
@@ -211,7 +212,7 @@ impl ReceiverTask {
         Problem::new(
             if SeedLack::is_cause_of(detail) {
                 ProblemKind::Interest
-            } else if kind == HomeCheck::HOME_CHANGED {
+            } else if RefusalKind::from_name(kind) == Some(RefusalKind::HomeChanged) {
                 // This asks for a resend, before which the sender checks its copy.
                 ProblemKind::Missing
             } else {

@@ -8,6 +8,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::reports::HomeCheck;
 use tidewire_core::transport::PROTOCOLS;
 use tidewire_core::transport::marks::encode_watermarks;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::Feature;
 
@@ -148,12 +149,14 @@ impl SenderTask {
     fn refusal(&self) -> Option<wire::Refusal> {
         let reported = self.state.stored.receipt.as_ref().and_then(|receipt| receipt.refusal.as_ref());
         // After any other refusal, bundles keep being written, so that they are there once its cause is fixed.
-        let ordered = reported.filter(|refusal| matches!(refusal.kind.as_str(), "sealed" | "paused"));
+        let ordered = reported.filter(|refusal| {
+            matches!(RefusalKind::from_name(&refusal.kind), Some(RefusalKind::Sealed | RefusalKind::Paused))
+        });
         if let Some(refusal) = ordered.or_else(|| self.state.stored.refusal_of_log()) {
             return Some(refusal.clone());
         }
         self.awaits_fresh_receipt().then(|| wire::Refusal {
-            kind: "unavailable".to_owned(),
+            kind: RefusalKind::Unavailable.name().to_owned(),
             detail: format!(
                 "this site was restored from a backup, and is waiting for a receipt that shows which of its writes \
                  {} has; carry the bundles there, and the receipts back",

@@ -6,6 +6,7 @@ use tidewire_core::id::{ClusterId, Lsn, OriginTag, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::{decode_watermarks, encode_watermarks};
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::TreeIdentity;
 
@@ -89,7 +90,10 @@ impl StoredSender {
     /// Returns the peer's refusal if it has read a bundle of this log, and knows another log of this site.
     pub(super) fn refusal_of_log(&self) -> Option<&wire::Refusal> {
         let receipt = self.receipt.as_ref().filter(|receipt| self.is_own(receipt.newest))?;
-        receipt.refusal.as_ref().filter(|refusal| refusal.kind == "incarnation")
+        receipt
+            .refusal
+            .as_ref()
+            .filter(|refusal| RefusalKind::from_name(&refusal.kind) == Some(RefusalKind::Incarnation))
     }
 
     /// Returns whether the peer has applied a bundle of this log, and still accepts it.

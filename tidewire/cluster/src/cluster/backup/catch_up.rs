@@ -10,14 +10,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_applier::RefusalCause;
 use tidewire_core::cursors::Consumer;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::reports::HomeCheck;
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
@@ -351,14 +350,11 @@ impl<'a> Restoration<'a> {
 /// different tree of this name or none. A peer that has received writes before may still have them in files that are
 /// not open.
 fn has_another_tree(failure: &ShipError, has_taken_writes: bool) -> bool {
-    match failure {
-        ShipError::Refused { kind, detail, .. } if kind == "unknown_tree" => {
-            !has_taken_writes && matches!(RefusalCause::find(detail), Some(RefusalCause::NoSuchTree(_)))
-        }
+    match failure.refusal_kind() {
+        Some(RefusalKind::UnknownTree) => !has_taken_writes && failure.is_tree_missing(),
         // A late copy sends nothing until it is replaced.
-        ShipError::Refused { kind, .. } => kind == "incarnation" || kind == HomeCheck::LATE_COPY,
-        ShipError::IncarnationChanged { .. } => true,
-        _ => false,
+        Some(RefusalKind::Incarnation | RefusalKind::LateCopy) => true,
+        _ => matches!(failure, ShipError::IncarnationChanged { .. }),
     }
 }
 
@@ -405,7 +401,9 @@ impl Links {
             let shipper = state.shippers.get(&(peer.clone(), tree.clone()));
             match (shipper.and_then(|shipper| shipper.failure()), shipper.map(|shipper| shipper.status())) {
                 (Some(ShipError::LogWentBack { .. }), _) => _ = missing.ahead.insert(peer),
-                (Some(ShipError::Refused { kind, detail, .. }), _) if kind == "busy" => {
+                (Some(ShipError::Refused { kind, detail, .. }), _)
+                    if RefusalKind::from_name(&kind) == Some(RefusalKind::Busy) =>
+                {
                     missing.busy = Some(format!("{peer} is busy: {detail}"));
                 }
                 (Some(failure), _) if has_another_tree(&failure, takers.contains(&peer)) => {}

@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tidewire_applier::RefusalCause;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Hlc, Incarnation, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::random::Random;
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::{RefusalCause, RefusalKind};
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::MergeMode;
 use tokio::time::timeout;
@@ -196,9 +196,8 @@ impl Restoration<'_> {
         match self.cluster.retirement().probe_with(peer, hello.clone())?.greet().await {
             Some(Body::Welcome(_)) => None,
             Some(Body::Refusal(refusal)) => {
-                let lacks_tree =
-                    matches!(RefusalCause::find(&refusal.detail), Some(RefusalCause::NoSuchTree(_)));
-                (!lacks_tree && refusal.kind != "busy").then_some(refusal.detail)
+                let is_busy = RefusalKind::from_name(&refusal.kind) == Some(RefusalKind::Busy);
+                (!is_busy && !RefusalCause::is_missing_tree(&refusal.detail)).then_some(refusal.detail)
             }
             _ => Some(format!(
                 "{id} does not answer; start it, or run `tidewire peers retire {id}` if it is lost"

@@ -18,6 +18,7 @@ use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
@@ -212,7 +213,12 @@ async fn ask(cluster: &Cluster, site: &ClusterId, records: &SmallMap<TreeName, u
                 return SealAnswer::Doubt(format!("it has later writes from this site in tree {name}"));
             }
             Body::Welcome(_) => answer = SealAnswer::NoLaterWrites,
-            Body::Refusal(refusal) if matches!(refusal.kind.as_str(), "paused" | "busy") => {
+            Body::Refusal(refusal)
+                if matches!(
+                    RefusalKind::from_name(&refusal.kind),
+                    Some(RefusalKind::Paused | RefusalKind::Busy)
+                ) =>
+            {
                 return SealAnswer::Doubt(format!(
                     "it is running and may have later writes from this site ({})",
                     refusal.kind

@@ -13,6 +13,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Incarnation, TreeName};
 use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::meta::{MetaChange, keys};
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
@@ -307,11 +308,11 @@ impl Restoration<'_> {
         if let Some(answer) = KnownLog::parse(&refusal.detail) {
             return Ok(answer);
         }
-        Err(match refusal.kind.as_str() {
-            "malformed" | "protocol" => {
+        Err(match RefusalKind::from_name(&refusal.kind) {
+            Some(RefusalKind::Malformed | RefusalKind::Protocol) => {
                 NoAnswer { reason: format!("{} runs an older version", peer.id), is_permanent: true }
             }
-            kind => NoAnswer { is_permanent: kind == "unknown_tree", reason: refusal.detail.clone() },
+            kind => NoAnswer { is_permanent: kind == Some(RefusalKind::UnknownTree), reason: refusal.detail },
         })
     }
 }

@@ -3,12 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tidewire_applier::RefusalCause;
 use tidewire_core::health::Facts;
 use tidewire_core::id::{Hlc, OriginTag, TreeName};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
-use tidewire_shipper::ShipError;
 
 use crate::cluster::findings::{Accepting, FindingSource, revision_of};
 use crate::cluster::handle::Cluster;
@@ -86,10 +84,7 @@ impl Cluster {
         let state = self.0.links.state.lock();
         let mut peers = SmallMap::<&TreeName, BTreeSet<OriginTag>>::new();
         for ((peer, tree), shipper) in &state.shippers {
-            if let Some(ShipError::Refused { kind, detail, .. }) = shipper.failure()
-                && kind == "unknown_tree"
-                && matches!(RefusalCause::find(&detail), Some(RefusalCause::NoSuchTree(_)))
-            {
+            if shipper.failure().is_some_and(|failure| failure.is_tree_missing()) {
                 peers.entry(tree).or_default().insert(peer.tag());
             }
         }

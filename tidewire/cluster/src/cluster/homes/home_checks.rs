@@ -5,6 +5,7 @@
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::record::Interest;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::tree::{LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperHandle};
 
@@ -12,9 +13,10 @@ use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::LinksState;
 
 /// The refusal by which a peer bars a site's writes on every link.
-const BARRED: &str = "not_permitted";
+const BARRED: RefusalKind = RefusalKind::NotPermitted;
 /// The refusals that last until the peer's operator changes a setting.
-const LASTING: [&str; 4] = [BARRED, "unknown_peer", "unknown_tree", "sealed"];
+const LASTING: [RefusalKind; 4] =
+    [BARRED, RefusalKind::UnknownPeer, RefusalKind::UnknownTree, RefusalKind::Sealed];
 
 impl Cluster {
     /// Checks that `site`, which is this site or a peer, can be a home in `tree`. Changes nothing.
@@ -56,11 +58,10 @@ fn check_keys(interest: &Interest, is_complete: bool) -> Result<(), Error> {
 }
 
 /// Returns the kind and the explanation of a lasting refusal of this site's writes.
-fn lasting_refusal(shipper: &ShipperHandle) -> Option<(String, String)> {
-    match shipper.failure()? {
-        ShipError::Refused { kind, detail, .. } if LASTING.contains(&kind.as_str()) => Some((kind, detail)),
-        _ => None,
-    }
+fn lasting_refusal(shipper: &ShipperHandle) -> Option<(RefusalKind, String)> {
+    let ShipError::Refused { kind, detail, .. } = shipper.failure()? else { return None };
+    let kind = RefusalKind::from_name(&kind)?;
+    LASTING.contains(&kind).then_some((kind, detail))
 }
 
 /// Checks that the other sites take this site's writes. A peer without a direct link may get them through a relay.
@@ -69,7 +70,7 @@ fn check_own_links(links: &LinksState, tree: &TreeName) -> Result<(), Error> {
     let answers: Vec<_> = shippers.map(|((peer, _), shipper)| (peer, lasting_refusal(shipper))).collect();
     let all_refuse = answers.iter().all(|(_, refusal)| refusal.is_some());
     for (peer, refusal) in answers {
-        if let Some((_, detail)) = refusal.filter(|(kind, _)| all_refuse || kind == BARRED) {
+        if let Some((_, detail)) = refusal.filter(|(kind, _)| all_refuse || *kind == BARRED) {
             return refuse(format!(
                 "{peer} does not accept its writes ({detail}); choose another site, or run `tidewire peers pause \
                  {peer}` to go ahead without {peer}"
@@ -116,7 +117,7 @@ fn check_pauses(links: &LinksState, tree: &Tree, site: &ClusterId, is_paused: bo
         links.shippers.get(&(site.clone(), tree.identity().tree.clone())).and_then(ShipperHandle::failure);
     let reason = if is_paused {
         format!("it is paused; run `tidewire peers resume {site}` first")
-    } else if matches!(failure, Some(ShipError::Refused { kind, .. }) if kind == "paused") {
+    } else if failure.as_ref().and_then(ShipError::refusal_kind) == Some(RefusalKind::Paused) {
         format!(
             "it has paused this site; run `tidewire peers resume {}` on {site} first",
             tree.identity().cluster

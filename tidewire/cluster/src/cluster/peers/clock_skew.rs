@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_applier::RefusalCause;
 use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalCause;
 
 use crate::status::causes::site as causes;
 use crate::status::{Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject};
@@ -45,7 +45,7 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Heal
 fn whose(reason: &str) -> Option<ClusterId> {
     match RefusalCause::find(reason)? {
         RefusalCause::ClockAhead(site) => Some(site),
-        RefusalCause::NoSuchTree(_) => None,
+        _ => None,
     }
 }
 

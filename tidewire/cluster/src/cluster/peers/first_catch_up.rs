@@ -11,14 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_applier::{Applier, RefusalCause};
+use tidewire_applier::Applier;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
-use tidewire_shipper::ShipError;
 use tokio::time::Instant;
 
 use super::links::Links;
@@ -320,8 +319,9 @@ impl Links {
         for (id, peer, is_paused_here) in state.roll.active() {
             for (name, enrolled) in state.trees.iter().filter(|(name, _)| peer.brings(name)) {
                 let shipper = state.shippers.get(&(id.clone(), name.clone()));
-                if let Some(ShipError::Refused { detail, .. }) = shipper.and_then(|shipper| shipper.failure())
-                    && matches!(RefusalCause::find(&detail), Some(RefusalCause::NoSuchTree(_)))
+                if shipper
+                    .and_then(|shipper| shipper.failure())
+                    .is_some_and(|failure| failure.is_tree_missing())
                 {
                     continue;
                 }

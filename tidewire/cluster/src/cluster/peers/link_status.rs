@@ -1,8 +1,8 @@
 //! Reports the status of replication links, with one entry per peer, tree and direction.
 
-use tidewire_applier::{Held, ReceiveState, ReceiveStatus, RefusalCause};
+use tidewire_applier::{Held, ReceiveState, ReceiveStatus};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::reports::HomeCheck;
+use tidewire_core::transport::refusal::{RefusalCause, RefusalKind};
 use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_shipper::{ShipError, ShipperStatus};
 
@@ -49,7 +49,9 @@ impl Links {
         let state = self.state.lock();
         let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
         let late = of_tree.filter_map(|(_, shipper)| match shipper.failure()? {
-            ShipError::Refused { peer, kind, detail, .. } if kind == HomeCheck::LATE_COPY => {
+            ShipError::Refused { peer, kind, detail, .. }
+                if RefusalKind::from_name(&kind) == Some(RefusalKind::LateCopy) =>
+            {
                 Some((peer, detail))
             }
             _ => None,
@@ -105,9 +107,8 @@ impl Links {
     /// Ends the backoff of links that were refused for a missing tree, if the peer now sends that tree. Its connection
     /// usually does so, but not if it comes right after another one, because retry signals are rate limited.
     pub(in crate::cluster) fn retry_created_trees(&self, links: &[PeerStatus]) {
-        let lacked_tree = |link: &&PeerStatus| {
-            matches!(link.reason.as_deref().and_then(RefusalCause::find), Some(RefusalCause::NoSuchTree(_)))
-        };
+        let lacked_tree =
+            |link: &&PeerStatus| link.reason.as_deref().is_some_and(RefusalCause::is_missing_tree);
         for refused in links.iter().filter(lacked_tree) {
             let mut both = links.iter().filter(|link| link.id == refused.id && link.tree == refused.tree);
             if both.any(|link| matches!(link.state, PeerState::Streaming | PeerState::CaughtUp))

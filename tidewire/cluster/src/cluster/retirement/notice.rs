@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::id::ClusterId;
+use tidewire_core::transport::refusal::RefusalCause;
 use tidewire_core::transport::wire;
 
 /// An operator's decision about one site. Of two notices about the same site the greater one counts, so the order of
@@ -37,24 +38,18 @@ impl Notice {
         self.retires && self.site == other.site && self.after >= other.after
     }
 
-    /// Returns the message with which links of the retired site are refused. The part before the semicolon belongs to
-    /// the protocol, because that site reads it with [`from_refusal`](Self::from_refusal).
+    /// Returns the message with which links of the retired site are refused. That site reads it with
+    /// [`from_refusal`](Self::from_refusal).
     pub(super) fn refusal(&self) -> String {
-        let Self { number, by, site, heir, .. } = self;
+        let (cause, site) = (RefusalCause::Retired(self.to_wire()), &self.site);
         format!(
-            "{site} was retired by {by} (notice {number}, heir {heir}); to let it return, run \
-             `tidewire peers resume {site} --complete` on one of the remaining sites"
+            "{cause}; to let it return, run `tidewire peers resume {site} --complete` on one of the remaining sites"
         )
     }
 
     pub(super) fn from_refusal(detail: &str) -> Option<Self> {
-        let (site, rest) = detail.split_once(" was retired by ")?;
-        let (by, rest) = rest.split_once(" (notice ")?;
-        let (number, rest) = rest.split_once(", heir ")?;
-        let (heir, _) = rest.split_once(')')?;
-        let (site, by, heir) = (site.to_owned(), by.to_owned(), heir.to_owned());
-        let number = number.parse().ok()?;
-        Self::from_wire(&wire::RetirementNotice { site, number, by, heir, ..Default::default() })
+        let RefusalCause::Retired(notice) = RefusalCause::find(detail)? else { return None };
+        Self::from_wire(&notice)
     }
 
     pub(super) fn to_wire(&self) -> wire::RetirementNotice {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_applier::RefusalCause;
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
@@ -323,8 +322,7 @@ impl RetirementDriver<'_> {
     fn lacks(self, peer: &ClusterId, tree: &Tree) -> bool {
         let link = (peer.clone(), tree.identity().tree.clone());
         let failure = self.links.state.lock().shippers.get(&link).and_then(ShipperHandle::failure);
-        let Some(ShipError::Refused { detail, .. }) = failure else { return false };
-        matches!(RefusalCause::find(&detail), Some(RefusalCause::NoSuchTree(_)))
+        failure.is_some_and(|failure| failure.is_tree_missing())
     }
 
     /// Returns the shipper to a peer if that peer's version sends no reports.

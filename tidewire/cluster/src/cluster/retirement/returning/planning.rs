@@ -6,6 +6,7 @@ use tidewire_core::dead_letters::Letter;
 use tidewire_core::health::ProblemKind;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::reports::SiteView;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::tree::{ApplyTarget, LogView, Tree};
 
 use super::messages::{Findings, Wait};
@@ -215,7 +216,8 @@ impl Planner<'_> {
             link.id == site.as_str()
                 && link.tree == name.as_str()
                 && link.direction == Direction::Receive
-                && link.reason.as_ref().is_some_and(|reason| reason.starts_with("dead_letters_full"))
+                && link.reason.as_deref().and_then(RefusalKind::from_reason)
+                    == Some(RefusalKind::DeadLettersFull)
         };
         // The refusal is still shown for a moment after the seed has brought the writes.
         let report = self.tree.reports().site(site).and_then(|view| view.report);
