@@ -255,6 +255,41 @@ async fn links_to_one_url_share_a_connection_until_it_is_full_and_the_last_close
 }
 
 #[tokio::test]
+async fn a_hundred_links_that_start_together_fill_their_connections() {
+    const LINKS: usize = 100;
+    let _shared = PROCESS.read().await;
+    let (transport, mut listener) = (transport(), transport().listen().await.unwrap());
+    let target = target(&listener.address());
+    // A paused clock stands still while a blocking task runs, so no link loses its patience on a busy machine.
+    tokio::time::pause();
+    let (_release, released) = std::sync::mpsc::sync_channel::<()>(0);
+    let mut clock_holder = tokio::task::JoinSet::new();
+    clock_holder.spawn_blocking(move || released.recv_timeout(Duration::from_secs(60)));
+    let mut dials = tokio::task::JoinSet::new();
+    for _ in 0..LINKS {
+        let (transport, target) = (transport.clone(), target.clone());
+        dials.spawn(async move {
+            let mut link = transport.dial(&target).await.unwrap();
+            link.sender.send(hello()).await.unwrap();
+            link.receiver.receive().await.unwrap().unwrap();
+            link
+        });
+    }
+    let mut accepted = Vec::new();
+    for number in 0..LINKS {
+        let mut link = listener.accept().await.unwrap();
+        if number == 0 {
+            tokio::time::advance(Duration::from_millis(900)).await;
+            assert_eq!(transport.connections(), 1, "the others wait for the first answer");
+        }
+        link.sender.send(page(1, Bytes::from_static(b"welcome"))).await.unwrap();
+        accepted.push(link);
+    }
+    let _dialled = dials.join_all().await;
+    assert_eq!(transport.connections(), LINKS.div_ceil(MAX_STREAMS as usize));
+}
+
+#[tokio::test]
 async fn a_connection_on_which_a_link_was_refused_is_joined_by_no_other() {
     let _shared = PROCESS.read().await;
     let (transport, mut listener) = (transport(), transport().listen().await.unwrap());

@@ -9,7 +9,7 @@ use tidewire_core::transport::wire::REPLICATE;
 use tokio::time::timeout;
 use tonic::codegen::http::Uri;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Endpoint;
 use tonic::{Request, client::Grpc};
 
 use super::accepted_stream::TlsTerms;
@@ -20,6 +20,7 @@ use super::config::{
 use super::connections::Connections;
 use super::error::from_status;
 use super::halves::{Out, Side, link};
+use super::pool::Dialled;
 use super::tls_dialer::{TlsDialer, TlsLease};
 
 /// Opens a link to a URL such as `http://us-east.example:7400`. `lingering` owns tasks that briefly outlive the link.
@@ -31,7 +32,7 @@ pub(super) async fn dial(
     tls: Option<&TlsTerms>,
 ) -> Result<Link, LinkError> {
     let uri = check(url, tls.is_some())?;
-    let seat = connections.seat(url, || connect(uri, tls)).await;
+    let seat = connections.seat(url, || connect(uri, tls)).await?;
     let (out, frames) = Out::new(|frame| frame);
     let request = Request::new(frames);
     let mut client = Grpc::new(seat.channel())
@@ -47,10 +48,11 @@ pub(super) async fn dial(
     let frames = match answer.map_err(|_| no_answer(url)).and_then(|answer| answer) {
         Ok(answer) => answer.into_inner(),
         Err(error) => {
-            seat.broke();
+            seat.failed(&error);
             return Err(error);
         }
     };
+    seat.reached();
     Ok(link(url.to_owned(), out, frames, None, message_bytes, Side::Dialling(lingering.clone(), seat)))
 }
 
@@ -76,7 +78,7 @@ fn check(url: &str, has_certificate: bool) -> Result<Uri, LinkError> {
 }
 
 /// A connection, which is made when its first stream is opened.
-fn connect(uri: Uri, tls: Option<&TlsTerms>) -> (Channel, Option<Arc<TlsLease>>) {
+fn connect(uri: Uri, tls: Option<&TlsTerms>) -> Dialled {
     let lease = tls.filter(|_| uri.scheme_str() == Some("https")).map(|terms| Arc::new(TlsLease::new(terms)));
     let endpoint = Endpoint::from(uri)
         .connect_timeout(CONNECT_TIMEOUT)

@@ -17,6 +17,12 @@ pub const FRAME_BYTES: u32 = 64 * 1024;
 pub const HEADER_BYTES: u32 = 8 * 1024;
 /// The maximum number of concurrent streams on one connection.
 pub const MAX_STREAMS: u32 = 8;
+/// The maximum number of connections to one URL that wait for their first link to be admitted. More would make a storm
+/// of handshakes, and with only one, 1,000 trees would open 125 connections in sequence.
+pub(super) const MAX_FRESH_CONNECTIONS: usize = 4;
+/// How long an open stream may go without a first frame before other links stop counting on its connection. A new
+/// connection also gets twice the time that it took to open, which covers long round trips and busy machines.
+pub(super) const FIRST_ANSWER: Duration = Duration::from_secs(1);
 /// The maximum number of pending connections, which are those without an admitted link.
 ///
 /// At the limit, the oldest is closed to make room for the newest. Clients that are idle or send a `Hello` that is

@@ -4,123 +4,137 @@
 //! window is the sum of them. Trees therefore share a connection fairly, and one that is not being read does not block
 //! the others. When a connection is full, another is opened. A connection closes with its last link.
 //!
-//! A link joins a connection only after the remote side has admitted another link on it, because the remote side treats
-//! the connection as pending until then. A link that is opened in the meantime waits up to a second, and then opens its
-//! own connection.
+//! The links to a URL get their seats in the order of their arrival. Only the first in line watches the URL's [`Pool`],
+//! so a change wakes one task, however many are waiting.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use tidewire_core::error::LinkError;
 use tidewire_core::transport::PeerIdentity;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Duration, Instant, timeout_at};
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
 use tonic::transport::Channel;
 
-use super::config::MAX_STREAMS;
+use super::config::FIRST_ANSWER;
+use super::pool::{Choice, Dialled, Pool};
 use super::tls_dialer::TlsLease;
 
-/// How long a link waits for the first response on a connection that another link has opened.
-const FIRST_ANSWER: Duration = Duration::from_secs(1);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ConnectionState {
-    /// The remote side has not admitted a link yet.
-    Fresh,
-    /// The remote side has admitted a link, so other links may join.
-    Known,
-    /// A link on it broke, or ended before any was admitted. No more links may join.
-    Left,
-}
-
-#[derive(Debug)]
-struct Connection {
-    channel: Channel,
-    /// Set if the connection uses TLS.
-    lease: Option<Arc<TlsLease>>,
-    seats: Arc<Semaphore>,
-    state: Mutex<ConnectionState>,
+/// The pool of one URL, and the line of links that wait for it.
+#[derive(Debug, Default)]
+struct SeatQueue {
+    pool: Mutex<Pool>,
+    /// Held by the first link in line. Tokio grants it in the order of the requests.
+    turn: tokio::sync::Mutex<()>,
     changed: Notify,
 }
 
-impl Connection {
-    fn turn(&self, from: Option<ConnectionState>, to: ConnectionState) {
-        {
-            let mut state = self.state.lock();
-            if from.is_some_and(|from| *state != from) {
-                return;
-            }
-            *state = to;
-        }
-        self.changed.notify_waiters();
+impl SeatQueue {
+    /// Changes the pool, and lets the first link in line decide again.
+    fn change<T>(&self, change: impl FnOnce(&mut Pool) -> T) -> T {
+        let result = change(&mut self.pool.lock());
+        self.changed.notify_one();
+        result
+    }
+}
+
+/// Counts a link as waiting until it is dropped, so that a cancelled dial claims no seat.
+struct WaitingLink<'a> {
+    queue: &'a Arc<SeatQueue>,
+    earlier_failures: u64,
+}
+
+impl<'a> WaitingLink<'a> {
+    fn new(queue: &'a Arc<SeatQueue>) -> Self {
+        let earlier_failures = queue.change(|pool| {
+            pool.waiting += 1;
+            pool.failures()
+        });
+        Self { queue, earlier_failures }
     }
 
-    fn is_outdated(&self) -> bool {
-        self.lease.as_ref().is_some_and(|lease| lease.is_over())
-    }
-
-    fn seat(self: &Arc<Self>) -> Option<Seat> {
-        let permit = self.seats.clone().try_acquire_owned().ok()?;
-        Some(Seat {
-            connection: self.clone(),
-            answered: AtomicBool::new(false),
-            taken_at: Instant::now(),
-            _permit: permit,
-        })
-    }
-
-    /// Waits until it is not fresh any more.
-    async fn settled(&self) {
+    /// Waits for a seat. The caller holds the turn.
+    async fn seat(self, dial: impl FnOnce() -> Dialled) -> Result<Seat, LinkError> {
         loop {
-            let mut changed = std::pin::pin!(self.changed.notified());
-            changed.as_mut().enable();
-            if *self.state.lock() != ConnectionState::Fresh {
-                return;
-            }
-            changed.await;
+            let next_check = {
+                let (mut pool, now) = (self.queue.pool.lock(), Instant::now());
+                match pool.choose(self.earlier_failures, now) {
+                    Choice::Join(number) => return Ok(Seat::take(self.queue, &mut pool, number)),
+                    Choice::Fail(error) => return Err(error),
+                    Choice::Open => {
+                        let number = pool.open(dial(), now);
+                        return Ok(Seat::take(self.queue, &mut pool, number));
+                    }
+                    Choice::WaitUntil(next_check) => next_check,
+                }
+            };
+            let _elapsed = timeout_at(next_check, self.queue.changed.notified()).await;
         }
+    }
+}
+
+impl Drop for WaitingLink<'_> {
+    fn drop(&mut self) {
+        self.queue.pool.lock().waiting -= 1;
     }
 }
 
 /// A link's place on a connection.
 pub(super) struct Seat {
-    connection: Arc<Connection>,
+    queue: Arc<SeatQueue>,
+    /// The number of the connection in the pool.
+    number: u64,
+    channel: Channel,
+    /// Set if the connection uses TLS.
+    lease: Option<Arc<TlsLease>>,
     /// The remote side has sent a frame.
     answered: AtomicBool,
     taken_at: Instant,
-    _permit: OwnedSemaphorePermit,
 }
 
 impl Seat {
+    fn take(queue: &Arc<SeatQueue>, pool: &mut Pool, number: u64) -> Self {
+        let ((channel, lease), answered) = (pool.join(number), AtomicBool::new(false));
+        Self { queue: queue.clone(), number, channel, lease, answered, taken_at: Instant::now() }
+    }
+
     /// The connection, to open a stream on it.
     pub(super) fn channel(&self) -> Channel {
-        self.connection.channel.clone()
+        self.channel.clone()
     }
 
     /// The names in the server's certificate.
     pub(super) fn identity(&self) -> Option<&PeerIdentity> {
-        self.connection.lease.as_ref()?.identity()
+        self.lease.as_ref()?.identity()
     }
 
     /// Whether links should move to a new connection.
     pub(super) fn is_outdated(&self) -> bool {
-        self.connection.is_outdated()
+        self.lease.as_ref().is_some_and(|lease| lease.is_over())
     }
 
-    /// Records that the remote side has responded, even if with a refusal.
-    pub(super) fn answered(&self) {
-        self.answered.store(true, Ordering::Relaxed);
+    /// Records that the stream is open.
+    pub(super) fn reached(&self) {
+        self.queue.change(|pool| pool.reached(self.number, Instant::now()));
     }
 
-    /// Records that the remote side has admitted the link.
-    pub(super) fn heard(&self) {
-        self.connection.turn(Some(ConnectionState::Fresh), ConnectionState::Known);
+    /// Records that the stream could not be opened.
+    pub(super) fn failed(&self, error: &LinkError) {
+        self.queue.change(|pool| pool.failed(self.number, error));
+    }
+
+    /// Records a frame from the remote side. The first one shows whether it has admitted the link.
+    pub(super) fn answered(&self, is_admitted: bool) {
+        if !self.answered.swap(true, Ordering::Relaxed) {
+            self.queue.change(|pool| pool.answered(self.number, is_admitted));
+        }
     }
 
     /// The link broke, and perhaps the connection.
     pub(super) fn broke(&self) {
-        self.connection.turn(None, ConnectionState::Left);
+        self.queue.change(|pool| pool.broke(self.number));
     }
 }
 
@@ -130,68 +144,42 @@ impl Drop for Seat {
         if !*self.answered.get_mut() && self.taken_at.elapsed() >= FIRST_ANSWER {
             self.broke();
         }
-        self.connection.turn(Some(ConnectionState::Fresh), ConnectionState::Left);
+        self.queue.change(|pool| pool.leave(self.number));
     }
-}
-
-/// The connection that a link can use.
-enum Found {
-    Seat(Seat),
-    Fresh(Arc<Connection>),
-    Nothing,
 }
 
 /// The connections of one transport. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Connections(Arc<Mutex<BTreeMap<String, Vec<Weak<Connection>>>>>);
+pub(super) struct Connections(Arc<Mutex<BTreeMap<String, Weak<SeatQueue>>>>);
 
 impl Connections {
-    /// Reserves a place on a connection to `url`. Calls `dial` if no existing connection can be used.
-    pub(super) async fn seat(
-        &self,
-        url: &str,
-        dial: impl FnOnce() -> (Channel, Option<Arc<TlsLease>>),
-    ) -> Seat {
-        let deadline = Instant::now() + FIRST_ANSWER;
-        while let Found::Fresh(connection) = match self.find(url) {
-            Found::Seat(seat) => return seat,
-            found => found,
-        } {
-            if timeout_at(deadline, connection.settled()).await.is_err() {
-                break;
-            }
-        }
-        let (channel, lease) = dial();
-        let connection = Arc::new(Connection {
-            channel,
-            lease,
-            seats: Arc::new(Semaphore::new(MAX_STREAMS as usize)),
-            state: Mutex::new(ConnectionState::Fresh),
-            changed: Notify::new(),
-        });
-        self.0.lock().entry(url.to_owned()).or_default().push(Arc::downgrade(&connection));
-        connection.seat().expect("a new connection has room")
+    /// Waits for a place on a connection to `url`, and calls `dial` if that has to be a new one. Cancel-safe.
+    ///
+    /// # Errors
+    /// Returns the error of another link's new connection to `url`, if that fails in the meantime.
+    pub(super) async fn seat(&self, url: &str, dial: impl FnOnce() -> Dialled) -> Result<Seat, LinkError> {
+        let queue = self.queue(url);
+        let link = WaitingLink::new(&queue);
+        let _turn = queue.turn.lock().await;
+        link.seat(dial).await
     }
 
-    fn find(&self, url: &str) -> Found {
-        let mut all = self.0.lock();
-        all.retain(|_, connections| {
-            connections.retain(|connection| connection.strong_count() > 0);
-            !connections.is_empty()
-        });
-        let open = all.get(url).into_iter().flatten().filter_map(Weak::upgrade);
-        let open: Vec<_> = open.filter(|connection| !connection.is_outdated()).collect();
-        let is = |state| move |connection: &&Arc<Connection>| *connection.state.lock() == state;
-        if let Some(seat) = open.iter().filter(is(ConnectionState::Known)).find_map(Connection::seat) {
-            return Found::Seat(seat);
-        }
-        open.iter()
-            .find(is(ConnectionState::Fresh))
-            .map_or(Found::Nothing, |fresh| Found::Fresh(fresh.clone()))
+    fn queue(&self, url: &str) -> Arc<SeatQueue> {
+        let mut queues = self.0.lock();
+        queues.get(url).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let queue = Arc::<SeatQueue>::default();
+            queues.retain(|_, queue| queue.strong_count() > 0);
+            queues.insert(url.to_owned(), Arc::downgrade(&queue));
+            queue
+        })
     }
 
     /// How many connections there are.
     pub(super) fn open(&self) -> usize {
-        self.0.lock().values().flatten().filter(|connection| connection.strong_count() > 0).count()
+        self.0.lock().values().filter_map(Weak::upgrade).map(|queue| queue.pool.lock().connections()).sum()
     }
 }
+
+#[cfg(test)]
+#[path = "connections_tests.rs"]
+mod tests;

@@ -153,11 +153,8 @@ impl LinkReceiver for GrpcReceiver {
         match frames.message().await {
             Ok(Some(frame)) => {
                 if let Side::Dialling(_, seat) = &self.ends.side {
-                    seat.answered();
                     // After a refusal, the remote side still treats the connection as pending.
-                    if !matches!(frame.body, Some(Body::Refusal(_))) {
-                        seat.heard();
-                    }
+                    seat.answered(!matches!(frame.body, Some(Body::Refusal(_))));
                 }
                 Ok(Some(frame))
             }

@@ -21,6 +21,7 @@ mod error;
 mod first_frame;
 mod halves;
 mod pending_connections;
+mod pool;
 mod server;
 mod service;
 mod socket;

@@ -39,6 +39,8 @@ struct Addresses {
     preferred: AtomicUsize,
     /// For each address, a token that breaks the links to it.
     abandoned: Mutex<Vec<CancellationToken>>,
+    /// For each address, whether any link has received a frame from it since it was last probed.
+    has_sent: Vec<AtomicBool>,
     /// The earliest time of the next probe, so that the number of probes does not grow with the number of trees.
     next_probe: Mutex<Instant>,
 }
@@ -50,6 +52,7 @@ impl PeerUrls {
             transport,
             preferred: AtomicUsize::new(0),
             abandoned: Mutex::new(urls.iter().map(|_| CancellationToken::new()).collect()),
+            has_sent: urls.iter().map(|_| AtomicBool::new(false)).collect(),
             next_probe: Mutex::new(Instant::now()),
             urls,
         }))
@@ -123,7 +126,10 @@ impl Addresses {
     async fn probe(&self, peer: &ClusterId, own: usize) {
         let Ok((other, _)) = self.dial_any(peer, own + 1, self.urls.len() - 1).await else { return };
         // Two addresses may lead to the same node, whose link is merely idle.
-        if !matches!(timeout(self.extended(QUIET), self.dial(peer, own)).await, Ok((_, Ok(_)))) {
+        self.has_sent[own].store(false, Ordering::Relaxed);
+        let opens = matches!(timeout(self.extended(QUIET), self.dial(peer, own)).await, Ok((_, Ok(_))));
+        // A dial may also be slow because it waits behind those of many trees, whose handshakes then succeed.
+        if !opens && !self.has_sent[own].load(Ordering::Relaxed) {
             self.preferred.store(other, Ordering::Relaxed);
             std::mem::take(&mut self.abandoned.lock()[own]).cancel();
         }
@@ -196,6 +202,9 @@ impl LinkReceiver for WatchedReceiver {
                 received = self.inner.receive() => {
                     self.has_heard.store(true, Ordering::Relaxed);
                     let is_reply = matches!(&received, Ok(Some(frame)) if !matches!(frame.body, Some(Body::Refusal(_))));
+                    if is_reply {
+                        self.addresses.has_sent[self.index].store(true, Ordering::Relaxed);
+                    }
                     if is_reply && !std::mem::replace(&mut self.is_accepted, true) {
                         self.addresses.preferred.store(self.index, Ordering::Relaxed);
                     }
@@ -335,5 +344,38 @@ mod tests {
             assert!(link.receiver.receive().await.is_err());
         }
         assert_eq!(urls.dial(&target).await.unwrap().remote, "b");
+    }
+
+    /// Receives a frame twice in every period of `QUIET`.
+    struct Busy;
+
+    #[async_trait]
+    impl LinkReceiver for Busy {
+        async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
+            sleep(QUIET / 2).await;
+            Ok(Some(Frame::default()))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_dial_breaks_no_link_while_the_address_sends_frames() {
+        let (nodes, urls, target) = peer(&[("a", Node::Listening), ("b", Node::Listening)]);
+        let mut quiet = urls.dial(&target).await.unwrap();
+        let mut busy = WatchedReceiver {
+            inner: Box::new(Busy),
+            addresses: urls.0.clone(),
+            index: 0,
+            moved: Some(std::future::pending::<()>().boxed()),
+            has_heard: Arc::default(),
+            is_accepted: false,
+        };
+        nodes.0.lock().insert("a", Node::Paused);
+        let frames = async {
+            for _ in 0..20 {
+                busy.receive().await.unwrap();
+            }
+        };
+        let (received, ()) = tokio::join!(timeout(QUIET * 10, quiet.receiver.receive()), frames);
+        assert!(received.is_err(), "{received:?}");
     }
 }
