@@ -5,6 +5,9 @@
 #[path = "all/grpc.rs"]
 mod grpc;
 #[cfg(feature = "grpc")]
+#[path = "all/grpc_compression.rs"]
+mod grpc_compression;
+#[cfg(feature = "grpc")]
 #[path = "all/grpc_pending.rs"]
 mod grpc_pending;
 #[cfg(feature = "grpc")]

@@ -193,4 +193,8 @@ impl LinkReceiver for SwitchedReceiver {
     fn round_trip(&self) -> std::time::Duration {
         self.inner.as_ref().map(|inner| inner.round_trip()).unwrap_or_default()
     }
+
+    fn compress_small_frames(&mut self, on: bool) -> bool {
+        self.inner.as_mut().is_ok_and(|inner| inner.compress_small_frames(on))
+    }
 }

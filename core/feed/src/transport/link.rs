@@ -90,4 +90,16 @@ pub trait LinkReceiver: Send {
     fn round_trip(&self) -> Duration {
         Duration::ZERO
     }
+
+    /// Asks the transport to start or stop compressing the small frames of this link, in both directions.
+    ///
+    /// Returns whether the frames sent from now on are compressed, in which case the caller need not compress small
+    /// pages itself. One end calls it, after the handshake and whenever it changes its mind. The other end answers in
+    /// kind: it compresses while the frames that it receives are compressed.
+    ///
+    /// Wrappers must forward this call. The default compresses nothing, and returns `false`.
+    fn compress_small_frames(&mut self, on: bool) -> bool {
+        let _ = on;
+        false
+    }
 }

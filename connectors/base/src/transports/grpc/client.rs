@@ -7,13 +7,15 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::Link;
 use tidewire_core::transport::wire::REPLICATE;
 use tokio::time::timeout;
-use tonic::codegen::http::Uri;
 use tonic::codegen::http::uri::PathAndQuery;
+use tonic::codegen::http::{HeaderMap, Uri};
+use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
 use tonic::{Request, client::Grpc};
 
 use super::accepted_stream::TlsTerms;
 use super::codec::FrameCodec;
+use super::compression::StreamBudget;
 use super::config::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HEADER_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES,
 };
@@ -29,12 +31,15 @@ pub(super) async fn dial(
     message_bytes: usize,
     lingering: &Tasks,
     connections: &Connections,
+    budget: &StreamBudget,
     tls: Option<&TlsTerms>,
 ) -> Result<Link, LinkError> {
     let uri = check(url, tls.is_some())?;
     let seat = connections.seat(url, || connect(uri, tls)).await?;
-    let (out, frames) = Out::new(|frame| frame);
-    let request = Request::new(frames);
+    let (out, frames) = Out::new(|message| message);
+    let (mut request, mut headers) = (Request::new(frames), HeaderMap::new());
+    let incoming = budget.offer(&mut headers);
+    *request.metadata_mut() = MetadataMap::from_headers(headers);
     let mut client = Grpc::new(seat.channel())
         .max_decoding_message_size(message_bytes)
         .max_encoding_message_size(message_bytes);
@@ -45,15 +50,17 @@ pub(super) async fn dial(
     };
     // This includes the DNS lookup, which the connect timeout does not cover.
     let answer = timeout(CONNECT_TIMEOUT, answer).await;
-    let frames = match answer.map_err(|_| no_answer(url)).and_then(|answer| answer) {
-        Ok(answer) => answer.into_inner(),
+    let (metadata, frames, _) = match answer.map_err(|_| no_answer(url)).and_then(|answer| answer) {
+        Ok(answer) => answer.into_parts(),
         Err(error) => {
             seat.failed(&error);
             return Err(error);
         }
     };
     seat.reached();
-    Ok(link(url.to_owned(), out, frames, None, message_bytes, Side::Dialling(lingering.clone(), seat)))
+    let compression = (budget.accept(&metadata.into_headers()), incoming);
+    let side = Side::Dialling(lingering.clone(), seat);
+    Ok(link(url.to_owned(), out, frames, None, message_bytes, side, compression))
 }
 
 /// Validates the URL before connecting.

@@ -54,6 +54,14 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// closed and dropped also gets this long to send its last frames.
 pub const CLOSE_GRACE: Duration = Duration::from_secs(1);
 
+/// The size of the largest frame that joins a link's compressed stream. Larger ones gain little from earlier frames.
+pub(super) const SMALL_FRAME_BYTES: usize = 64 * 1024;
+/// The base-2 logarithm of a compressed stream's window. 32 KiB hold about 60 small pages.
+pub(super) const STREAM_WINDOW_LOG: u32 = 15;
+/// The maximum number of streams that a transport compresses. It also stops offering to decompress at this number. Each
+/// end of a stream takes about 300 KiB, which makes 60 MiB in all. Further links send plain frames.
+pub(super) const MAX_COMPRESSED_STREAMS: usize = 100;
+
 /// The allowance for the headers of block, group, page and frame in a message, in addition to one record.
 const MESSAGE_OVERHEAD: usize = 64 * 1024;
 /// The lower bound of the message size limit. Page parts aim at 256 KiB, however small the records are.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::tasks::Tasks;
@@ -15,6 +16,8 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
+use super::codec::WireMessage;
+use super::compression::{IncomingCompression, OutgoingCompression};
 use super::config::CLOSE_GRACE;
 use super::connections::Seat;
 use super::error::from_status;
@@ -26,13 +29,13 @@ const WAITING_FRAMES: usize = 1;
 /// The sending end of the channel that feeds frames into a request or response body.
 pub(super) struct Out<T> {
     frames: mpsc::Sender<T>,
-    /// Makes a frame an item of the request or response.
-    wrap: fn(Frame) -> T,
+    /// Makes a message an item of the request or response.
+    wrap: fn(WireMessage) -> T,
 }
 
 impl<T> Out<T> {
     /// Creates the channel, and returns both ends.
-    pub(super) fn new(wrap: fn(Frame) -> T) -> (Self, ReceiverStream<T>) {
+    pub(super) fn new(wrap: fn(WireMessage) -> T) -> (Self, ReceiverStream<T>) {
         let (frames, far_end) = mpsc::channel(WAITING_FRAMES);
         (Self { frames, wrap }, ReceiverStream::new(far_end))
     }
@@ -58,6 +61,7 @@ struct Ends {
     side: Side,
     /// The sender was closed cleanly, and its last frames may still be in flight.
     closed: AtomicBool,
+    compression: Mutex<OutgoingCompression>,
 }
 
 impl Ends {
@@ -67,20 +71,30 @@ impl Ends {
             presence.admitted();
         }
     }
+
+    /// Whether the remote end is an admitted client, or the server that this side has dialled.
+    fn is_admitted(&self) -> bool {
+        match &self.side {
+            Side::Dialling(..) => true,
+            Side::Accepting(presence) => presence.is_admitted(),
+        }
+    }
 }
 
 /// Puts the halves together. `first` is a frame that was read ahead.
 pub(super) fn link<T: Send + 'static>(
     remote: String,
     out: Out<T>,
-    frames: Streaming<Frame>,
+    frames: Streaming<WireMessage>,
     first: Option<Frame>,
     message_bytes: usize,
     side: Side,
+    (outgoing, incoming): (OutgoingCompression, IncomingCompression),
 ) -> Link {
-    let ends = Arc::new(Ends { remote: remote.clone(), side, closed: AtomicBool::new(false) });
+    let (closed, compression) = (AtomicBool::new(false), Mutex::new(outgoing));
+    let ends = Arc::new(Ends { remote: remote.clone(), side, closed, compression });
     let sender = GrpcSender { out: Some(out), message_bytes, ends: ends.clone() };
-    let receiver = GrpcReceiver { frames: Some(frames), first, failed: None, ends };
+    let receiver = GrpcReceiver { frames: Some(frames), first, failed: None, compression: incoming, ends };
     Link { sender: Box::new(sender), receiver: Box::new(receiver), remote }
 }
 
@@ -110,9 +124,9 @@ impl<T: Send + 'static> LinkSender for GrpcSender<T> {
         if !matches!(frame.body, Some(Body::Refusal(_) | Body::Goodbye(_))) {
             self.ends.admitted();
         }
-        // Waits for a place first, so that a dropped future has sent nothing.
+        // Waits for a place first, so that a dropped future has neither sent nor compressed anything.
         match out.frames.reserve().await {
-            Ok(place) => place.send((out.wrap)(frame)),
+            Ok(place) => place.send((out.wrap)(self.ends.compression.lock().message(frame, size))),
             Err(_) => {
                 return Err(LinkError::new(
                     LinkErrorKind::Unreachable,
@@ -131,10 +145,26 @@ impl<T: Send + 'static> LinkSender for GrpcSender<T> {
 
 struct GrpcReceiver {
     /// None once the stream has ended or failed.
-    frames: Option<Streaming<Frame>>,
+    frames: Option<Streaming<WireMessage>>,
     first: Option<Frame>,
     failed: Option<LinkError>,
+    compression: IncomingCompression,
     ends: Arc<Ends>,
+}
+
+impl GrpcReceiver {
+    /// Returns the frame in a message, and lets the sending half answer in kind.
+    fn frame_in(&mut self, message: WireMessage) -> Result<Frame, LinkError> {
+        let was_compressed = self.compression.is_on();
+        let frame = self.compression.frame(message, self.ends.is_admitted()).map_err(|reason| {
+            let message = format!("{}: cannot read a compressed frame: {reason}", self.ends.remote);
+            LinkError::new(LinkErrorKind::Protocol, message)
+        })?;
+        if was_compressed || self.compression.is_on() {
+            self.ends.compression.lock().follow(self.compression.is_on());
+        }
+        Ok(frame)
+    }
 }
 
 #[async_trait]
@@ -150,7 +180,8 @@ impl LinkReceiver for GrpcReceiver {
         let Some(frames) = &mut self.frames else {
             return self.failed.clone().map_or(Ok(None), Err);
         };
-        match frames.message().await {
+        let received = frames.message().await.map_err(|status| from_status(&self.ends.remote, &status));
+        match received.and_then(|message| message.map(|message| self.frame_in(message)).transpose()) {
             Ok(Some(frame)) => {
                 if let Side::Dialling(_, seat) = &self.ends.side {
                     // After a refusal, the remote side still treats the connection as pending.
@@ -162,12 +193,11 @@ impl LinkReceiver for GrpcReceiver {
                 self.frames = None;
                 Ok(None)
             }
-            Err(status) => {
+            Err(error) => {
                 self.frames = None;
                 if let Side::Dialling(_, seat) = &self.ends.side {
                     seat.broke();
                 }
-                let error = from_status(&self.ends.remote, &status);
                 self.failed = Some(error.clone());
                 Err(error)
             }
@@ -187,6 +217,10 @@ impl LinkReceiver for GrpcReceiver {
             Side::Dialling(_, seat) => seat.identity(),
             Side::Accepting(presence) => presence.identity(),
         }
+    }
+
+    fn compress_small_frames(&mut self, on: bool) -> bool {
+        self.ends.compression.lock().choose(on)
     }
 }
 

@@ -5,16 +5,19 @@
 //! its streams' windows. HTTP/2 provides the backpressure: one frame is queued in this process, and the rest wait in
 //! flow-control windows of a fixed size.
 //!
+//! On request, the small frames of a link share one zstd stream in each direction, if both ends support that.
+//!
 //! The transport does not know about sessions. It only checks that the first frame of an accepted stream is a `Hello`
 //! and arrives in time.
 //!
 //! A client is unknown until a session admits it, regardless of what it sends. All unknown clients together can make
 //! this process use at most [`STRANGER_BYTES`] of memory. An admitted peer can use [`CONNECTION_WINDOW_BYTES`] plus one
-//! message for each connection.
+//! message for each connection, and one zstd stream for each link.
 
 mod accepted_stream;
 mod client;
 mod codec;
+mod compression;
 mod config;
 mod connections;
 mod error;
@@ -26,6 +29,7 @@ mod server;
 mod service;
 mod socket;
 mod tls_dialer;
+mod zstd_stream;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,6 +40,7 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::{DialTarget, Link, Listener, PeerIdentity, Transport};
 
 use self::accepted_stream::TlsTerms;
+use self::compression::StreamBudget;
 use self::pending_connections::PendingConnections;
 use crate::tls::Credentials;
 
@@ -71,6 +76,7 @@ pub struct GrpcTransport {
     lingering: Tasks,
     connections: connections::Connections,
     pending: Arc<PendingConnections>,
+    budget: StreamBudget,
     tls: Option<TlsTerms>,
     max_connection_age: Duration,
 }
@@ -88,6 +94,7 @@ impl GrpcTransport {
             lingering,
             connections,
             pending: Arc::default(),
+            budget: StreamBudget::default(),
             tls: None,
             max_connection_age: MAX_CONNECTION_AGE,
         })
@@ -123,12 +130,14 @@ impl GrpcTransport {
 impl Transport for GrpcTransport {
     async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
         let bytes = self.config.message_bytes();
-        client::dial(&target.url, bytes, &self.lingering, &self.connections, self.tls.as_ref()).await
+        client::dial(&target.url, bytes, &self.lingering, &self.connections, &self.budget, self.tls.as_ref())
+            .await
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
         let (bytes, pending) = (self.config.message_bytes(), self.pending.clone());
-        Ok(Box::new(server::GrpcListener::bind(&self.config.listen, bytes, self.tls.clone(), pending).await?))
+        let (tls, budget) = (self.tls.clone(), self.budget.clone());
+        Ok(Box::new(server::GrpcListener::bind(&self.config.listen, bytes, tls, pending, budget).await?))
     }
 
     fn identity(&self) -> Option<PeerIdentity> {

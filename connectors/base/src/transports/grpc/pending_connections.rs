@@ -235,6 +235,11 @@ impl Presence {
         self.visitor.identity.get()
     }
 
+    /// Whether a session has admitted the link.
+    pub(super) fn is_admitted(&self) -> bool {
+        self.admitted.load(Ordering::Relaxed)
+    }
+
     /// Records that the link was admitted. Idempotent.
     pub(super) fn admitted(&self) {
         if !self.admitted.load(Ordering::Relaxed) && !self.admitted.swap(true, Ordering::Relaxed) {

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 
 use super::accepted_stream::{AcceptedStream, TlsTerms};
+use super::compression::StreamBudget;
 use super::config::{
     CLOSE_GRACE, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HEADER_BYTES, KEEP_ALIVE, MAX_STREAMS,
     STREAM_WINDOW_BYTES,
@@ -64,6 +65,7 @@ impl GrpcListener {
         message_bytes: usize,
         tls: Option<TlsTerms>,
         pending: Arc<PendingConnections>,
+        budget: StreamBudget,
     ) -> Result<Self, LinkError> {
         let refuse = |error: std::io::Error| {
             let said = format!("cannot listen on {listen}: {}", advice(error.kind()));
@@ -74,7 +76,7 @@ impl GrpcListener {
         let tasks = Tasks::new(Threads::Spawn);
         let kill = CancellationToken::new();
         let (links, accepted) = mpsc::channel(BACKLOG);
-        let service = Replication { tasks: tasks.clone(), accepted: links, message_bytes };
+        let service = Replication { tasks: tasks.clone(), accepted: links, message_bytes, budget };
         if let Some(terms) = &tls {
             tasks.spawn("certificates", keep_current(terms.credentials.clone(), tasks.clone()));
         }

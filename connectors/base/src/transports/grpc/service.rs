@@ -13,10 +13,11 @@ use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codec::{EncodeBody, SingleMessageCompressionOverride, Streaming};
 use tonic::codegen::Service;
-use tonic::codegen::http::{Method, Request, Response, StatusCode, header::CONTENT_TYPE};
+use tonic::codegen::http::{HeaderMap, Method, Request, Response, StatusCode, header::CONTENT_TYPE};
 use tonic::{Code, Status};
 
-use super::codec::FrameCodec;
+use super::codec::{FrameCodec, WireMessage};
+use super::compression::{IncomingCompression, OutgoingCompression, StreamBudget};
 use super::config::HELLO_DEADLINE;
 use super::first_frame::FirstFrameLimit;
 use super::halves::{Out, Side, link};
@@ -30,6 +31,7 @@ pub(super) struct Replication {
     /// Where links go; the listener's other end.
     pub(super) accepted: mpsc::Sender<Link>,
     pub(super) message_bytes: usize,
+    pub(super) budget: StreamBudget,
 }
 
 impl Replication {
@@ -45,17 +47,20 @@ impl Replication {
                 "another stream of this connection has not sent its Hello yet",
             ));
         }
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+        let compression = (self.budget.accept(request.headers()), self.budget.offer(&mut headers));
         let body = FirstFrameLimit::new(request.into_body());
         let frames = Streaming::new_request(FrameCodec, body, None, Some(self.message_bytes));
         let (out, answers) = Out::new(Ok);
         let (service, stop) = (self.clone(), self.tasks.stop_token());
         self.tasks.spawn("grpc hello", async move {
-            stop.run_until_cancelled_owned(service.meet(visitor, frames, out)).await;
+            stop.run_until_cancelled_owned(service.meet(visitor, frames, out, compression)).await;
         });
         let single = SingleMessageCompressionOverride::default();
         let body = EncodeBody::new_server(FrameCodec, answers, None, single, Some(self.message_bytes));
         let mut response = Response::new(Body::new(body));
-        response.headers_mut().insert(CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+        *response.headers_mut() = headers;
         Ok(response)
     }
 
@@ -63,15 +68,15 @@ impl Replication {
     async fn meet(
         self,
         visitor: Arc<Visitor>,
-        mut frames: Streaming<Frame>,
-        out: Out<Result<Frame, Status>>,
+        mut frames: Streaming<WireMessage>,
+        out: Out<Result<WireMessage, Status>>,
+        compression: (OutgoingCompression, IncomingCompression),
     ) {
         let status = match timeout(HELLO_DEADLINE, frames.message()).await {
-            Ok(Ok(Some(frame))) if says_hello(&frame) => {
-                let presence = visitor.said_hello();
+            Ok(Ok(Some(WireMessage::Plain(frame, _)))) if says_hello(&frame) => {
+                let side = Side::Accepting(visitor.said_hello());
                 let remote = visitor.remote.to_string();
-                let link =
-                    link(remote, out, frames, Some(frame), self.message_bytes, Side::Accepting(presence));
+                let link = link(remote, out, frames, Some(frame), self.message_bytes, side, compression);
                 if timeout(HELLO_DEADLINE, self.accepted.send(link)).await.is_err() {
                     tracing::warn!(remote = %visitor.remote, "link dropped: too many links are waiting to be accepted");
                 }

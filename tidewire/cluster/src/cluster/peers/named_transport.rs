@@ -116,4 +116,8 @@ impl LinkReceiver for MarkedReceiver {
     fn round_trip(&self) -> Duration {
         self.inner.round_trip()
     }
+
+    fn compress_small_frames(&mut self, on: bool) -> bool {
+        self.inner.compress_small_frames(on)
+    }
 }

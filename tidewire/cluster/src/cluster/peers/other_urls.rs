@@ -232,6 +232,10 @@ impl LinkReceiver for WatchedReceiver {
     fn identity(&self) -> Option<&PeerIdentity> {
         self.inner.identity()
     }
+
+    fn compress_small_frames(&mut self, on: bool) -> bool {
+        self.inner.compress_small_frames(on)
+    }
 }
 
 impl Drop for WatchedReceiver {

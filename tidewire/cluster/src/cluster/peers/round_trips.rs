@@ -62,4 +62,8 @@ impl LinkReceiver for WithRoundTrip<Box<dyn LinkReceiver>> {
     fn round_trip(&self) -> Duration {
         self.round_trip.max(self.inner.round_trip())
     }
+
+    fn compress_small_frames(&mut self, on: bool) -> bool {
+        self.inner.compress_small_frames(on)
+    }
 }
