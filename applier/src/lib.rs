@@ -73,5 +73,4 @@ pub use {
     observe::explanation::LongWait,
     partners::board::PartnerTrees,
     protocol::known_log::KnownLog,
-    protocol::refusal_cause::RefusalCause,
 };

@@ -1,21 +1,18 @@
 //! [`PageCompressor`]: decides which pages to compress, and compresses them. Does no I/O.
 //!
-//! Compression costs CPU time, so it helps only when the link is the bottleneck. An acknowledgement suggests
-//! this if pages are waiting, the window is full, few of its bytes are queued at the peer, and a full window
-//! is slow to transfer, which is never the case on loopback or a short cable. When most acknowledgements
-//! suggest it, the start of a page is compressed as a trial. If it does not shrink enough, the next pages are
-//! sent uncompressed.
-
-use std::time::Duration;
+//! Bytes between sites cost time and often money, so by default only a link within a local network is not compressed.
 
 use serde::{Deserialize, Serialize};
+use tidewire_core::transport::fragments::counted_bytes;
 use tidewire_core::transport::{Packer, wire};
+
+use crate::line::Line;
 
 /// When to compress the pages sent to a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Compression {
-    /// Compress while the link is the bottleneck and compression makes the pages smaller.
+    /// Compress, unless the shortest round trip is under 2 ms or the data does not shrink.
     #[default]
     Auto,
     /// Never compress.
@@ -24,141 +21,94 @@ pub enum Compression {
     Zstd,
 }
 
-/// The largest ratio of compressed to original size at which compression is worthwhile.
-const PAYS: f64 = 0.8;
-/// The weight of past samples in the moving average.
-const MEMORY: f64 = 15.0 / 16.0;
-/// The fraction of slow samples above which the link counts as slow.
-const MOSTLY: f64 = 0.75;
-/// A full window that is acknowledged faster than this is on no slow link: 8 MiB in 40 ms are 200 MB/s.
-const FAST: Duration = Duration::from_millis(40);
-/// The initial and maximum number of pages sent uncompressed after one that did not shrink.
-const REST: (u32, u32) = (8, 512);
-
-/// The observations about the link at one acknowledgement.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LinkSample {
-    /// A page waits because the window is full, not because the peer gives no credit.
-    pub(crate) full: bool,
-    /// Bytes in flight.
-    pub(crate) in_flight: u64,
-    /// The bytes in flight that are queued at the peer, estimated from its credit.
-    pub(crate) at_peer: u64,
-    /// The round-trip time of the most recently acknowledged page.
-    pub(crate) took: Duration,
-}
+/// The largest ratio of compressed to original size at which `Auto` and `Zstd` use the result.
+const AUTO_RATIO: f64 = 0.8;
+const ZSTD_RATIO: f64 = 0.99;
+/// A smaller part shrinks far more in the transport's stream, which can refer to earlier frames, than by itself.
+const STREAM_PART_BYTES: usize = 4 * 1024;
 
 /// The compression state of one session.
 #[derive(Debug)]
 pub(crate) struct PageCompressor {
     mode: Compression,
-    packer: Option<Packer>,
-    /// The moving average of samples that suggest a slow link, from 0 to 1.
-    slow: f64,
-    /// The pages left to send uncompressed. `rest` is the number to skip after the next failed trial.
-    rests: u32,
-    rest: u32,
+    /// Whether the transport compresses small frames.
+    pub(crate) has_stream: bool,
 }
 
 impl PageCompressor {
     /// Creates the compressor for a session. `agreed` is whether the peer can decompress.
     pub(crate) fn new(mode: Compression, agreed: bool) -> Self {
-        let packs = agreed && mode != Compression::None;
-        let packer = if packs { Packer::new() } else { None };
-        Self { mode, packer, slow: 0.0, rests: 0, rest: REST.0 }
+        Self { mode: if agreed { mode } else { Compression::None }, has_stream: false }
     }
 
-    /// An acknowledgement came.
-    pub(crate) fn see(&mut self, seen: LinkSample) {
-        let slow = seen.full && seen.at_peer < seen.in_flight / 2 && seen.took >= FAST;
-        self.slow = self.slow * MEMORY + if slow { 1.0 - MEMORY } else { 0.0 };
+    /// Returns whether a link on this line is compressed.
+    pub(crate) fn is_on(&self, line: &Line) -> bool {
+        self.mode == Compression::Zstd || self.mode == Compression::Auto && !line.is_local()
     }
 
-    /// Compresses the parts of a page if that is worthwhile. Returns the number of bytes to send.
-    pub(crate) fn pack(&mut self, parts: &mut [wire::Page], bytes: u64) -> u64 {
-        let Some(packer) = &mut self.packer else { return bytes };
-        let always = self.mode == Compression::Zstd;
-        if !always && self.slow < MOSTLY {
-            return bytes;
-        }
-        if !always && self.rests > 0 {
-            self.rests -= 1;
-            return bytes;
-        }
-        let most = if always { 0.99 } else { PAYS };
-        let mut sent = bytes;
-        for (number, part) in parts.iter_mut().enumerate() {
-            let (before, after) = packer.pack(part, most);
-            sent = sent.saturating_sub(before.saturating_sub(after) as u64);
-            if number == 0 && before == after && !always {
-                self.rests = self.rest;
-                self.rest = (self.rest * 2).min(REST.1);
-                return sent;
+    /// Compresses the parts of a page that shrink enough. Returns the number of bytes saved.
+    pub(crate) fn compress(&self, parts: &mut [wire::Page], line: &Line) -> u64 {
+        let ratio = if self.mode == Compression::Zstd { ZSTD_RATIO } else { AUTO_RATIO };
+        // The tables live only for one page, because a site may have thousands of idle links.
+        let (mut packer, mut saved) = (None, 0);
+        for part in parts.iter_mut().filter(|_| self.is_on(line)) {
+            // The transport does not compress fragments.
+            let bytes = counted_bytes(part);
+            let is_for_stream =
+                self.has_stream && bytes < STREAM_PART_BYTES && line.piece_bytes(bytes) == bytes;
+            if !is_for_stream && let Some(packer) = packer.get_or_insert_with(Packer::new) {
+                let (before, after) = packer.pack(part, ratio);
+                saved += before.saturating_sub(after) as u64;
             }
         }
-        self.rest = REST.0;
-        sent
+        saved
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
-    const SLOW: LinkSample =
-        LinkSample { full: true, in_flight: 100, at_peer: 10, took: Duration::from_millis(80) };
-
-    fn page(block: Vec<u8>) -> Vec<wire::Page> {
-        let group = wire::PageGroup { closed: 1, blocks: vec![block.into()], more: false };
-        vec![wire::Page { groups: vec![group], ..wire::Page::default() }]
-    }
-
-    fn packs(packing: &mut PageCompressor, block: &[u8]) -> bool {
-        let mut parts = page(block.to_vec());
-        let sent = packing.pack(&mut parts, block.len() as u64);
-        assert_eq!(parts[0].packed.is_empty(), sent == block.len() as u64);
-        !parts[0].packed.is_empty()
-    }
-
-    fn after(mode: Compression, agreed: bool, seen: LinkSample) -> PageCompressor {
-        let mut packing = PageCompressor::new(mode, agreed);
-        (0..100).for_each(|_| packing.see(seen));
-        packing
+    fn compresses(compressor: &PageCompressor, block: &[u8], round_trip_ms: u64) -> bool {
+        let group = wire::PageGroup { closed: 1, blocks: vec![block.to_vec().into()], more: false };
+        let mut parts = [wire::Page { page_id: 1, groups: vec![group], ..wire::Page::default() }];
+        let saved =
+            compressor.compress(&mut parts, &Line::new(true, Duration::from_millis(round_trip_ms), u64::MAX));
+        assert_eq!(parts[0].packed.is_empty(), saved == 0);
+        saved > 0
     }
 
     #[test]
-    fn pages_are_packed_when_the_link_is_slow_and_never_else() {
+    fn auto_compresses_everywhere_but_on_a_local_network() {
         let text = b"a line of text ".repeat(500);
-        let auto = |seen| packs(&mut after(Compression::Auto, true, seen), &text);
-        assert!(auto(SLOW));
-        assert!(!auto(LinkSample { full: false, ..SLOW }), "nothing waits for the window");
-        assert!(!auto(LinkSample { at_peer: 60, ..SLOW }), "the peer is slow, not the link");
-        assert!(!auto(LinkSample { took: Duration::from_millis(5), ..SLOW }), "a fast link");
-        assert!(!packs(&mut after(Compression::Auto, false, SLOW), &text), "an older peer");
-        assert!(!packs(&mut after(Compression::None, true, SLOW), &text));
-        assert!(packs(&mut PageCompressor::new(Compression::Zstd, true), &text), "asked for");
-        assert!(!packs(&mut PageCompressor::new(Compression::Zstd, false), &text));
+        for (mode, agreed, near_and_far) in [
+            (Compression::Auto, true, [false, true]),
+            (Compression::Zstd, true, [true, true]),
+            (Compression::None, true, [false, false]),
+            (Compression::Auto, false, [false, false]),
+            (Compression::Zstd, false, [false, false]),
+        ] {
+            let compressor = PageCompressor::new(mode, agreed);
+            assert_eq!([1, 2].map(|round_trip| compresses(&compressor, &text, round_trip)), near_and_far);
+        }
     }
 
     #[test]
-    fn a_link_that_became_fast_is_noticed() {
-        let text = b"a line of text ".repeat(500);
-        let mut packing = after(Compression::Auto, true, SLOW);
-        (0..5).for_each(|_| packing.see(LinkSample { full: false, ..SLOW }));
-        assert!(!packs(&mut packing, &text));
-    }
-
-    #[test]
-    fn what_does_not_shrink_is_tried_more_and_more_seldom() {
+    fn data_that_does_not_shrink_is_sent_as_it_is_and_does_not_affect_later_pages() {
         let random = tidewire_core::random::Random::from_seed(3);
         let noise: Vec<u8> = (0..8_000).flat_map(|_| random.next_u64().to_le_bytes()).collect();
-        let text = b"a line of text ".repeat(500);
-        let mut packing = after(Compression::Auto, true, SLOW);
-        assert!(!packs(&mut packing, &noise));
-        assert_eq!((0..8).filter(|_| packs(&mut packing, &text)).count(), 0);
-        assert!(!packs(&mut packing, &noise), "tried again");
-        assert_eq!((0..16).filter(|_| packs(&mut packing, &text)).count(), 0);
-        assert!(packs(&mut packing, &text));
-        assert!(packs(&mut packing, &text), "and then every page");
+        let compressor = PageCompressor::new(Compression::Auto, true);
+        assert!(!compresses(&compressor, &noise, 80));
+        assert!(compresses(&compressor, &b"a line of text ".repeat(500), 80));
+    }
+
+    #[test]
+    fn small_parts_are_left_to_a_transport_that_compresses_them() {
+        let compressor = PageCompressor { has_stream: true, ..PageCompressor::new(Compression::Auto, true) };
+        assert!(!compresses(&compressor, &b"a line of text ".repeat(200), 80));
+        assert!(compresses(&compressor, &b"a line of text ".repeat(200), 1_000), "it is sent in fragments");
+        assert!(compresses(&compressor, &b"a line of text ".repeat(500), 80));
     }
 }

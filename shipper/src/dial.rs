@@ -6,6 +6,7 @@ use std::time::Duration;
 use tidewire_core::error::{ErrorKind, LinkError};
 use tidewire_core::id::{ClusterId, Incarnation};
 use tidewire_core::record::Interest;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{CertificateNames, DialTarget, Link, PeerIdentity};
 use tidewire_core::tree::LogView;
@@ -36,35 +37,35 @@ pub(crate) struct DialedPeer {
 }
 
 /// Tells the peer why the link is being closed.
-pub(crate) async fn part(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
+pub(crate) async fn close_with(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
     let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string() });
-    let said = timeout(FAREWELL, async {
+    let sent = timeout(FAREWELL, async {
         link.sender.send(Frame::new(welcomed.session.get(), goodbye)).await?;
         link.sender.close().await;
         Ok::<(), LinkError>(())
     });
     // The local status reports the reason even if the peer does not receive it.
-    let _unheard = said.await;
+    let _unheard = sent.await;
     why
 }
 
 impl Shipper {
     /// Connects and sends the Hello. An attempt that started during a network outage may hang for seconds after the
     /// network recovers, so it is restarted if another peer is reached in the meantime.
-    pub(crate) async fn greet(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
-        let (news, hangs_at) =
-            (self.config.news.follow(), Instant::now() + self.config.extended(HANGS_AFTER));
+    pub(crate) async fn handshake(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
+        let other_peer_reached = self.config.news.other_than(self.peer().clone());
+        let hangs_at = Instant::now() + self.config.extended(HANGS_AFTER);
         let hangs = async {
-            news.changed().await;
+            other_peer_reached.await;
             sleep_until(hangs_at).await;
         };
         tokio::select! { biased;
-            greeted = self.greet_once(log) => greeted,
-            () = hangs => self.greet_once(log).await,
+            dialed = self.handshake_once(log) => dialed,
+            () = hangs => self.handshake_once(log).await,
         }
     }
 
-    async fn greet_once(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
+    async fn handshake_once(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         let mut link = self.config.transport.dial(&self.config.peer).await.map_err(link_error)?;
@@ -83,6 +84,7 @@ impl Shipper {
             hello.capabilities.push(wire::LEVELLING.to_owned());
         }
         let Settings { welcome_timeout, .. } = self.config.settings;
+        let sent_at = Instant::now();
         let answer = timeout(welcome_timeout, async {
             link.sender.send(hello).await?;
             link.receiver.receive().await
@@ -92,7 +94,12 @@ impl Shipper {
             Err(_) => return Err(ShipError::Silent { peer, silence: welcome_timeout }),
         };
         let ended = || ShipError::Ended { peer: peer.clone(), reason: "no reply to the hello".to_owned() };
-        let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
+        let (round_trip, stated_round_trip) = (sent_at.elapsed(), self.config.transport.round_trip());
+        let welcomed = PeerWelcome {
+            round_trip,
+            stated_round_trip,
+            ..handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?
+        };
         self.board().set_serves_repairs(welcomed.serves_repairs);
         self.board().set_sums_renewed(welcomed.sums_renewed);
         self.board().set_drops_consumer_options(welcomed.drops_consumer_options);
@@ -100,13 +107,13 @@ impl Shipper {
         self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
         log.note_peer_support(&peer, &welcomed.features);
         if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, &welcomed.features) {
-            return Err(part(link, &welcomed, too_old).await);
+            return Err(close_with(link, &welcomed, too_old).await);
         }
         if let Err(too_wide) = check_readable(&self.config, &me, &welcomed.interest) {
-            return Err(part(link, &welcomed, too_wide).await);
+            return Err(close_with(link, &welcomed, too_wide).await);
         }
         if let Err(late) = self.meet_home(&welcomed).await {
-            return Err(part(link, &welcomed, late).await);
+            return Err(close_with(link, &welcomed, late).await);
         }
         Ok(DialedPeer { link, welcomed, forwarded, held })
     }
@@ -153,5 +160,6 @@ pub(crate) fn check_certificate(
         "the server at {url} is not accepted as {peer}: its certificate has {found}, but {names} is \
          expected; correct the url, give {peer} a certificate with that name, or set certificate for it here"
     );
-    Err(ShipError::Refused { peer: peer.clone(), kind: "wrong_certificate".to_owned(), detail, retry: true })
+    let kind = RefusalKind::WrongCertificate.name().to_owned();
+    Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry: true })
 }

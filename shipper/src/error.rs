@@ -189,11 +189,6 @@ pub enum ShipError {
     Log(#[from] Error),
 }
 
-/// Returns whether a refusal says that the log of `site` was recreated.
-pub(crate) fn says_recreated(detail: &str, site: &ClusterId) -> bool {
-    RefusalCause::find(detail) == Some(RefusalCause::LogRecreated(site.clone()))
-}
-
 fn is_transient(kind: &str) -> bool {
     RefusalKind::from_name(kind).is_some_and(|kind| TRANSIENT.contains(&kind))
 }

@@ -1,6 +1,7 @@
 //! Builds a shipper's Hello and validates the peer's reply. Does no I/O.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tidewire_core::causal::{OriginMarks, VersionVector, Watermarks};
 use tidewire_core::error::LinkError;
@@ -11,6 +12,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::reports::HomeCheck;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{PROTOCOLS, ZSTD};
 use tidewire_core::tree::{Feature, Located, LogView, TreeIdentity};
@@ -65,6 +67,14 @@ pub(crate) struct PeerWelcome {
     pub(crate) levels: bool,
     /// Whether it can resume an interrupted seed.
     pub(crate) resumes_seeds: bool,
+    /// Whether it confirms bytes as they arrive.
+    pub(crate) sends_receipts: bool,
+    /// Whether another site is seeding it.
+    pub(crate) is_being_seeded: bool,
+    /// The time between the Hello and the Welcome.
+    pub(crate) round_trip: Duration,
+    /// The round trip that the transport states, or zero.
+    pub(crate) stated_round_trip: Duration,
     /// Whether it exchanges reports.
     pub(crate) reports: bool,
     /// The starts of homes that it knows.
@@ -109,6 +119,7 @@ pub(crate) fn hello(
         (true, wire::CONSUMERS),
         (true, wire::CONSUMERS_2),
         (true, wire::RESUME),
+        (true, wire::RECEIPTS),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
     known.sort_unstable();
@@ -184,10 +195,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let interest = Interest::new(welcome.interest).map_err(|error| {
         ShipError::protocol(peer, format!("the welcome has an invalid interest: {error}"))
     })?;
-    let is_barred =
-        |refused: &&wire::OriginRefusal| matches!(refused.kind.as_str(), "sealed" | "not_permitted");
-    let barred = welcome.not_forwarded.iter().filter(is_barred).map(|refused| OriginTag::new(refused.origin));
-    let barred = barred.collect();
+    let barred = barred_origins(&welcome.not_forwarded);
     let not_taken = welcome.not_forwarded.into_iter();
     let marks = watermarks.origin(me.origin()).filter(|marks| marks.covered() > 0).cloned();
     check_incarnation(marks.as_ref(), peer, me)?;
@@ -218,6 +226,10 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         serves_repairs: supports(wire::REPAIR),
         sums_renewed: supports(wire::VERIFY_2),
         resumes_seeds: supports(wire::RESUME),
+        sends_receipts: supports(wire::RECEIPTS),
+        is_being_seeded: supports(wire::SEEDING),
+        round_trip: Duration::ZERO,
+        stated_round_trip: Duration::ZERO,
         levels: supports(wire::LEVELLING),
         takes_holdings: supports(wire::HOLDINGS),
         joins_appends: supports(wire::APPEND_PARTS),
@@ -229,6 +241,14 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
             origins: request.origins.into_iter().map(OriginTag::new).collect(),
         }),
     })
+}
+
+/// Returns the refused origins that are sealed or lack the right to write.
+fn barred_origins(refused: &[wire::OriginRefusal]) -> BTreeSet<OriginTag> {
+    let is_barred = |refused: &&wire::OriginRefusal| {
+        matches!(RefusalKind::from_name(&refused.kind), Some(RefusalKind::Sealed | RefusalKind::NotPermitted))
+    };
+    refused.iter().filter(is_barred).map(|refused| OriginTag::new(refused.origin)).collect()
 }
 
 /// Positions of two incarnations are never compared.
@@ -266,7 +286,8 @@ pub(crate) fn check_features(
         log.identity().tree,
         missing.description()
     );
-    Err(ShipError::Refused { peer: peer.clone(), kind: "features".to_owned(), detail, retry: false })
+    let kind = RefusalKind::Features.name().to_owned();
+    Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry: false })
 }
 
 /// Returns the position at which shipping starts.

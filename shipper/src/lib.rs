@@ -6,8 +6,8 @@
 //! peer's acknowledgements advance its durable cursor.
 //!
 //! The decisions are made by code that does no I/O (`handshake`, `route`, `session`, `page_batch`,
-//! `closed_timestamps`, `ledger`, `window`, `flow`). [`Shipper`] does the I/O, the pump of `tidewire-core` drives
-//! it, and [`spawn`] combines the two.
+//! `closed_timestamps`, `ledger`, `window`, `line`, `flow`). [`Shipper`] does the I/O, the pump of `tidewire-core`
+//! drives it, and [`spawn`] combines the two.
 //!
 //! # Invariants
 //!
@@ -15,7 +15,8 @@
 //! - Pages are sent in log order and contain only whole groups.
 //! - A write is never sent back to its origin.
 //! - A heartbeat is sent only after all pages that precede it.
-//! - Only a contiguous prefix of the pages ever counts as durable.
+//! - Only a contiguous prefix of the pages ever counts as durable. A receipt for bytes makes nothing durable.
+//! - A link is not given up while its bytes keep arriving.
 //!
 //! # Examples
 //!
@@ -71,6 +72,7 @@ mod handle;
 mod handshake;
 mod holdings;
 mod intermediary;
+mod line;
 mod metrics;
 mod outbox;
 mod peer_client;

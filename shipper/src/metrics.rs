@@ -22,7 +22,8 @@ tidewire_core::metrics! {
         left_out: Gauge = "tidewire_origins_left_out",
         /// Records that were not sent to a peer because it does not hold their keys; they still count as delivered.
         uninteresting: Counter = "tidewire_interest_left_out_records",
-        /// Bytes of blocks sent to a peer, after any compression.
+        /// Bytes of blocks sent to a peer, after the compression of pages. Small pages, which the transport compresses
+        /// together, count in full.
         sent: Counter = "tidewire_wire_bytes",
         /// 1 while the receiving end of a link requests a pause; the status gives the reason.
         paused: Gauge = "tidewire_link_paused" with direction = "send",

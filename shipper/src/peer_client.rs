@@ -12,6 +12,7 @@ use tidewire_core::error::{Error, ErrorKind, LinkError, LinkErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::decode_vector;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, Transport};
 use tidewire_core::tree::{
@@ -205,11 +206,11 @@ fn part_of(body: &Body) -> u32 {
 }
 
 fn failed(error: ShipError) -> Error {
-    let kind = match &error {
-        ShipError::Refused { kind, .. } if kind == "busy" => ErrorKind::Busy,
-        ShipError::Refused { kind, .. } if kind == "not_permitted" => ErrorKind::Refused,
-        ShipError::Withheld { .. } => ErrorKind::Refused,
-        ShipError::Refused { kind, .. } if kind == "interest" => ErrorKind::Conflict,
+    let kind = match error.refusal_kind() {
+        Some(RefusalKind::Busy) => ErrorKind::Busy,
+        Some(RefusalKind::NotPermitted) => ErrorKind::Refused,
+        Some(RefusalKind::Interest) => ErrorKind::Conflict,
+        _ if matches!(error, ShipError::Withheld { .. }) => ErrorKind::Refused,
         _ => ErrorKind::Unavailable,
     };
     Error::new(kind, error.to_string())

@@ -11,9 +11,9 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalCause;
 use tidewire_core::tree::{Located, TreeIdentity};
 
-use crate::error::says_recreated;
 use crate::handshake::PeerWelcome;
 
 /// How long a session runs before an excluded origin is retried.
@@ -129,7 +129,7 @@ impl Route {
 
     /// Leaves out an origin for which [`held_of`] has failed.
     pub(crate) fn leave_out_refused(&mut self, name: &ClusterId, why: &str) {
-        if says_recreated(why, name) {
+        if RefusalCause::find(why) == Some(RefusalCause::LogRecreated(name.clone())) {
             self.leave_out_conflicting(name, why)
         } else {
             self.leave_out(name, why)
@@ -170,9 +170,10 @@ pub(crate) fn held_of(
         Some(held) if held.covered() == 0 => Ok(OriginMarks::new(incarnation, partitions)),
         Some(held) if held.incarnation() != incarnation => Err(format!(
             "the peer holds writes of incarnation {} of its log, but this site has incarnation \
-             {incarnation}: the log of {name} was recreated under the old name; restore the old log, delete \
+             {incarnation}: the log of {} under the old name; restore the old log, delete \
              the tree on every site, or give {name} a new name",
-            held.incarnation()
+            held.incarnation(),
+            RefusalCause::LogRecreated(name.clone())
         )),
         Some(held) => Ok(held.clone()),
         None => Ok(OriginMarks::new(incarnation, partitions)),

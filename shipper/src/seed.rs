@@ -8,9 +8,9 @@
 //! seed's position.
 
 mod pace;
+mod waiting;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::dead_letters::{Dropped, DroppedWrites};
@@ -18,6 +18,7 @@ use tidewire_core::error::LinkError;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag};
 use tidewire_core::transport::Link;
 use tidewire_core::transport::marks::encode_vector;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::{Feature, LogView, ResumePoint, SeedReader};
 use tokio::time::{Instant, sleep_until};
@@ -25,17 +26,16 @@ use tokio::time::{Instant, sleep_until};
 use self::pace::SeedPace;
 use crate::error::ShipError;
 use crate::handshake::{PeerWelcome, check_features};
+use crate::line::Line;
 use crate::outbox::Outbox;
 use crate::sink::Shipper;
+use crate::status::Transfer;
 
 /// The kinds of refusal after which the peer keeps the part of a seed that it has.
-const TEMPORARY: [&str; 3] = ["busy", "paused", "shutting_down"];
+const TEMPORARY: [RefusalKind; 3] = [RefusalKind::Busy, RefusalKind::Paused, RefusalKind::ShuttingDown];
 
-/// A peer acknowledges a seed only after this many bytes, and at its end.
+/// A peer without receipts acknowledges a seed only after this many bytes, and at its end.
 const ACK_BYTES: u64 = 1024 * 1024;
-
-/// The time after which the bytes of a seed count as progress of the link. A quicker seed is judged by its result.
-const SLOW_AFTER: Duration = Duration::from_secs(5);
 
 /// The conditions under which a peer accepts a seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,6 +60,9 @@ impl SeedTerms {
 struct SeedWindow {
     number: u64,
     bound: u64,
+    line: Line,
+    /// How far the peer says that it is with merging the seed.
+    import_progress: Option<u64>,
     sent: u64,
     acknowledged: u64,
     whole: bool,
@@ -67,12 +70,13 @@ struct SeedWindow {
 }
 
 impl SeedWindow {
-    fn new(number: u64, bound: u64) -> Self {
-        Self { number, bound, sent: 0, acknowledged: 0, whole: false, heard_at: Instant::now() }
+    fn new(number: u64, bound: u64, line: Line) -> Self {
+        let heard_at = Instant::now();
+        Self { number, bound, line, import_progress: None, sent: 0, acknowledged: 0, whole: false, heard_at }
     }
 
     fn has_room(&self) -> bool {
-        !self.whole && self.sent - self.acknowledged < self.bound
+        !self.whole && self.sent - self.acknowledged < self.bound && self.line.has_room()
     }
 
     /// Returns a number that grows with every byte that is sent or acknowledged. It is the maximum once the peer has
@@ -86,7 +90,8 @@ impl SeedWindow {
 
     /// Restarts the wait for the peer unless it owes an acknowledgement already. Call this before sending a frame.
     fn excuse_silence(&mut self, now: Instant) {
-        if self.sent - self.acknowledged < ACK_BYTES {
+        let owed_from = if self.line.has_receipts() { 1 } else { ACK_BYTES };
+        if self.sent - self.acknowledged < owed_from {
             self.heard_at = now;
         }
     }
@@ -112,6 +117,7 @@ impl SeedWindow {
     fn send(&mut self, bytes: Bytes, point: Option<ResumePoint>) -> Frame {
         let at = self.sent;
         self.sent += bytes.len() as u64;
+        self.line.send(bytes.len(), Instant::now());
         let ResumePoint { bytes: resume_at, token: resume_token } = point.unwrap_or_default();
         Frame::new(
             self.number,
@@ -134,7 +140,8 @@ impl SeedWindow {
         self.heard_at = now;
         let peer = peer.clone();
         match frame.body {
-            Some(Body::Ack(ack)) if ack.snapshot_bytes <= self.sent => {
+            Some(Body::Ack(ack)) if self.line.confirm(ack.snapshot_bytes, now) => {
+                self.import_progress = ack.pause.map(|pause| pause.live_bytes);
                 self.acknowledged = self.acknowledged.max(ack.snapshot_bytes);
                 Ok(false)
             }
@@ -166,7 +173,9 @@ impl Shipper {
         let result = self.send_seed(link, welcomed, log, (seed.as_mut(), token)).await;
         let may_resume = match &result {
             Ok(()) => false,
-            Err(ShipError::Refused { kind, .. }) => TEMPORARY.contains(&kind.as_str()),
+            Err(ShipError::Refused { kind, .. }) => {
+                RefusalKind::from_name(kind).is_some_and(|kind| TEMPORARY.contains(&kind))
+            }
             Err(_) => true,
         };
         if !may_resume {
@@ -207,7 +216,9 @@ impl Shipper {
         let (tree, peer, board) = (log.identity().tree, self.peer().clone(), self.board());
         let (resumed_bytes, began) = (seed.resumed_bytes(), Instant::now());
         board.pin_seed(seed.pin().filter(|_| welcomed.resumes_seeds));
-        let mut flow = SeedWindow::new(welcomed.session.get(), self.config.settings.window_bytes);
+        let settings = &self.config.settings;
+        let mut flow =
+            SeedWindow::new(welcomed.session.get(), settings.window_bytes, Line::of(welcomed, settings));
         let mut pace = SeedPace::new(self.config.settings.rate.clone(), Instant::now());
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
@@ -230,12 +241,13 @@ impl Shipper {
                     };
                     pace.fill(piece, welcomed.resumes_seeds.then(|| seed.take_resume_point()).flatten());
                 }
-                let Some((chunk, point)) = pace.take(Instant::now()) else { break };
+                let Some((chunk, point)) = pace.take(&flow.line, Instant::now()) else { break };
                 board.metrics().seed_bytes.inc_by(chunk.len() as u64);
                 flow.excuse_silence(Instant::now());
                 outbox.push(flow.send(chunk, point));
             }
-            board.seed_reached(flow.position(resumed_bytes), began.elapsed() >= SLOW_AFTER);
+            board.transfer_reached(Transfer::Seed, flow.position(resumed_bytes), began);
+            board.note_seed_progress(flow.import_progress);
             board.flows(false, pace.limited().filter(|_| !flow.whole));
             let turn_at = pace.due_at().filter(|_| outbox.is_empty() && flow.has_room());
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;
@@ -291,7 +303,7 @@ mod tests {
     }
 
     fn flow() -> SeedWindow {
-        SeedWindow::new(3, 10)
+        SeedWindow::new(3, 10, Line::new(false, std::time::Duration::ZERO, 10))
     }
 
     fn frame(body: Body) -> Frame {

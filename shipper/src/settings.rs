@@ -26,21 +26,24 @@ use crate::rate::RateLimit;
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The maximum number of unacknowledged bytes of blocks, if the peer's credit allows that many. This limits the
-    /// throughput to one window per round trip. Defaults to 8 MiB.
+    /// throughput to one window per round trip. A slow line has fewer bytes in flight. Defaults to 8 MiB.
     pub window_bytes: u64,
-    /// The size in bytes at which a page is full. A larger group is sent as its own page. Defaults to 1 MiB.
+    /// The size in bytes at which a page is full. A larger group is sent as its own page. A slow line gets smaller
+    /// pages. Defaults to 1 MiB.
     pub page_bytes: u64,
     /// The size in bytes below which a page counts as small. Defaults to 256 KiB.
     pub small_page_bytes: u64,
     /// The number of small pages that may be in flight. Below this number, new records are sent immediately. At this
-    /// number, the next page keeps filling until an acknowledgement arrives. Defaults to 2.
+    /// number, the next page keeps filling until an acknowledgement arrives, but at most for 5 ms. That limit does not
+    /// apply to a peer that runs release 0.5 or earlier, or holds back pages. Defaults to 2.
     pub small_pages: usize,
     /// How long to wait for the reply to the Hello. Defaults to 5 s.
     pub welcome_timeout: Duration,
     /// How long unacknowledged data may make no progress before the shipper is reported as waiting. Defaults to 10 s.
     pub ack_timeout: Duration,
-    /// How long to wait for any acknowledgement while pages are in flight before closing the link. Must exceed the time
-    /// that 8 MiB take on the slowest link. More data in flight extends it. Defaults to 30 s.
+    /// How long to wait for any acknowledgement while pages are in flight before closing the link. A peer that runs
+    /// release 0.5 or earlier acknowledges only whole pages, so it must then exceed the time that 8 MiB take. Defaults to
+    /// 30 s.
     pub silence_timeout: Duration,
     /// When to compress pages. Defaults to [`Compression::Auto`].
     pub compression: Compression,

@@ -15,13 +15,14 @@ use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::reports::ReportBoard;
 use tidewire_core::sink::{Sink, SinkContext};
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::{Link, LinkReceiver};
 use tidewire_core::tree::{Feature, Located, LogView};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use self::config::{Hold, ShipperConfig};
-use self::renewal::{LOST_WRITES_RECHECK, RENEWAL};
-use crate::dial::{DialedPeer, part};
+use self::renewal::LOST_WRITES_RECHECK;
+use crate::dial::{DialedPeer, close_with};
 use crate::error::ShipError;
 use crate::forward::Forward;
 use crate::handshake::{self, PeerWelcome};
@@ -32,7 +33,7 @@ use crate::relief::MemoryRelief;
 use crate::reporting::Reporting;
 use crate::route::{Route, held_of};
 use crate::session::Session;
-use crate::status::StatusBoard;
+use crate::status::{StatusBoard, Transfer};
 
 /// A session with its link.
 struct OpenLink {
@@ -44,6 +45,25 @@ struct OpenLink {
     /// `None` if the peer is too old to accept holdings.
     holdings: Option<HoldingsAnnouncer>,
     features: Vec<Feature>,
+    /// Whether the transport was last asked to compress small frames.
+    compresses: bool,
+}
+
+impl OpenLink {
+    /// Passes on the session's frames for which the line has room.
+    fn release_frames(&mut self) {
+        while let Some(frame) = self.session.next_frame(Instant::now(), || self.log.reported_millis()) {
+            self.outbox.push(frame);
+        }
+    }
+
+    /// Switches the transport's compression when the session has learned more about its line.
+    fn update_compression(&mut self) {
+        if self.compresses != self.session.compresses() {
+            self.compresses = !self.compresses;
+            self.session.set_compressed_stream(self.receiver.compress_small_frames(self.compresses));
+        }
+    }
 }
 
 /// The number of consecutive seeds after which the shipper backs off.
@@ -68,9 +88,9 @@ pub struct Shipper {
     /// The origins whose writes the peer has asked for.
     asked: BTreeSet<OriginTag>,
     /// When to next read the closed timestamps at the end of the log.
-    stand_at: Instant,
+    poll_at: Instant,
     /// When the session ends to see whether an origin that was left out can be carried, or lost writes are applied.
-    look_again_at: Option<Instant>,
+    recheck_at: Option<Instant>,
     relief: MemoryRelief,
     /// The generation of the offer in the last Hello, and the board that has the current one.
     pub(crate) offered: Option<(u64, Arc<ReportBoard>)>,
@@ -90,8 +110,8 @@ impl Shipper {
             config: config.with_extended_timeouts(),
             live: None,
             asked: BTreeSet::new(),
-            stand_at: Instant::now(),
-            look_again_at: None,
+            poll_at: Instant::now(),
+            recheck_at: None,
             relief: MemoryRelief::default(),
             offered: None,
             conflicts: Arc::default(),
@@ -113,7 +133,7 @@ impl Shipper {
         if error.concerns_membership() {
             self.config.settings.sealed.iter().for_each(|signal| signal.set(()));
         }
-        if matches!(&error, ShipError::Refused { kind, .. } if kind == "paused") {
+        if error.refusal_kind() == Some(RefusalKind::Paused) {
             self.set_paused(true);
         }
         error.into()
@@ -127,13 +147,20 @@ impl Shipper {
 
     /// Connects and opens a session. Seeds the peer first if the log lacks records that it needs.
     async fn connect(&mut self, log: &Arc<dyn LogView>) -> Result<Cursor, ShipError> {
-        for _ in 0..SEEDS_IN_A_ROW {
-            match self.call(log).await? {
+        for attempt in 0..SEEDS_IN_A_ROW {
+            match self.dial(log).await? {
                 Dialed::Open(cursor) => return Ok(cursor),
-                Dialed::Seed(link, welcomed) => self.seed(link, &welcomed, log).await?,
+                Dialed::Seed(link, welcomed) => match self.seed(link, &welcomed, log).await {
+                    // Another site began its seed first. The next Welcome says so, and this link then waits for it.
+                    Err(error)
+                        if attempt == 0
+                            && welcomed.sends_receipts
+                            && error.refusal_kind() == Some(RefusalKind::Busy) => {}
+                    seeded => seeded?,
+                },
             }
         }
-        match self.call(log).await? {
+        match self.dial(log).await? {
             Dialed::Open(cursor) => Ok(cursor),
             // The log is being trimmed faster than the peer can import seeds.
             Dialed::Seed(..) => {
@@ -143,9 +170,9 @@ impl Shipper {
     }
 
     /// Connects, and determines whether the peer needs a seed or pages.
-    async fn call(&mut self, log: &Arc<dyn LogView>) -> Result<Dialed, ShipError> {
+    async fn dial(&mut self, log: &Arc<dyn LogView>) -> Result<Dialed, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
-        let DialedPeer { link, welcomed, forwarded, held } = self.greet(log).await?;
+        let DialedPeer { link, welcomed, forwarded, held } = self.handshake(log).await?;
         self.set_paused(false);
         log.hear_clock(&peer, welcomed.clock_ms);
         let reports = Reporting::begin(log.as_ref(), &peer, &welcomed);
@@ -157,7 +184,7 @@ impl Shipper {
         };
         // While awaiting a seed for newly held keys, skip only forwarded writes: the seeder may be waiting for ours.
         if self.config.forward == Forward::Always && !held.includes(&welcomed.interest) {
-            return Err(part(link, &welcomed, unserved()).await);
+            return Err(close_with(link, &welcomed, unserved()).await);
         }
         let own = welcomed.marks.clone();
         let closed = welcomed.frontier.get(me.origin());
@@ -169,12 +196,16 @@ impl Shipper {
             let (wanted, here) = (welcomed.interest.clone(), log.whole());
             let lowest = log.first().lsn;
             let unseeded = ShipError::Unseeded { peer: peer.clone(), wanted, here, lowest };
-            return Err(part(link, &welcomed, unseeded).await);
+            return Err(close_with(link, &welcomed, unseeded).await);
         }
         let relieves =
             self.relief.begin_session(!welcomed.interest.includes(&held)) && terms.cover(me.origin());
         if fell_off || (terms.now || relieves) && !gone_back && whole {
             return Ok(Dialed::Seed(link, Box::new(welcomed)));
+        }
+        if matches!(located, Located::FellOff { .. }) && welcomed.is_being_seeded {
+            drop(reports);
+            return Err(self.await_other_seed(link, &welcomed).await);
         }
         let from = handshake::start(located, &peer)?;
         log.meet(&peer, welcomed.knows_streams);
@@ -226,10 +257,10 @@ impl Shipper {
         self.metrics.left_out.set(route.reasons.len());
         self.conflicts.lock().clone_from(&route.conflicts);
         (self.config.hold)(from);
-        self.config.news.tell();
+        self.config.news.tell_of(&peer);
         let holds_lost = handshake::holds_lost_writes(log.as_ref(), welcomed);
         let after = holds_lost.then_some(LOST_WRITES_RECHECK).or(route.look_again_after(&welcomed.barred));
-        self.look_again_at = after.map(|after| Instant::now() + self.config.extended(after));
+        self.recheck_at = after.map(|after| Instant::now() + self.config.extended(after));
         if self.board.opened(route.carried.clone(), from, &route.reasons, holds_lost) {
             route.log_reasons(&me, &peer, &welcomed.barred);
         }
@@ -245,8 +276,9 @@ impl Shipper {
             reports,
             holdings,
             features: welcomed.features.clone(),
+            compresses: false,
         });
-        self.stand_at = Instant::now();
+        self.poll_at = Instant::now();
         self.announce_holdings();
         from
     }
@@ -258,34 +290,41 @@ impl Shipper {
     /// Sends the frames that may leave now.
     fn flush(&mut self) {
         let Some(live) = &mut self.live else { return };
+        live.update_compression();
         // Queue heartbeats only after new pages or on an empty outbox, so that they cannot pile up on a stalled link.
-        let mut may_promise = live.outbox.is_empty();
+        let mut may_promise = live.outbox.is_empty() && !live.session.has_queued_frames();
+        live.release_frames();
         while let Some(batch) = live.session.next_batch(Instant::now()) {
             self.metrics.records.inc_by(batch.records);
             self.metrics.bytes.inc_by(batch.bytes);
             self.metrics.sent.inc_by(batch.sent);
             let update = live.holdings.as_mut().and_then(|holdings| holdings.before_page(&*live.log));
-            update.into_iter().chain(batch.frames).for_each(|frame| live.outbox.push(frame));
+            update.into_iter().for_each(|frame| live.outbox.push(frame));
+            live.session.enqueue(batch.frames);
+            live.release_frames();
             may_promise = true;
         }
         if may_promise {
             live.session.flow().on_time(Instant::now());
-            let heartbeats = live.session.next_heartbeats(live.log.reported_millis());
+            let heartbeats = live.session.next_heartbeats();
+            // Holdings bypass the queue. They cover nothing, so they may arrive early, but never out of sequence.
             let holdings = live.holdings.as_mut().filter(|_| !heartbeats.is_empty());
             let update = holdings.and_then(|holdings| holdings.before_heartbeats(&*live.log));
-            update.into_iter().chain(heartbeats).for_each(|frame| live.outbox.push(frame));
+            update.into_iter().for_each(|frame| live.outbox.push(frame));
+            live.session.enqueue(heartbeats);
+            live.release_frames();
         }
     }
 
     /// Periodically reads the closed timestamp of every origin, even under continuous writes.
-    async fn look(&mut self, idle: bool) -> Result<(), SinkError> {
+    async fn poll_log(&mut self, idle: bool) -> Result<(), SinkError> {
         self.check_same_home().map_err(|error| SinkError::new_run(error.to_string()))?;
         self.renew_if_due().await?;
         let now = Instant::now();
-        if now < self.stand_at && !(idle && self.forwards()) {
+        if now < self.poll_at && !(idle && self.forwards()) {
             return Ok(());
         }
-        self.stand_at = now + self.config.settings.pump.idle_first;
+        self.poll_at = now + self.config.settings.pump.idle_first;
         let log = self.live()?.log.clone();
         let outlook = log.outlook().await;
         self.check_same_home().map_err(|error| SinkError::new_run(error.to_string()))?;
@@ -293,24 +332,24 @@ impl Shipper {
         let to_come = log.bytes_after(session.at());
         let mut ends = outlook.progress.watermarks.clone();
         ends.insert(log.identity().origin(), log.tails());
-        session.flow().look(&ends, to_come);
-        let stood = session.stand(outlook);
-        stood.map_err(|error| self.say_again(error))
+        session.flow().note_log_end(&ends, to_come);
+        match session.note_log_end(outlook) {
+            Ok(()) => Ok(()),
+            Err(error) => self.restart_session(error).await,
+        }
     }
 
-    /// The session closes cleanly, and the next one begins with a new hello.
-    fn say_again(&self, error: ShipError) -> SinkError {
-        self.board.failed(&error);
-        error.into()
-    }
-
-    fn show(&mut self) {
+    fn publish_status(&mut self) {
         if let Some(OpenLink { session, .. }) = &mut self.live {
             let paused = session.flow().paused(&self.config.peer.peer).is_some();
             let limited = session.flow().limited(Instant::now());
             self.board.flows(paused, limited);
+            self.board.note_seed_progress(session.flow().seed_progress());
             let ledger = session.ledger();
             self.board.moved(ledger.peer(), ledger.durable(), session.oldest(), session.waits());
+            if let Some((bytes, sent_at)) = session.oldest_page_progress() {
+                self.board.transfer_reached(Transfer::Page, bytes, sent_at);
+            }
         }
         self.announce_holdings();
     }
@@ -363,7 +402,7 @@ impl Shipper {
                     holdings.iter_mut().for_each(HoldingsAnnouncer::acknowledged);
                 }
                 self.flush();
-                self.show();
+                self.publish_status();
                 Ok(())
             }
             Err(ShipError::Asked { peer, wanted }) => {
@@ -395,26 +434,28 @@ impl Sink for Shipper {
             let checked = handshake::check_features(log.as_ref(), self.peer(), features);
             checked.map_err(|error| self.fail(error))?;
         }
-        self.look(batch.resolved().is_some()).await?;
+        self.poll_log(batch.resolved().is_some()).await?;
         for (count, group) in (1..).zip(batch.groups()) {
             while !self.live()?.session.has_room(group) {
                 self.flush();
                 if self.live()?.session.has_room(group) {
                     break;
                 }
-                let look_at = self.stand_at;
+                let poll_at = self.poll_at;
                 tokio::select! { biased;
                     stepped = self.step() => stepped?,
-                    () = sleep_until(look_at) => {}
+                    () = sleep_until(poll_at) => {}
                 }
-                self.look(false).await?;
+                self.poll_log(false).await?;
             }
             let now = Instant::now();
             let session = &mut self.live()?.session;
             let offered = session.offer(group, batch.cursor_after(count), now);
             let left_out = session.count_left_out();
             self.metrics.uninteresting.inc_by(left_out);
-            offered.map_err(|error| self.say_again(error))?;
+            if let Err(error) = offered {
+                return self.restart_session(error).await;
+            }
         }
         self.flush();
         if let Some(resolved) = batch.resolved() {
@@ -423,7 +464,7 @@ impl Sink for Shipper {
             live.session.promise(resolved.clone(), tail_bytes);
             self.flush();
         }
-        self.show();
+        self.publish_status();
         Ok(())
     }
 
@@ -433,8 +474,12 @@ impl Sink for Shipper {
                 return Ok(cursor);
             }
             // A pump whose window is full calls nothing but this.
-            match self.look_again_at.map(|at| at + self.config.extended(RENEWAL)) {
-                Some(at) => timeout_at(at, self.step()).await.map_err(|_| self.look_again())??,
+            match self.recheck_at {
+                Some(since) => {
+                    if !self.step_unless_stuck(since).await? {
+                        return Err(self.recheck());
+                    }
+                }
                 None => self.step().await?,
             }
         }

@@ -18,6 +18,9 @@ use crate::metrics::PeerMetrics;
 use crate::session::ledger::PeerMarks;
 use crate::sink::ShipperConfig;
 
+/// The time after which the bytes of a seed or a page count as progress. A quicker one is judged by its result.
+const SLOW_AFTER: Duration = Duration::from_secs(5);
+
 /// The state of a shipper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -92,6 +95,22 @@ pub struct ShipperStatus {
     pub sessions: u64,
 }
 
+/// What a link sends.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Transfer {
+    Page,
+    Seed,
+}
+
+/// How far each kind of slow work has got. Repeating it up to there is no progress.
+#[derive(Debug, Default)]
+struct FurthestAttempts {
+    page: u64,
+    seed: u64,
+    /// The peer's work on a seed for which this link waits.
+    awaited_seed: u64,
+}
+
 #[derive(Debug)]
 struct CurrentStatus {
     state: ShipperState,
@@ -125,12 +144,14 @@ struct CurrentStatus {
     behind_since_ms: Option<u64>,
     /// When the peer was first seen lagging at its current position. Used if the log has no write time for it.
     noticed_ms: Option<u64>,
-    /// The number of times that the peer has acknowledged more records, or a slow seed has got further.
+    /// The number of times that the peer has acknowledged more records, or a slow transfer has got further.
     advances: u64,
     /// The durable position when `advances` last rose.
     advanced_to: Option<Cursor>,
-    /// The furthest that any seed has got since the peer last imported one or acknowledged more records.
-    furthest_seed: u64,
+    /// The furthest that any attempt has got since the peer last imported a seed or acknowledged more records.
+    furthest: FurthestAttempts,
+    /// How far the peer was with a seed, according to its last acknowledgement in this session.
+    seed_progress: Option<u64>,
     /// Keeps the last seed resumable. It is stored here because the board outlives a paused shipper.
     seed_pin: Option<SeedPin>,
 }
@@ -174,14 +195,15 @@ impl StatusBoard {
             noticed_ms: None,
             advances: 0,
             advanced_to: None,
-            furthest_seed: 0,
+            furthest: FurthestAttempts::default(),
+            seed_progress: None,
             seed_pin: None,
         };
         let forwards_all_but = (config.forward == Forward::Always).then(|| config.peer.peer.tag());
         Self { now: Mutex::new(now), log, wall: config.wall.clone(), metrics, forwards_all_but }
     }
 
-    /// Returns how often the peer has acknowledged more records, or a slow seed has got further. Reconnecting does not
+    /// Returns how often the peer has acknowledged more records, or a slow transfer has got further. Reconnecting does not
     /// count, and neither does repeating a seed that the peer has not imported.
     pub(crate) fn advances(&self) -> u64 {
         self.now.lock().advances
@@ -201,7 +223,7 @@ impl StatusBoard {
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
         (now.state, now.reason, now.failure) = (ShipperState::Streaming, None, None);
         (now.peer, now.acked) = (Some(peer), Some(cursor));
-        now.sessions += 1;
+        (now.sessions, now.furthest.awaited_seed) = (now.sessions + 1, 0);
         now.left_out != before
     }
 
@@ -291,7 +313,7 @@ impl StatusBoard {
                 // this link is stuck. So they count only if the durable position has moved as well.
                 if has_more && now.advanced_to != Some(cursor) {
                     (now.advances, now.advanced_to) = (now.advances + 1, Some(cursor));
-                    now.furthest_seed = 0;
+                    now.furthest = FurthestAttempts::default();
                 }
                 now.peer = Some(peer.clone());
             }
@@ -314,24 +336,45 @@ impl StatusBoard {
     pub(crate) fn seeding(&self, peer: &ClusterId, resumed: u64, sent: u64) {
         let bytes = resumed.saturating_add(sent);
         let note = if resumed > 0 { format!(" (resumed at {resumed} bytes)") } else { String::new() };
-        let mut now = self.now.lock();
-        let limit = now.limited.as_ref().map(|limit| format!(", {limit}")).unwrap_or_default();
-        (now.state, now.failure) = (ShipperState::Waiting, None);
-        now.reason =
-            Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent{note}{limit}"));
+        let limit = self.now.lock().limited.as_ref().map(|limit| format!(", {limit}")).unwrap_or_default();
+        self.waiting(format!(
+            "{peer} is being seeded: {bytes} bytes of a snapshot have been sent{note}{limit}"
+        ));
     }
 
-    /// Records how far a seed has got. That is progress if it `is_slow`, and no earlier attempt has got as far.
-    pub(crate) fn seed_reached(&self, position: u64, is_slow: bool) {
+    /// Records how far a seed or a page has got. That is progress if it is slow, and no earlier attempt has got as far.
+    pub(crate) fn transfer_reached(&self, transfer: Transfer, position: u64, began: Instant) {
         let mut now = self.now.lock();
-        if position > now.furthest_seed {
-            (now.furthest_seed, now.advances) = (position, now.advances + u64::from(is_slow));
+        let furthest = match transfer {
+            Transfer::Page => &mut now.furthest.page,
+            Transfer::Seed => &mut now.furthest.seed,
+        };
+        if position > *furthest {
+            *furthest = position;
+            now.advances += u64::from(began.elapsed() >= SLOW_AFTER);
         }
+    }
+
+    /// Records how far the peer says that it is with a seed for which this link waits. Waiting is progress while that
+    /// number rises within a session, and beyond any earlier attempt.
+    pub(crate) fn note_seed_progress(&self, progress: Option<u64>) {
+        let mut now = self.now.lock();
+        let before = std::mem::replace(&mut now.seed_progress, progress);
+        if let Some(progress) = progress.filter(|progress| *progress > now.furthest.awaited_seed) {
+            now.furthest.awaited_seed = progress;
+            now.advances += u64::from(before.is_some());
+        }
+    }
+
+    /// Records that the link is open, but cannot send anything yet.
+    pub(crate) fn waiting(&self, reason: String) {
+        let mut now = self.now.lock();
+        (now.state, now.reason, now.failure) = (ShipperState::Waiting, Some(reason), None);
     }
 
     /// Records that the peer has imported a seed, so that the next one is no repetition.
     pub(crate) fn seed_imported(&self) {
-        self.now.lock().furthest_seed = 0;
+        self.now.lock().furthest = FurthestAttempts::default();
     }
 
     /// The peer has acknowledged something.
@@ -344,7 +387,7 @@ impl StatusBoard {
         {
             let mut now = self.now.lock();
             (now.state, now.reason) = (error.state(), Some(error.to_string()));
-            now.failure = Some(error.clone());
+            (now.failure, now.seed_progress) = (Some(error.clone()), None);
         }
         self.flows(false, None);
         self.read();

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tidewire_cluster::plugin::async_trait;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, PartitionId};
+use tidewire_core::transport::fragments::FragmentJoiner;
 use tidewire_core::transport::wire::{Frame, Welcome, frame::Body};
 use tidewire_core::transport::{Link, LinkReceiver, LinkSender, MemTransport, TappedTransport, Transport};
 use tokio::time::Instant;
@@ -60,6 +61,7 @@ impl Arrivals {
                 hello,
                 has_ended,
                 is_broken: false,
+                joiner: FragmentJoiner::new(usize::MAX),
                 is_unchecked,
             };
             Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link }
@@ -184,6 +186,7 @@ struct TappedReceiver {
     hello: Caller,
     has_ended: Arc<AtomicBool>,
     is_broken: bool,
+    joiner: FragmentJoiner,
     is_unchecked: bool,
 }
 
@@ -204,19 +207,21 @@ impl LinkReceiver for TappedReceiver {
         if let Some(frame) = &frame {
             self.arrivals.follow_seed(&caller, frame);
         }
-        match body {
-            // The site only reads on until the peer closes the link. These pages remain the work of their sender.
-            Some(Body::Page(_)) if self.has_ended.load(Ordering::SeqCst) => {}
-            Some(Body::Page(page)) if page.last && caller.1 == TREE => {
-                let mut arrivals = self.arrivals.ends.lock();
-                let ends = arrivals.entry(caller.0.clone()).or_default();
-                for mark in &page.through {
-                    let partition = PartitionId::new(u16::try_from(mark.partition).expect("a partition"));
-                    let end = ends.entry((OriginTag::new(page.origin), partition)).or_default();
-                    *end = mark.offset.max(*end);
-                }
+        // A site that has ended the session only reads on until the peer closes the link. Those pages remain the work of
+        // their sender. The site also deals with fragments that are repeated or out of order.
+        if let Some(Body::Page(message)) = body
+            && !self.has_ended.load(Ordering::SeqCst)
+            && let Ok(Some(page)) = self.joiner.push(message.clone())
+            && page.last
+            && caller.1 == TREE
+        {
+            let mut arrivals = self.arrivals.ends.lock();
+            let ends = arrivals.entry(caller.0.clone()).or_default();
+            for mark in &page.through {
+                let partition = PartitionId::new(u16::try_from(mark.partition).expect("a partition"));
+                let end = ends.entry((OriginTag::new(page.origin), partition)).or_default();
+                *end = mark.offset.max(*end);
             }
-            _ => {}
         }
         Ok(frame)
     }

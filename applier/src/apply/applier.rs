@@ -269,6 +269,12 @@ impl Applier {
         *self.0.seed.lock() = seed;
     }
 
+    /// Returns a number that rises while a seed arrives and while it is merged, or `None` if no seed is in progress.
+    #[doc(hidden)]
+    pub fn seed_progress(&self) -> Option<u64> {
+        self.seed().map(|(_, bytes)| bytes + self.target().import_progress())
+    }
+
     /// Returns the peer that is sending a seed and the number of bytes received, or `None` if no seed is in progress.
     pub fn seed(&self) -> Option<(ClusterId, u64)> {
         self.0.seed.lock().clone()

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag, Version};
 use tidewire_core::logging::{log_at, warn_if};
+use tidewire_core::transport::fragments::counted_bytes;
 use tidewire_core::transport::marks::{encode_vector, encode_watermarks};
 use tidewire_core::transport::pages::Page;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -26,6 +27,7 @@ use crate::observe::view::{Input, View};
 use crate::protocol::frontier_pace::FrontierPace;
 use crate::protocol::hello::Caller;
 use crate::protocol::pause::{Pause, pause};
+use crate::protocol::receipts::Receipts;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::seed_front::SeedFront;
 use crate::protocol::session::{Event, Session, Standing, Terms};
@@ -136,7 +138,8 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let barred = server.barred(tree);
     let session = begin(&caller, &applier, &port, &now, (origins, barred), &welcome);
     tracing::info!(%tree, %peer, session = %port.number, remote = link.remote, "link opened");
-    let (stop, said_at, announcements) = (server.stop.clone(), Instant::now(), Announcements::new(&welcome));
+    let (stop, opened_at, announcements) =
+        (server.stop.clone(), Instant::now(), Announcements::new(&welcome));
     let Link { sender, receiver, .. } = link;
     let mut running = Running {
         sender,
@@ -150,8 +153,9 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         reports,
         announcements,
         last_writes,
-        said_at,
-        pace: FrontierPace::new(now.progress.frontier.clone(), said_at),
+        awaits_seed: lists(&welcome.capabilities, wire::SEEDING),
+        receipts: Receipts::new(lists(&welcome.capabilities, wire::RECEIPTS), opened_at),
+        pace: FrontierPace::new(now.progress.frontier.clone(), opened_at),
     };
     let end = match running.send(Frame::new(running.port.number.get(), Body::Welcome(welcome))).await {
         Ok(()) => running.run().await,
@@ -175,6 +179,10 @@ fn welcome(
     let credit = applier.credit(port, now).min(applier.settings().initial_credit_bytes);
     let identity = applier.identity();
     let taken = origins.keys().filter(|origin| **origin != peer.tag()).map(|origin| origin.get()).collect();
+    let mut capabilities = caller.capabilities.clone();
+    if lists(&capabilities, wire::RECEIPTS) && applier.seed().is_some_and(|(sender, _)| sender != *peer) {
+        capabilities.push(wire::SEEDING.to_owned());
+    }
     wire::Welcome {
         session: port.number.get(),
         protocol: caller.protocol,
@@ -188,11 +196,15 @@ fn welcome(
         forwarded: taken,
         not_forwarded: refused,
         snapshot: server.snapshot_request(applier, caller, origins),
-        capabilities: caller.capabilities.clone(),
+        capabilities,
         interest: held.prefixes().to_vec(),
         clock_ms: applier.target().reported_millis(),
         ..wire::Welcome::default()
     }
+}
+
+fn lists(capabilities: &[String], name: &str) -> bool {
+    capabilities.iter().any(|capability| capability == name)
 }
 
 /// The session that a welcome opens.
@@ -214,8 +226,11 @@ fn begin(
         filters: !welcome.interest.is_empty(),
     };
     let pause = pause_of(applier, port, now);
-    let said = Standing { credit: welcome.credit_bytes, ..standing(applier, port, now, pause.as_ref()) };
-    let mut session = Session::new(port.number, terms, applier.settings(), said);
+    let welcomed = Standing { credit: welcome.credit_bytes, ..standing(applier, port, now, pause.as_ref()) };
+    let mut session = Session::new(port.number, terms, applier.settings(), welcomed);
+    if lists(&welcome.capabilities, wire::RECEIPTS) {
+        session.accept_fragments(applier.settings());
+    }
     if caller.takes_requests() {
         session.open_to_wishes();
     }
@@ -240,8 +255,10 @@ pub(crate) struct Running {
     pub(super) announcements: Announcements,
     /// The last writes that the peer may send, because it has missed the start of a home. Usually empty.
     pub(super) last_writes: Vec<Version>,
-    /// When the last acknowledgement was sent.
-    said_at: Instant,
+    /// Whether the Welcome mentioned another site's seed, and the peer has sent nothing since. It is then waiting for that
+    /// seed to end.
+    pub(super) awaits_seed: bool,
+    pub(super) receipts: Receipts,
     pace: FrontierPace,
 }
 
@@ -267,7 +284,15 @@ impl Running {
             if let Some(front) = pending.seed.take() {
                 return self.take_seed(front).await;
             }
-            let (waits, owes) = (pending.page.is_some() || pending.input.is_some(), self.owes());
+            // A timer would delay the receipt by a millisecond, which the sender would take for distance.
+            if self.receipts.due_at().is_some_and(|at| at <= Instant::now())
+                && let Err(end) = self.acknowledge(true).await
+            {
+                return end;
+            }
+            let waits = pending.page.is_some() || pending.input.is_some();
+            let keep_alive_at = self.owes().then(|| self.receipts.sent_at + REPEAT_ACK);
+            let repeat_at = keep_alive_at.into_iter().chain(self.receipts.due_at()).min();
             let frontier_at = self.pace.due_at();
             tokio::select! { biased;
                 () = self.stop.cancelled() => return SHUTTING_DOWN,
@@ -277,12 +302,12 @@ impl Running {
                         return end;
                     }
                 }
-                () = sleep_until(frontier_at.unwrap_or(self.said_at)), if frontier_at.is_some() => {
+                () = sleep_until(frontier_at.unwrap_or(self.receipts.sent_at)), if frontier_at.is_some() => {
                     if let Err(end) = self.acknowledge(false).await {
                         return end;
                     }
                 }
-                () = sleep_until(self.said_at + REPEAT_ACK), if owes => {
+                () = sleep_until(repeat_at.unwrap_or(self.receipts.sent_at)), if repeat_at.is_some() => {
                     if let Err(end) = self.acknowledge(true).await {
                         return end;
                     }
@@ -309,13 +334,16 @@ impl Running {
         }
     }
 
-    /// Whether something that the peer sent may not be acknowledged yet.
+    /// Whether the peer waits for a seed, or something that it sent may not be acknowledged yet.
     fn owes(&self) -> bool {
-        self.applier.queued(&self.port.peer) > 0 || self.view.peek().waiting(&self.port).next().is_some()
+        self.awaits_seed
+            || self.applier.queued(&self.port.peer) > 0
+            || self.view.peek().waiting(&self.port).next().is_some()
     }
 
     fn take(&mut self, frame: Frame) -> Result<Pending, End> {
         self.slot.heard();
+        self.awaits_seed = false;
         if self.take_reports(&frame)? || self.hear_holdings(&frame)? {
             return Ok(Pending::default());
         }
@@ -323,12 +351,22 @@ impl Running {
         if let Some(Body::Heartbeat(heartbeat)) = &frame.body {
             target.hear_clock(&self.port.peer, heartbeat.clock_ms);
         }
+        let page_bytes = match &frame.body {
+            Some(Body::Page(message)) if frame.session == self.port.number.get() => {
+                Some(counted_bytes(message) as u64)
+            }
+            _ => None,
+        };
         let event = self.session.receive(frame, &|hlc| target.excess_skew(hlc)).map_err(|refusal| {
             if refusal.kind == RefusalKind::OwnOrigin {
                 self.applier.metrics(&self.port.peer).own_origin.inc();
             }
             End::Here(Ending::Refused(refusal))
         })?;
+        if let Some(bytes) = page_bytes {
+            self.receipts.count(bytes, self.session.is_midway(), Instant::now());
+            self.slot.count_page_bytes(bytes, self.session.is_midway());
+        }
         self.check_not_late(&event).map_err(|refusal| End::Here(Ending::Refused(refusal)))?;
         if self.session.has_parts {
             self.applier.expect_parts();
@@ -382,14 +420,16 @@ impl Running {
         self.check_epoch()?;
         self.check_seed_request(&view)?;
         self.session.wish(&self.requested_origins(&view));
-        let pause = pause_of(&self.applier, &self.port, &view);
+        let pause = self.seed_pause().or_else(|| pause_of(&self.applier, &self.port, &view));
         self.slot.paused(pause.as_ref());
         let frontier = self.pace.release(&view.progress, |origin| self.port.carries(origin), Instant::now());
         let now = Standing { frontier, ..standing(&self.applier, &self.port, &view, pause.as_ref()) };
         match self.session.acknowledge(now, repeat) {
-            Some(ack) => {
-                self.said_at = Instant::now();
-                self.send(ack).await
+            Some(mut frame) => {
+                if let Some(Body::Ack(ack)) = &mut frame.body {
+                    ack.snapshot_bytes = self.receipts.confirm(Instant::now());
+                }
+                self.send(frame).await
             }
             None => Ok(()),
         }

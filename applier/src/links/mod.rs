@@ -17,3 +17,4 @@ mod requests;
 pub(crate) mod seeding;
 pub(crate) mod server;
 pub(crate) mod slot;
+mod slow_work;

@@ -1,8 +1,8 @@
 //! Serves a link that carries a seed, the peer's complete state, instead of pages. This is the I/O around [`Staging`].
 //!
 //! Each chunk is written to disk before the link is read again, which limits the peer to the speed of the disk. Written
-//! chunks are acknowledged. While the seed is being merged into the tree, the last acknowledgement is repeated as a
-//! keep-alive. If the link breaks, the chunks stay on disk, and the next Welcome asks the same peer for the rest.
+//! chunks are acknowledged. While the seed is being merged into the tree, the last acknowledgement is repeated with the
+//! progress of the merge. If the link breaks, the chunks stay on disk, and the next Welcome asks the same peer for the rest.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,6 +19,8 @@ use crate::links::link::{End, Running, SHUTTING_DOWN};
 use crate::links::port::Ending;
 use crate::links::server::{Server, ServerInner};
 use crate::protocol::hello::Caller;
+use crate::protocol::pause::{Pause, PauseKind};
+use crate::protocol::receipts::KEEP_ALIVE;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::seed_front::SeedFront;
 use crate::protocol::session::Event;
@@ -27,10 +29,10 @@ use crate::protocol::session::Event;
 const SILENCE: Duration = Duration::from_secs(30);
 /// The interval between keep-alive acknowledgements during the merge.
 const REPEAT: Duration = Duration::from_secs(5);
-/// The number of bytes between acknowledgements.
+/// The number of bytes between acknowledgements for a sender without receipts.
 const ACK_BYTES: u64 = 1024 * 1024;
 /// How often a long seed logs its progress.
-const TELL: Duration = Duration::from_secs(5);
+const LOG_EVERY: Duration = Duration::from_secs(5);
 /// How long a new session waits for the one that it replaces to store its seed, and how often it checks.
 const HANDOVER: Duration = Duration::from_secs(2);
 const HANDOVER_CHECK: Duration = Duration::from_millis(10);
@@ -175,7 +177,7 @@ impl Running {
     ) -> Result<Hlc, End> {
         let (peer, resumed_bytes) = (self.port.peer.clone(), staging.bytes());
         let silence = self.port.extended(SILENCE);
-        let (mut heard, mut told) = (Instant::now(), Instant::now());
+        let (mut heard, mut logged_at) = (Instant::now(), Instant::now());
         let finished_at = loop {
             self.check_epoch()?;
             let frame = tokio::select! { biased;
@@ -210,9 +212,12 @@ impl Running {
                     }
                     staging.write(piece).await.map_err(|error| refused(&error))?;
                     seeding.show(&peer, staging.bytes());
-                    self.tell(tree, &peer, staging.bytes(), &mut told);
+                    self.log_progress(tree, &peer, staging.bytes(), &mut logged_at);
                     let received = staging.bytes() - resumed_bytes;
-                    if received >= self.session.seed_acknowledged() + ACK_BYTES {
+                    if self.receipts.is_agreed
+                        || self.receipts.sent_at.elapsed() >= KEEP_ALIVE
+                        || received >= self.session.seed_acknowledged() + ACK_BYTES
+                    {
                         self.acknowledge_seed(received).await?;
                     }
                 }
@@ -224,9 +229,9 @@ impl Running {
         self.acknowledge_seed(staging.bytes() - resumed_bytes).await.map(|()| finished_at)
     }
 
-    fn tell(&self, tree: &TreeName, peer: &ClusterId, bytes: u64, told: &mut Instant) {
-        if told.elapsed() >= TELL {
-            *told = Instant::now();
+    fn log_progress(&self, tree: &TreeName, peer: &ClusterId, bytes: u64, logged_at: &mut Instant) {
+        if logged_at.elapsed() >= LOG_EVERY {
+            *logged_at = Instant::now();
             tracing::info!(%tree, %peer, bytes, "receiving a snapshot");
         }
     }
@@ -264,8 +269,17 @@ impl Running {
     }
 
     async fn acknowledge_seed(&mut self, bytes: u64) -> Result<(), End> {
-        let ack = self.session.acknowledge_seed(bytes);
+        let ack = self.session.acknowledge_seed(bytes, self.seed_pause().as_ref());
+        self.receipts.sent_at = Instant::now();
         self.send(ack).await
+    }
+
+    /// Returns the pause that shows the peer how far a seed is, if it has to wait for one. No page is applied during a
+    /// merge, so every peer waits for that.
+    pub(super) fn seed_pause(&self) -> Option<Pause> {
+        let is_waiting = self.awaits_seed || self.applier.target().import_progress() > 0;
+        let progress = self.applier.seed_progress().filter(|_| is_waiting && self.receipts.is_agreed)?;
+        Some(Pause { kind: PauseKind::Seeding(progress), detail: "the tree is being seeded".to_owned() })
     }
 }
 

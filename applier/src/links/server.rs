@@ -440,7 +440,7 @@ impl ServerInner {
                 applier.metrics(&caller.peer).two_copies.inc();
             }
         })?;
-        self.config.news.tell();
+        self.config.news.tell_of(&caller.peer);
         Ok(())
     }
 }

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{BootId, ClusterId, Offset, OriginTag, PartitionId};
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalCause;
 use tidewire_core::transport::wire;
 use tokio::time::Instant;
 
@@ -14,13 +15,14 @@ use crate::admission::gate::Waiting;
 use crate::apply::applier::Applier;
 use crate::links::loop_guard::LoopGuard;
 use crate::links::port::{Ending, Port};
+use crate::links::slow_work::SlowWork;
 use crate::observe::metrics::PeerMetrics;
 use crate::observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
 use crate::observe::view::View;
 use crate::protocol::boot_history::{Arrival, BootHistory};
 use crate::protocol::hello::Caller;
 use crate::protocol::holdings::{Holdings, covered};
-use crate::protocol::pause::{Pause, Stall};
+use crate::protocol::pause::{Pause, PauseKind, Stall};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// The known end of the records that a peer has in one partition of an origin.
@@ -49,6 +51,7 @@ struct SlotState {
     /// The peer's latest announcement, and when it arrived.
     holdings: Option<(Holdings, Instant)>,
     last_page: Option<Instant>,
+    slow_work: SlowWork,
     /// The bytes that the peer last reported as unsent, minus those received since.
     to_come: u64,
     /// Why the peer was asked to pause.
@@ -83,6 +86,7 @@ impl Slot {
             tails: SmallMap::new(),
             holdings: None,
             last_page: None,
+            slow_work: SlowWork::default(),
             to_come: 0,
             pause: None,
             heard: Instant::now(),
@@ -104,9 +108,10 @@ impl Slot {
         }
         if arrival == Arrival::TwoCopies {
             let detail = format!(
-                "two processes are running as {0}; stop the copy, then run `tidewire peers restart {0}` on \
+                "{cause} are running as {0}; stop the copy, then run `tidewire peers restart {0}` on \
                  the site that refuses the link",
-                self.peer
+                self.peer,
+                cause = RefusalCause::TwoProcesses
             );
             let refusal = Refusal::new(RefusalKind::TwoCopies, detail);
             if let Some(other) = state.live.take() {
@@ -122,6 +127,7 @@ impl Slot {
         state.heard = now;
         (state.parted, state.holdings) = (None, None);
         state.wire.entered(now);
+        state.slow_work.end_attempt();
         if let Some(before) = state.live.replace(port.clone()) {
             before.end(Ending::Goodbye("replaced by a newer link"));
         }
@@ -213,6 +219,10 @@ impl Slot {
             return;
         }
         self.metrics.refused.inc();
+        // The peer only has to wait for another site's seed, which may take hours and is reported by itself.
+        if refusal.kind == RefusalKind::Busy {
+            return;
+        }
         let mut state = self.state.lock();
         if refusal.kind == RefusalKind::OwnOrigin {
             let shut = state.wire.trip(Instant::now());
@@ -284,10 +294,22 @@ impl Slot {
         for (partition, end) in ends {
             let tail = state.tails.entry((origin, *partition)).or_default();
             tail.end = tail.end.max(*end);
-            if by_page {
-                tail.paged = tail.paged.max(*end);
+            if by_page && *end > tail.paged {
+                tail.paged = *end;
+                state.slow_work.start_next();
             }
         }
+    }
+
+    /// Counts a part or a fragment. `is_midway` is whether more of its page has yet to arrive.
+    pub(crate) fn count_page_bytes(&self, bytes: u64, is_midway: bool) {
+        let slow_work = &mut self.state.lock().slow_work;
+        if is_midway { slow_work.count(bytes, Instant::now()) } else { slow_work.end_attempt() }
+    }
+
+    /// Returns how often a slow page or an awaited seed has got further.
+    pub(crate) fn slow_work_advances(&self) -> u64 {
+        self.state.lock().slow_work.advances
     }
 
     /// Sets the number of bytes that the peer still has to send.
@@ -304,6 +326,9 @@ impl Slot {
     /// The peer is asked to pause, or not.
     pub(crate) fn paused(&self, pause: Option<&Pause>) {
         let mut state = self.state.lock();
+        if let Some(Pause { kind: PauseKind::Seeding(progress), .. }) = pause {
+            state.slow_work.await_seed(*progress);
+        }
         if state.pause.as_ref() != pause {
             state.pause = pause.cloned();
         }

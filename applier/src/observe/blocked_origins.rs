@@ -97,6 +97,15 @@ impl Server {
             .unwrap_or_default()
     }
 
+    /// Returns a number that rises while a link advances in a way that [`delivered_records`](Self::delivered_records)
+    /// does not show yet: a large page is arriving on a slow line, or the link waits for a seed that advances.
+    #[doc(hidden)]
+    pub fn unfinished_progress(&self, peer: &ClusterId, tree: &TreeName) -> u64 {
+        let state = self.inner.state.lock();
+        let slot = state.peers.get(peer).and_then(|peer| peer.slots.get(tree));
+        slot.map_or(0, |slot| slot.slow_work_advances())
+    }
+
     /// Returns the peers whose open links carry the writes of `origin` to `tree`.
     pub fn carriers(&self, tree: &TreeName, origin: OriginTag) -> Vec<ClusterId> {
         let state = self.inner.state.lock();

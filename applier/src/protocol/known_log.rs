@@ -1,15 +1,10 @@
 //! [`KnownLog`]: the answer to a site that asks which log it had.
 //!
-//! The answer is the detail of a refusal, so the phrases here are part of the protocol. Release 0.4 knows only the last one.
+//! The answer is the detail of a refusal, so its phrases are part of the protocol.
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
-
-use super::refusal_cause::RefusalCause;
-
-const DELETED_AT: &str = " (deleted at ";
-const PARTITIONS: &str = " (partitions: ";
-const KNOWN_AS: &str = " as incarnation ";
+use tidewire_core::transport::refusal::{DELETED_AT, KNOWN_AS, PARTITIONS, RefusalCause};
 
 /// A peer's answer about one tree of the asking site.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,7 +26,7 @@ impl KnownLog {
         Some(Self {
             log: Some(Incarnation::new(number(KNOWN_AS)?)).filter(|log| *log != Incarnation::ZERO),
             partitions: number(PARTITIONS),
-            lacks_tree: matches!(RefusalCause::find(detail), Some(RefusalCause::NoSuchTree(_))),
+            lacks_tree: RefusalCause::is_missing_tree(detail),
             deleted_ms: number(DELETED_AT),
         })
     }

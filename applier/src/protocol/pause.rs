@@ -1,7 +1,7 @@
 //! [`Pause`]: the reason why an applier temporarily accepts no pages from a link. Does no I/O.
 //!
-//! Every acknowledgement repeats the pause, with a credit of 0, until it is over. Both ends therefore report it under
-//! the same name, and no extra frame is needed to end it.
+//! Every acknowledgement repeats the pause until it is over. Both ends therefore report it under the same name, and no
+//! extra frame is needed to end it. The credit is 0 meanwhile, unless the pause is for a seed.
 
 use tidewire_core::transport::wire;
 
@@ -18,6 +18,8 @@ pub(crate) enum PauseKind {
     Held,
     /// The process has reached its memory limit. The tree's live data occupies this many bytes.
     MemoryFull(u64),
+    /// The tree is receiving or merging a seed. The number rises while that advances.
+    Seeding(u64),
 }
 
 impl PauseKind {
@@ -29,6 +31,7 @@ impl PauseKind {
             Self::LogBusy => "log_busy",
             Self::Held => "held",
             Self::MemoryFull(_) => "memory_full",
+            Self::Seeding(_) => wire::SEEDING,
         }
     }
 }
@@ -44,7 +47,10 @@ pub(crate) struct Pause {
 
 impl Pause {
     pub(crate) fn to_wire(&self) -> wire::Pause {
-        let live_bytes = if let PauseKind::MemoryFull(bytes) = self.kind { bytes } else { 0 };
+        let live_bytes = match self.kind {
+            PauseKind::MemoryFull(bytes) | PauseKind::Seeding(bytes) => bytes,
+            _ => 0,
+        };
         wire::Pause { kind: self.kind.name().into(), detail: self.detail.clone(), live_bytes }
     }
 }

@@ -13,12 +13,13 @@ use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, PageId, SessionN
 use tidewire_core::limits::MAX_GROUP_FRAMES;
 use tidewire_core::record::{Block, FormatError, Kind};
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::fragments::FragmentJoiner;
 use tidewire_core::transport::marks::{decode_offsets, encode_origin, encode_vector};
 use tidewire_core::transport::pages::{Assembler, Page};
+use tidewire_core::transport::refusal::RefusalCause;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::SEED_PIECE_BYTES;
 
-use super::refusal_cause::RefusalCause;
 use crate::admission::faults;
 use crate::admission::faults::Fault;
 use crate::protocol::heartbeat::{Beyond, Heartbeat};
@@ -87,15 +88,17 @@ pub(crate) struct Session {
     number: SessionNumber,
     terms: Terms,
     max_record_bytes: usize,
+    /// Set if the peer may send parts in fragments.
+    joiner: Option<FragmentJoiner>,
     assembler: Assembler,
-    said_marks: SmallMap<OriginTag, OriginMarks>,
-    said_frontier: VersionVector,
-    said_room: (u64, u64),
-    said_pause: Option<PauseKind>,
+    sent_marks: SmallMap<OriginTag, OriginMarks>,
+    sent_frontier: VersionVector,
+    sent_room: (u64, u64),
+    sent_pause: Option<PauseKind>,
     /// Whether the peer forwards other origins on demand.
     relays: bool,
     wanted: Vec<u64>,
-    said_wanted: Vec<u64>,
+    sent_wanted: Vec<u64>,
     seed: Seed,
     /// The sites that may not write to the tree. A seed must not contain their writes either.
     barred: BTreeSet<ClusterId>,
@@ -118,26 +121,32 @@ enum Seed {
 type Skew<'a> = &'a dyn Fn(Hlc) -> Option<Duration>;
 
 impl Session {
-    /// A session that has said in its Welcome where it stands.
-    pub(crate) fn new(number: SessionNumber, terms: Terms, settings: &Settings, said: Standing<'_>) -> Self {
+    /// Creates a session whose Welcome had the positions in `welcomed`.
+    pub(crate) fn new(
+        number: SessionNumber,
+        terms: Terms,
+        settings: &Settings,
+        welcomed: Standing<'_>,
+    ) -> Self {
         let assembler = Assembler::new(terms.partitions, settings.max_page_bytes);
         let max_record_bytes = settings.max_record_bytes;
         Self {
             number,
             max_record_bytes,
+            joiner: None,
             assembler: if terms.packs { assembler.unpacking(max_record_bytes) } else { assembler },
-            said_marks: said
+            sent_marks: welcomed
                 .marks
                 .iter()
                 .filter(|(origin, _)| terms.origins.contains_key(origin))
                 .map(|(origin, marks)| (origin, marks.clone()))
                 .collect(),
-            said_frontier: said.frontier.clone(),
-            said_room: (said.credit, said.held),
-            said_pause: None,
+            sent_frontier: welcomed.frontier.clone(),
+            sent_room: (welcomed.credit, welcomed.held),
+            sent_pause: None,
             relays: false,
             wanted: Vec::new(),
-            said_wanted: Vec::new(),
+            sent_wanted: Vec::new(),
             seed: Seed::Closed,
             barred: BTreeSet::new(),
             has_parts: false,
@@ -148,6 +157,16 @@ impl Session {
     /// Allows a seed, as announced in the Welcome. It must not contain writes from the `barred` sites.
     pub(crate) fn open_to_seed(&mut self, barred: BTreeSet<ClusterId>) {
         (self.seed, self.barred) = (Seed::Open, barred);
+    }
+
+    /// Accepts parts in fragments, up to the size of a page.
+    pub(crate) fn accept_fragments(&mut self, settings: &Settings) {
+        self.joiner = Some(FragmentJoiner::new(settings.max_page_bytes));
+    }
+
+    /// Returns whether a page has begun and is not complete.
+    pub(crate) fn is_midway(&self) -> bool {
+        self.assembler.is_midway() || self.joiner.as_ref().is_some_and(FragmentJoiner::is_midway)
     }
 
     /// Notes that the peer forwards other origins on demand.
@@ -174,8 +193,13 @@ impl Session {
         }
         match frame.body {
             Some(Body::SnapshotBegin(begin)) if self.seed == Seed::Open => self.begin_seed(&begin),
-            Some(Body::Page(part)) => {
+            Some(Body::Page(message)) => {
                 self.seed = Seed::Closed;
+                let part = match &mut self.joiner {
+                    Some(joiner) => joiner.push(message).map_err(malformed)?,
+                    None => Some(message),
+                };
+                let Some(part) = part else { return Ok(Event::Nothing) };
                 let id = PageId::new(part.page_id);
                 self.receive_part(part, skew).map_err(|refusal| refusal.of_page(id))
             }
@@ -226,12 +250,13 @@ impl Session {
     }
 
     /// The acknowledgement of the bytes of the seed that are kept.
-    pub(crate) fn acknowledge_seed(&mut self, kept: u64) -> Frame {
+    pub(crate) fn acknowledge_seed(&mut self, kept: u64, pause: Option<&Pause>) -> Frame {
         if let Seed::Coming { acknowledged, .. } = &mut self.seed {
             *acknowledged = kept;
         }
-        let (credit_bytes, held_bytes) = self.said_room;
-        let ack = wire::Ack { credit_bytes, held_bytes, snapshot_bytes: kept, ..wire::Ack::default() };
+        let (credit_bytes, held_bytes) = self.sent_room;
+        let pause = pause.map(Pause::to_wire);
+        let ack = wire::Ack { credit_bytes, held_bytes, snapshot_bytes: kept, pause, ..wire::Ack::default() };
         self.frame(Body::Ack(ack))
     }
 
@@ -271,7 +296,7 @@ impl Session {
 
     fn receive_heartbeat(&mut self, heartbeat: &wire::Heartbeat, skew: Skew<'_>) -> Result<Event, Refusal> {
         let name = self.check_origin(heartbeat.origin, heartbeat.incarnation)?;
-        if self.assembler.is_midway() {
+        if self.is_midway() {
             return Err(malformed("received a heartbeat between the parts of a page"));
         }
         let closed = Hlc::new(heartbeat.closed);
@@ -357,20 +382,20 @@ impl Session {
         let room = (now.credit, now.held);
         let pause = now.pause.map(|pause| pause.kind);
         let moved = |(origin, marks): &(OriginTag, &OriginMarks)| {
-            self.terms.origins.contains_key(origin) && self.said_marks.get(origin) != Some(marks)
+            self.terms.origins.contains_key(origin) && self.sent_marks.get(origin) != Some(marks)
         };
         let moved: Vec<_> = now.marks.iter().filter(moved).collect();
         let watermarks: Vec<_> = moved.iter().map(|(origin, marks)| encode_origin(*origin, marks)).collect();
         let risen: VersionVector =
-            now.frontier.iter().filter(|(origin, hlc)| *hlc > self.said_frontier.get(*origin)).collect();
-        let same = (room, pause) == (self.said_room, self.said_pause) && self.wanted == self.said_wanted;
+            now.frontier.iter().filter(|(origin, hlc)| *hlc > self.sent_frontier.get(*origin)).collect();
+        let same = (room, pause) == (self.sent_room, self.sent_pause) && self.wanted == self.sent_wanted;
         if watermarks.is_empty() && risen.is_empty() && same && !repeat {
             return None;
         }
-        self.said_marks.extend(moved.into_iter().map(|(origin, marks)| (origin, marks.clone())));
-        self.said_frontier.join(&risen);
-        (self.said_room, self.said_pause) = (room, pause);
-        self.said_wanted.clone_from(&self.wanted);
+        self.sent_marks.extend(moved.into_iter().map(|(origin, marks)| (origin, marks.clone())));
+        self.sent_frontier.join(&risen);
+        (self.sent_room, self.sent_pause) = (room, pause);
+        self.sent_wanted.clone_from(&self.wanted);
         Some(self.frame(Body::Ack(wire::Ack {
             watermarks,
             frontier: encode_vector(&risen),

@@ -122,6 +122,7 @@ pub struct Hello {
     /// - "consumers_2": the caller can be the home of webhooks, and of consumers that retry forever.
     /// - "reports": the caller sends and accepts Reports.
     /// - "resume": the caller can resume an interrupted snapshot.
+    /// - "receipts": the caller wants arriving bytes confirmed, and may send parts in fragments (docs/internals/format.md).
     /// - "merge": the caller supports merged values. Without it, a site gets no pages or snapshots of trees with them.
     /// - "cross-tree": likewise for batches across trees and sagas.
     #[prost(string, repeated, tag = "10")]
@@ -322,6 +323,7 @@ pub struct Refusal {
 ///
 /// A page is sent as one or more parts with the same page_id. Parts are numbered from 0, and the last one is marked.
 /// Each part contains whole blocks, with a target size of 256 KiB. No other frame may come between the parts of a page.
+/// With the capability "receipts", a message with the page_id 0 is a fragment of a part (docs/internals/format.md).
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Page {
     /// The sequence number of the page within the session, starting at 1.
@@ -465,11 +467,12 @@ pub struct Ack {
     /// Set if a page was refused. The shipper resends from the watermarks.
     #[prost(message, optional, tag = "5")]
     pub refused: ::core::option::Option<PageRefusal>,
-    /// The number of snapshot bytes that were received and stored.
+    /// The number of snapshot bytes that were received and stored. In a session with pages and the capability "receipts",
+    /// the number of bytes of Page messages that have arrived.
     #[prost(uint64, tag = "6")]
     pub snapshot_bytes: u64,
-    /// Set while the applier asks the shipper to pause, during which the credit is 0. The first Ack without it ends the
-    /// pause.
+    /// Set while the applier asks the shipper to pause, during which the credit is 0 unless its kind is "seeding". The
+    /// first Ack without it ends the pause.
     #[prost(message, optional, tag = "7")]
     pub pause: ::core::option::Option<Pause>,
     /// The tags of the origins that the applier asks the shipper to forward, because their writes have been missing for too
@@ -646,6 +649,7 @@ pub struct Pause {
     /// A machine-readable reason. In version 1: "disk_full", "log_failing" (the log rejects writes), "log_busy" (a group
     /// has waited long for the log), or "held" (the buffers are full of the caller's records, which are waiting for writes
     /// from other sites). Also "memory_full" (the next records have values, and the applier is at its memory limit).
+    /// With the capability "receipts", also "seeding" (a snapshot is arriving or being merged).
     #[prost(string, tag = "1")]
     pub kind: ::prost::alloc::string::String,
     /// A human-readable sentence.
@@ -653,6 +657,7 @@ pub struct Pause {
     pub detail: ::prost::alloc::string::String,
     /// For "memory_full": an estimate of the memory that the tree's live keys and values occupy at the applier. A shipper
     /// whose own tree is smaller may send a snapshot, which delivers the deletes that are queued behind values.
+    /// For "seeding": a number that rises while the snapshot advances.
     #[prost(uint64, tag = "3")]
     pub live_bytes: u64,
 }

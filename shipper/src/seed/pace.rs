@@ -1,4 +1,4 @@
-//! [`SeedPace`]: cuts the pieces of a seed into chunks that keep to the peer's rate limit. Does no I/O.
+//! [`SeedPace`]: cuts the pieces of a seed into chunks that suit the line and the peer's rate limit. Does no I/O.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use bytes::Bytes;
 use tidewire_core::tree::ResumePoint;
 use tokio::time::Instant;
 
+use crate::line::Line;
 use crate::rate::RateLimit;
 
 /// A receiver gives up on a silent seed, and accepts nothing but data. If a turn is further away than this, because the
@@ -41,8 +42,9 @@ impl SeedPace {
     }
 
     /// Returns the next chunk, or `None` if it has to wait until [`due_at`](Self::due_at).
-    pub(super) fn take(&mut self, now: Instant) -> Option<(Bytes, Option<ResumePoint>)> {
-        let (at, length) = self.turn.take().unwrap_or_else(|| self.reserve(now));
+    pub(super) fn take(&mut self, line: &Line, now: Instant) -> Option<(Bytes, Option<ResumePoint>)> {
+        let (at, length) =
+            self.turn.take().unwrap_or_else(|| self.reserve(line.piece_bytes(self.rest.len()), now));
         let length = if at <= now {
             length
         } else if self.sent_at + KEEP_ALIVE <= now {
@@ -57,9 +59,9 @@ impl SeedPace {
         Some((chunk, self.point.take_if(|_| self.rest.is_empty())))
     }
 
-    fn reserve(&mut self, now: Instant) -> (Instant, usize) {
-        let Some(rate) = &self.rate else { return (now, self.rest.len()) };
-        let length = self.rest.len().min(usize::try_from(rate.page_bytes()).unwrap_or(usize::MAX));
+    fn reserve(&mut self, length: usize, now: Instant) -> (Instant, usize) {
+        let Some(rate) = &self.rate else { return (now, length) };
+        let length = length.min(usize::try_from(rate.page_bytes()).unwrap_or(usize::MAX));
         let at = rate.take(length as u64, now);
         self.is_limited = at > now;
         (at, length)

@@ -57,7 +57,7 @@ impl ClosedTimestamps {
     }
 
     /// Saves the timestamps at the end of the log. An earlier saved set is kept, because it will be reached sooner.
-    pub(crate) fn stand(&mut self, standing: Standing) {
+    pub(crate) fn save(&mut self, standing: Standing) {
         self.standing.get_or_insert((standing.end.lsn, standing.progress));
     }
 

@@ -1,7 +1,7 @@
 //! [`FlowState`]: the flow control state of a link, apart from the send window. Does no I/O.
 //!
-//! It tracks a pause requested by the peer, the open page batch's turn under the rate limit, whether pages
-//! are compressed, how much of the log remains after a page, and when the next latency probe is due.
+//! It tracks a pause requested by the peer, the open page batch's turn under the rate limit, how much of the log
+//! remains after a page, and when the next latency probe is due.
 
 use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{ClusterId, OriginTag};
@@ -10,7 +10,6 @@ use tidewire_core::transport::marks::encode_offsets;
 use tidewire_core::transport::wire;
 use tokio::time::{Duration, Instant};
 
-use crate::compression::{LinkSample, PageCompressor};
 use crate::rate::RateLimit;
 use crate::settings::Settings;
 
@@ -28,7 +27,6 @@ enum RateTurn {
 /// The flow on one link.
 #[derive(Debug)]
 pub(crate) struct FlowState {
-    packing: PageCompressor,
     rate: Option<RateLimit>,
     turn: RateTurn,
     /// Bytes that the turn is for. The batch may have grown when the turn comes.
@@ -36,8 +34,6 @@ pub(crate) struct FlowState {
     /// When something last waited for its turn.
     limited_at: Option<Instant>,
     pause: Option<wire::Pause>,
-    /// The largest credit that the peer has granted. The difference from its current credit is queued at the peer.
-    most_credit: u64,
     /// Where records of an origin end, until a page has said so.
     beyond: SmallMap<OriginTag, Vec<wire::PartitionMark>>,
     beyond_bytes: u64,
@@ -47,16 +43,14 @@ pub(crate) struct FlowState {
 }
 
 impl FlowState {
-    /// Creates the state for a new session. `unpacks` is whether the peer can decompress pages.
-    pub(crate) fn new(settings: &Settings, unpacks: bool, credit: u64, now: Instant) -> Self {
+    /// Creates the state for a new session.
+    pub(crate) fn new(settings: &Settings, now: Instant) -> Self {
         Self {
-            packing: PageCompressor::new(settings.compression, unpacks),
             rate: settings.rate.clone(),
             turn: RateTurn::NotTaken,
             taken: 0,
             limited_at: None,
             pause: None,
-            most_credit: credit,
             beyond: SmallMap::new(),
             beyond_bytes: 0,
             canary_every: settings.canary,
@@ -109,24 +103,13 @@ impl FlowState {
         std::mem::take(&mut self.canary_due)
     }
 
-    /// Processes an acknowledgement. `full` is whether a page is waiting for the window, and `took` is the round-trip
-    /// time of the acknowledged page.
-    pub(crate) fn hear(&mut self, ack: &mut wire::Ack, full: bool, in_flight: u64, took: Option<Duration>) {
-        self.pause = ack.pause.take();
-        self.most_credit = self.most_credit.max(ack.credit_bytes);
-        let at_peer = self.most_credit - ack.credit_bytes;
-        if let Some(took) = took {
-            self.packing.see(LinkSample { full, in_flight, at_peer, took });
-        }
-    }
-
-    /// Compresses the parts of a page if that is worthwhile. Returns the number of bytes to send.
-    pub(crate) fn pack(&mut self, parts: &mut [wire::Page], bytes: u64) -> u64 {
-        self.packing.pack(parts, bytes)
+    /// Takes the pause from an acknowledgement. One without a pause ends it.
+    pub(crate) fn set_pause(&mut self, pause: Option<wire::Pause>) {
+        self.pause = pause;
     }
 
     /// Records where the log ends and how many of its bytes remain to be read.
-    pub(crate) fn look(&mut self, ends: &Watermarks, bytes: u64) {
+    pub(crate) fn note_log_end(&mut self, ends: &Watermarks, bytes: u64) {
         let ends = ends.iter().map(|(origin, marks)| {
             let ends: Vec<_> = marks.iter().map(|(partition, mark)| (partition, mark.next)).collect();
             (origin, encode_offsets(&ends))
@@ -135,8 +118,8 @@ impl FlowState {
         self.beyond_bytes = bytes;
     }
 
-    /// Adds to a page of an origin how much of the log lies beyond it, unless an earlier page said so.
-    pub(crate) fn tell(&mut self, origin: OriginTag, last: &mut wire::Page) {
+    /// Adds to a page of an origin how much of the log lies beyond it, unless an earlier page had that.
+    pub(crate) fn add_log_end(&mut self, origin: OriginTag, last: &mut wire::Page) {
         if let Some(tails) = self.beyond.remove(&origin) {
             last.tails = tails;
             last.tail_bytes = self.beyond_bytes;
@@ -155,6 +138,11 @@ impl FlowState {
         self.pause.as_ref().filter(|pause| pause.kind == "memory_full").map(|pause| pause.live_bytes)
     }
 
+    /// Returns how far the peer is with another site's seed, if it has asked for a pause to merge one.
+    pub(crate) fn seed_progress(&self) -> Option<u64> {
+        self.pause.as_ref().filter(|pause| pause.kind == wire::SEEDING).map(|pause| pause.live_bytes)
+    }
+
     /// Returns a status message if the rate limit has recently delayed pages.
     pub(crate) fn limited(&self, now: Instant) -> Option<String> {
         let lately = self.limited_at.is_some_and(|at| now.duration_since(at) < LIMITED);
@@ -166,13 +154,11 @@ impl FlowState {
 mod tests {
     use super::*;
 
-    const MIB: u64 = 1024 * 1024;
-
     #[test]
     fn a_page_batch_waits_for_its_turn_once_and_a_turn_that_came_stays() {
         let now = Instant::now();
         let settings = Settings { rate: Some(RateLimit::new(1_000)), ..Settings::default() };
-        let mut flow = FlowState::new(&settings, false, MIB, now);
+        let mut flow = FlowState::new(&settings, now);
         assert!(flow.may_leave(1_100, now), "the first has nothing to wait for");
         flow.left(1_100);
         assert!(!flow.may_leave(500, now) && !flow.may_leave(500, now));
@@ -196,7 +182,7 @@ mod tests {
     fn a_canary_is_due_once_in_its_time() {
         let now = Instant::now();
         let settings = Settings { canary: Some(Duration::from_secs(10)), ..Settings::default() };
-        let mut flow = FlowState::new(&settings, false, MIB, now);
+        let mut flow = FlowState::new(&settings, now);
         let mut due = |seconds| {
             flow.on_time(now + Duration::from_secs(seconds));
             flow.take_canary()
@@ -205,7 +191,7 @@ mod tests {
             [0, 1, 9, 10, 11, 25, 34, 35].map(&mut due),
             [true, false, false, true, false, true, false, true]
         );
-        let mut never = FlowState::new(&Settings::default(), false, MIB, now);
+        let mut never = FlowState::new(&Settings::default(), now);
         never.on_time(now + Duration::from_secs(1_000));
         assert!(!never.take_canary());
     }

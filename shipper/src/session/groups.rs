@@ -12,25 +12,32 @@ use super::page_batch::PageBatch;
 use super::partial_blocks::uncovered_part;
 use crate::error::ShipError;
 
+/// The log that was read since the first record that is neither sent nor covered.
+#[derive(Debug)]
+pub(super) struct SkippedRun {
+    bytes: u64,
+    pub(super) since: Instant,
+}
+
 impl Session {
-    /// Whether a group can be offered now; if not, the open page batch has to leave first, and is marked as full.
+    /// Whether a group can be offered now; if not, the open page batch has to leave first, and is marked as due.
     pub(crate) fn has_room(&mut self, group: &Group) -> bool {
-        let wanted = self.look(group);
+        let wanted = self.wanted_blocks(group);
         let leaves =
             |(place, block): &(usize, &Block)| wanted.of(*place) != Kept::Nothing && self.ledger.lacks(block);
         let blocks = group.blocks().iter().map(|framed| &framed.block).enumerate();
         let bytes: u64 = blocks.filter(leaves).map(|(_, block)| block.bytes().len() as u64).sum();
         self.wanted = Some(wanted);
         let Some(batch) = &mut self.batch else { return true };
-        let fits = bytes == 0 || self.window.fits(batch.bytes(), bytes);
-        batch.full |= !fits;
+        let fits = bytes == 0 || self.window.fits(batch.bytes(), bytes, self.line.page_bytes());
+        batch.is_due |= !fits;
         fits
     }
 
     /// The parts of a group that the peer wants. Found once per group.
-    fn look(&mut self, group: &Group) -> WantedBlocks {
+    fn wanted_blocks(&mut self, group: &Group) -> WantedBlocks {
         let known = self.wanted.take().filter(|wanted| wanted.is_of(group));
-        known.unwrap_or_else(|| self.lines.look(group, |block| self.ledger.lacks(block)))
+        known.unwrap_or_else(|| self.lines.wanted_blocks(group, |block| self.ledger.lacks(block)))
     }
 
     /// Adds a group for which there is room. `cursor_after` is the log position after it.
@@ -50,7 +57,7 @@ impl Session {
         if self.is_restricted {
             self.check_confinable(group)?;
         }
-        let wanted = self.look(group);
+        let wanted = self.wanted_blocks(group);
         // Several groups of an origin may lie in one group here: each is whole by itself, or two origins would wait for
         // each other.
         let same = |a: &FramedBlock, b: &FramedBlock| {
@@ -72,8 +79,22 @@ impl Session {
         }
         self.at = cursor_after;
         self.pass();
+        self.count_skipped(group, now);
         self.reach();
         Ok(())
+    }
+
+    /// Covers skipped records after a page's worth. The pump reads only a limited number of bytes past the durable
+    /// position, and that position cannot pass a record that is not covered.
+    fn count_skipped(&mut self, group: &Group, now: Instant) {
+        if !self.lines.has_uncovered() {
+            return;
+        }
+        let skipped = self.skipped.get_or_insert(SkippedRun { bytes: 0, since: now });
+        skipped.bytes += group.blocks().iter().map(|framed| framed.block.bytes().len() as u64).sum::<u64>();
+        if skipped.bytes >= self.settings.page_bytes {
+            self.cover(now);
+        }
     }
 
     /// Returns a block in a form that the peer can apply, and how much of it the peer wants.
@@ -121,7 +142,7 @@ impl Session {
         }
         // A sent record may depend on one that was left out, of any origin. So the left-out ones are covered first: the
         // peer must never wait for a later page.
-        if self.lines.owe() && blocks.iter().any(|(_, kept)| *kept != Kept::Nothing) {
+        if self.lines.has_uncovered() && blocks.iter().any(|(_, kept)| *kept != Kept::Nothing) {
             self.cover(now);
         }
         for group in self.lines.take(origin, closed, blocks, self.at) {
@@ -155,6 +176,7 @@ impl Session {
 
     /// Covers the records that were left out so far, so that the next closed timestamp holds.
     pub(super) fn cover(&mut self, now: Instant) {
+        self.skipped = None;
         // Cover one origin at a time, so that no page makes a position durable that the next page has yet to cover.
         while let Some((origin, group)) = self.lines.close() {
             self.fill(origin, group, now);

@@ -3,6 +3,7 @@
 //! A page is durable only when the peer covers both its range and the ranges of all earlier pages.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
@@ -28,6 +29,8 @@ pub(crate) struct SentPage {
     pub(crate) first_hlc: Hlc,
     /// When it left.
     pub(crate) at: Instant,
+    /// Its place among the bytes that receipts count.
+    pub(crate) line_bytes: Range<u64>,
 }
 
 /// The peer's watermarks for each origin that a link carries.
@@ -38,6 +41,7 @@ pub(crate) type PeerMarks = SmallMap<OriginTag, OriginMarks>;
 pub(crate) struct Ledger {
     sent: VecDeque<SentPage>,
     bytes: u64,
+    small_pages: usize,
     peer: PeerMarks,
     durable: Cursor,
     /// When the page left that became durable last.
@@ -47,12 +51,14 @@ pub(crate) struct Ledger {
 impl Ledger {
     /// Nothing in flight to a peer that covers `peer`, which is everything before `durable`.
     pub(crate) fn new(peer: PeerMarks, durable: Cursor) -> Self {
-        Self { sent: VecDeque::new(), bytes: 0, peer, durable, settled: None }
+        Self { sent: VecDeque::new(), bytes: 0, small_pages: 0, peer, durable, settled: None }
     }
 
     /// Notes a page that is sent now.
     pub(crate) fn push(&mut self, page: SentPage) {
+        debug_assert!(self.sent.back().is_none_or(|last| last.line_bytes.end == page.line_bytes.start));
         self.bytes += page.bytes;
+        self.small_pages += usize::from(page.small);
         self.sent.push_back(page);
         self.settle();
     }
@@ -66,9 +72,9 @@ impl Ledger {
     }
 
     /// Advances the peer's watermarks for a carried origin.
-    pub(crate) fn advance(&mut self, origin: OriginTag, said: &OriginMarks) {
+    pub(crate) fn advance(&mut self, origin: OriginTag, acknowledged: &OriginMarks) {
         let Some(peer) = self.peer.get_mut(&origin) else { return };
-        for (partition, mark) in said.iter() {
+        for (partition, mark) in acknowledged.iter() {
             peer.advance(partition, mark.next, mark.hlc);
         }
         self.settle();
@@ -81,7 +87,7 @@ impl Ledger {
     }
 
     fn settle(&mut self) {
-        let Self { sent, bytes, peer, durable, settled } = self;
+        let Self { sent, bytes, small_pages, peer, durable, settled } = self;
         let covered = |page: &SentPage| {
             let peer = peer.get(&page.origin);
             peer.is_some_and(|peer| {
@@ -92,6 +98,7 @@ impl Ledger {
             *durable = page.cursor_after;
             *settled = Some(page.at);
             *bytes -= page.bytes;
+            *small_pages -= usize::from(page.small);
             sent.pop_front();
         }
     }
@@ -123,12 +130,12 @@ impl Ledger {
 
     /// How many small page batches are in flight.
     pub(crate) fn small(&self) -> usize {
-        self.sent.iter().filter(|page| page.small).count()
+        self.small_pages
     }
 
-    /// The HLC of the oldest record in flight.
-    pub(crate) fn oldest(&self) -> Option<Hlc> {
-        self.sent.front().map(|page| page.first_hlc)
+    /// The oldest page in flight.
+    pub(crate) fn oldest(&self) -> Option<&SentPage> {
+        self.sent.front()
     }
 }
 
@@ -181,6 +188,7 @@ mod tests {
                     cursor_after: at(lsn),
                     first_hlc: Hlc::new(lsn),
                     at: Instant::now(),
+                    line_bytes: 0..0,
                 });
                 pages.push((index, ends[index], lsn));
                 if passes {
@@ -221,6 +229,7 @@ mod tests {
             cursor_after: at(7),
             first_hlc: Hlc::ZERO,
             at: Instant::now(),
+            line_bytes: 0..0,
         });
         assert_eq!((ledger.durable(), ledger.is_empty()), (at(7), true));
     }
@@ -240,6 +249,7 @@ mod tests {
                 cursor_after: at(lsn),
                 first_hlc,
                 at: left,
+                line_bytes: 0..0,
             });
         }
         ledger.advance(ORIGIN, &marks([3, 0, 0]));

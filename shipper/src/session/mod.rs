@@ -3,6 +3,9 @@
 //!
 //! The log is read once for all origins on the link and sent in log order. A page covers only offsets that
 //! this log contains, or that it has trimmed and the peer already covers.
+//!
+//! Two limits apply in turn. The `window` bounds the pages that are not durable at the peer, and so the peer's memory.
+//! The `line` bounds the bytes that have not even arrived, and so the queue on the network.
 
 mod closed_timestamps;
 mod flow;
@@ -13,6 +16,7 @@ mod origin_progress;
 mod origins;
 mod page_batch;
 mod partial_blocks;
+mod send_queue;
 mod timeouts;
 mod window;
 
@@ -23,6 +27,7 @@ use tidewire_core::error::LinkError;
 use tidewire_core::feed::{Cursor, Resolved};
 use tidewire_core::id::{ClusterId, Hlc, Lsn, OriginTag, PageId, SessionNumber};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::transport::fragments::counted_bytes;
 use tidewire_core::transport::marks::{decode_origin, decode_vector, encode_offsets};
 use tidewire_core::transport::pages::split;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -31,12 +36,16 @@ use tokio::time::Instant;
 
 use self::closed_timestamps::{ClosedTimestamp, ClosedTimestamps};
 use self::flow::FlowState;
+use self::groups::SkippedRun;
 use self::ledger::{Ledger, PeerMarks, SentPage};
 use self::origins::{Origins, WantedBlocks};
 use self::page_batch::{OpenPage, PageBatch};
+use self::send_queue::SendQueue;
 use self::window::Window;
+use crate::compression::PageCompressor;
 use crate::error::ShipError;
 use crate::handshake::{PeerWelcome, check_incarnation};
+use crate::line::Line;
 use crate::route::Route;
 use crate::settings::Settings;
 
@@ -58,6 +67,11 @@ pub(crate) struct Session {
     me: TreeIdentity,
     settings: Settings,
     window: Window,
+    line: Line,
+    queue: SendQueue,
+    /// The bytes of all pages so far, as receipts count them.
+    queued_bytes: u64,
+    compressor: PageCompressor,
     flow: FlowState,
     ledger: Ledger,
     /// The peer's watermarks when the session began, which were checked against the log.
@@ -75,6 +89,9 @@ pub(crate) struct Session {
     /// The position up to which the log has been read.
     at: Cursor,
     batch: Option<PageBatch>,
+    /// When the last batch left.
+    sent_at: Instant,
+    skipped: Option<SkippedRun>,
     promises: ClosedTimestamps,
     tail_bytes: u64,
     next_page: PageId,
@@ -84,7 +101,7 @@ pub(crate) struct Session {
     held: u64,
     /// When the peer last acknowledged anything, or pages began to be in flight.
     heard_at: Instant,
-    /// When something last became durable, or something began to wait for that.
+    /// When something last became durable, more of the oldest page arrived, or something began to wait.
     moved_at: Instant,
     waits: bool,
 }
@@ -106,7 +123,11 @@ impl Session {
         Self {
             number: welcomed.session,
             window: Window::new(&settings, welcomed.credit),
-            flow: FlowState::new(&settings, welcomed.unpacks, welcomed.credit, now),
+            line: Line::of(welcomed, &settings),
+            queue: SendQueue::default(),
+            queued_bytes: 0,
+            compressor: PageCompressor::new(settings.compression, welcomed.unpacks),
+            flow: FlowState::new(&settings, now),
             lines: Origins::new(&route.carried, welcomed.interest.clone()),
             is_restricted: !settings.readable.is_all(),
             wanted: None,
@@ -120,6 +141,8 @@ impl Session {
             me,
             settings,
             batch: None,
+            sent_at: now,
+            skipped: None,
             promises,
             tail_bytes: 0,
             next_page: PageId::new(1),
@@ -143,7 +166,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if they include an origin that the peer does not know. The session must then end.
-    pub(crate) fn stand(&mut self, standing: Standing) -> Result<(), ShipError> {
+    pub(crate) fn note_log_end(&mut self, standing: Standing) -> Result<(), ShipError> {
         if self.forwards && self.asked.is_none() {
             self.demand_known(standing.progress.frontier.iter().map(|(origin, _)| origin))?;
         }
@@ -152,7 +175,7 @@ impl Session {
         promises.free(&standing.progress, nothing, |origin, tails| {
             lines.is_behind(origin, tails, ledger.peer().get(&origin))
         });
-        promises.stand(standing);
+        promises.save(standing);
         self.reach();
         Ok(())
     }
@@ -188,11 +211,12 @@ impl Session {
         if self.flushing || self.promises.is_due() {
             self.cover(now);
         }
-        let batch = self.batch.as_ref()?;
+        self.end_delay(now);
+        // While the line is full, the batch keeps growing, which makes it cheaper to send.
+        let batch = self.batch.as_ref().filter(|_| self.queue.is_empty() && self.line.has_room())?;
         let bytes = batch.bytes();
-        let time = batch.full || self.flushing || self.window.is_time(bytes, self.ledger.small());
-        let lets = time && self.window.lets(bytes, self.ledger.bytes());
-        if !lets || !self.flow.may_leave(bytes, now) {
+        let is_due = batch.is_due || self.flushing || self.window.is_time(bytes, self.ledger.small());
+        if !(is_due && self.window.lets(bytes, self.ledger.bytes()) && self.flow.may_leave(bytes, now)) {
             return None;
         }
         if self.ledger.is_empty() {
@@ -206,6 +230,7 @@ impl Session {
             self.send(open, small && index == last, now, &mut out);
         }
         self.flow.left(out.sent);
+        self.sent_at = now;
         Some(out)
     }
 
@@ -221,8 +246,10 @@ impl Session {
         self.lines.leaves(origin, &page.through);
         self.next_page = self.next_page.next();
         let mut parts = split(&page);
-        out.sent += self.flow.pack(&mut parts, bytes);
-        parts.last_mut().into_iter().for_each(|last| self.flow.tell(origin, last));
+        out.sent += bytes.saturating_sub(self.compressor.compress(&mut parts, &self.line));
+        parts.last_mut().into_iter().for_each(|last| self.flow.add_log_end(origin, last));
+        let first_byte = self.queued_bytes;
+        self.queued_bytes += parts.iter().map(|part| counted_bytes(part) as u64).sum::<u64>();
         out.frames.extend(parts.into_iter().map(|part| self.frame(Body::Page(part))));
         out.records += page.records();
         out.bytes += bytes;
@@ -234,18 +261,49 @@ impl Session {
             cursor_after,
             first_hlc,
             at,
+            line_bytes: first_byte..self.queued_bytes,
         });
     }
 
-    /// Returns the heartbeats that are due and whose records have all been sent. `clock_ms` is the local time.
-    pub(crate) fn next_heartbeats(&mut self, clock_ms: u64) -> Vec<Frame> {
+    /// Queues frames behind the pages that wait for the line.
+    pub(crate) fn enqueue(&mut self, frames: impl IntoIterator<Item = Frame>) {
+        frames.into_iter().for_each(|frame| self.queue.push(frame));
+    }
+
+    /// Returns the next queued frame if the line has room for it. `clock_ms` returns the local time.
+    pub(crate) fn next_frame(&mut self, now: Instant, clock_ms: impl FnOnce() -> u64) -> Option<Frame> {
+        let mut frame = self.queue.pop(&mut self.line, now)?;
+        // A heartbeat may have waited behind a large page for minutes, and the peer compares this time with its own.
+        if let Some(Body::Heartbeat(heartbeat)) = &mut frame.body {
+            heartbeat.clock_ms = clock_ms();
+        }
+        Some(frame)
+    }
+
+    /// Returns whether frames are waiting for the line.
+    pub(crate) fn has_queued_frames(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    /// Returns whether the link is to be compressed.
+    pub(crate) fn compresses(&self) -> bool {
+        self.compressor.is_on(&self.line)
+    }
+
+    /// Notes whether the transport compresses small frames.
+    pub(crate) fn set_compressed_stream(&mut self, has_stream: bool) {
+        self.compressor.has_stream = has_stream;
+    }
+
+    /// Returns the heartbeats that are due and whose records have all been sent.
+    pub(crate) fn next_heartbeats(&mut self) -> Vec<Frame> {
         // An open batch may wait long for its turn under a rate limit; closed timestamps that do not depend on it need
         // not.
         let due = if self.batch.is_some() { self.promises.take_free() } else { self.promises.take() };
-        due.into_iter().map(|(origin, promise)| self.heartbeat(origin, &promise, clock_ms)).collect()
+        due.into_iter().map(|(origin, promise)| self.heartbeat(origin, &promise)).collect()
     }
 
-    fn heartbeat(&mut self, origin: OriginTag, promise: &ClosedTimestamp, clock_ms: u64) -> Frame {
+    fn heartbeat(&mut self, origin: OriginTag, promise: &ClosedTimestamp) -> Frame {
         let canary = origin == self.me.origin() && self.flow.take_canary();
         let tails: Vec<_> = promise.tails.iter().map(|(partition, mark)| (partition, mark.next)).collect();
         self.frame(Body::Heartbeat(wire::Heartbeat {
@@ -255,7 +313,7 @@ impl Session {
             tails: encode_offsets(&tails),
             tail_bytes: self.tail_bytes,
             canary,
-            clock_ms,
+            clock_ms: 0,
         }))
     }
 
@@ -290,10 +348,10 @@ impl Session {
 
     fn acknowledge(&mut self, mut ack: wire::Ack, now: Instant) -> Result<(), ShipError> {
         let link = |error: LinkError| ShipError::Link { peer: self.peer.clone(), error };
-        let (before, before_bytes) = (self.ledger.durable(), self.ledger.bytes());
-        for said in &ack.watermarks {
-            let Some(agreed) = self.lines.incarnation(OriginTag::new(said.origin)) else { continue };
-            let (origin, marks) = decode_origin(said, self.me.partitions).map_err(link)?;
+        let before = self.ledger.durable();
+        for encoded in &ack.watermarks {
+            let Some(agreed) = self.lines.incarnation(OriginTag::new(encoded.origin)) else { continue };
+            let (origin, marks) = decode_origin(encoded, self.me.partitions).map_err(link)?;
             if origin == self.me.origin() {
                 check_incarnation(Some(&marks), &self.peer, &self.me)?;
             } else if marks.incarnation() != agreed {
@@ -305,17 +363,18 @@ impl Session {
         if self.forwards {
             self.promises.know(&decode_vector(&ack.frontier).map_err(link)?);
         }
-        if self.ledger.durable() != before {
+        if self.take_receipt(ack.snapshot_bytes, now)? || self.ledger.durable() != before {
             (self.moved_at, self.waits) = (now, false);
         }
         self.heard_at = now;
         self.held = ack.held_bytes;
-        let took = self.ledger.take_settled().map(|left| now.duration_since(left));
-        let (in_flight, next) = (self.ledger.bytes(), self.batch.as_ref().map_or(0, PageBatch::bytes));
-        self.flow.hear(&mut ack, next > 0 && self.window.is_full(next, before_bytes), in_flight, took);
+        if let Some(sent_at) = self.ledger.take_settled().filter(|_| !self.line.has_receipts()) {
+            self.line.note_round_trip(now.duration_since(sent_at));
+        }
+        self.flow.set_pause(ack.pause.take());
         self.window.grant(ack.credit_bytes);
         if ack.refused.is_none() {
-            self.hear_wishes(&ack.wanted)?;
+            self.check_wanted_origins(&ack.wanted)?;
         }
         match ack.refused {
             Some(wire::PageRefusal { kind, detail, .. }) => {
@@ -325,8 +384,25 @@ impl Session {
         }
     }
 
+    /// Takes the peer's count of received bytes. Returns whether more of the oldest page has arrived. Later pages are no
+    /// progress, because they may be piling up behind one that the peer cannot apply.
+    fn take_receipt(&mut self, bytes: u64, now: Instant) -> Result<bool, ShipError> {
+        let before = self.line.confirmed();
+        if self.line.has_receipts() && !self.line.confirm(bytes, now) {
+            return Err(ShipError::protocol(&self.peer, "an ack confirms more bytes than were sent"));
+        }
+        let was_in_transit = self.ledger.oldest().is_some_and(|page| page.line_bytes.end > before);
+        Ok(was_in_transit && self.line.confirmed() > before)
+    }
+
+    /// Returns how many bytes of the oldest page have arrived, and when that page left.
+    pub(crate) fn oldest_page_progress(&self) -> Option<(u64, Instant)> {
+        let SentPage { line_bytes, at, .. } = self.ledger.oldest()?;
+        Some((self.line.confirmed().clamp(line_bytes.start, line_bytes.end) - line_bytes.start, *at))
+    }
+
     /// Fails if the origins that the peer requests differ from those in the Hello.
-    fn hear_wishes(&self, wanted: &[u64]) -> Result<(), ShipError> {
+    fn check_wanted_origins(&self, wanted: &[u64]) -> Result<(), ShipError> {
         let Some(asked) = &self.asked else { return Ok(()) };
         let others =
             wanted.iter().map(|origin| OriginTag::new(*origin)).filter(|origin| *origin != self.me.origin());
@@ -355,12 +431,15 @@ impl Session {
 
     /// Returns the HLC of the oldest record that has been read but not acknowledged.
     pub(crate) fn oldest(&self) -> Option<Hlc> {
-        self.ledger.oldest().or_else(|| self.batch.as_ref().map(PageBatch::first_hlc))
+        self.ledger
+            .oldest()
+            .map(|page| page.first_hlc)
+            .or_else(|| self.batch.as_ref().map(PageBatch::first_hlc))
     }
 
     /// Returns whether any record that has been read is unacknowledged.
     pub(crate) fn has_backlog(&self) -> bool {
-        self.batch.is_some() || !self.ledger.is_empty() || self.lines.owe()
+        self.batch.is_some() || !self.ledger.is_empty() || self.lines.has_uncovered()
     }
 
     /// Returns whether all unacknowledged pages are being held back by the peer, which may take hours.

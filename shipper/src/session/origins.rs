@@ -71,7 +71,7 @@ impl Origins {
     }
 
     /// Matches the blocks of a group that the peer lacks against its interest.
-    pub(crate) fn look(&self, group: &Group, lacks: impl Fn(&Block) -> bool) -> WantedBlocks {
+    pub(crate) fn wanted_blocks(&self, group: &Group, lacks: impl Fn(&Block) -> bool) -> WantedBlocks {
         let keeps = |block: &Block| if lacks(block) { self.interest.keeps(block) } else { Kept::Nothing };
         let kept = (!self.interest.is_all())
             .then(|| group.blocks().iter().map(|framed| keeps(&framed.block)).collect());
@@ -112,7 +112,7 @@ impl Origins {
     }
 
     /// Whether something was left out that is not covered yet.
-    pub(crate) fn owe(&self) -> bool {
+    pub(crate) fn has_uncovered(&self) -> bool {
         self.lines.values().any(|line| line.filter.before().is_some())
     }
 

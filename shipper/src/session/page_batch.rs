@@ -28,14 +28,14 @@ pub(crate) struct OpenPage {
 pub(crate) struct PageBatch {
     pages: Vec<OpenPage>,
     bytes: u64,
-    /// Nothing more fits.
-    pub(crate) full: bool,
+    /// Whether it leaves as soon as there is room, because nothing more fits or it has waited long enough.
+    pub(crate) is_due: bool,
 }
 
 impl PageBatch {
     /// An empty batch, to be filled at once.
     pub(crate) fn new() -> Self {
-        Self { pages: Vec::new(), bytes: 0, full: false }
+        Self { pages: Vec::new(), bytes: 0, is_due: false }
     }
 
     /// Adds a group from log position `before`. Advances `stands`, the end of the pages' coverage in each partition.

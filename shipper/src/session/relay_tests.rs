@@ -130,7 +130,7 @@ impl Rig {
     }
 
     fn heartbeats(&mut self) -> Vec<(OriginTag, Hlc, u64)> {
-        let frames = self.session.next_heartbeats(0).into_iter();
+        let frames = self.session.next_heartbeats().into_iter();
         let read = frames.map(|frame| {
             let Some(Body::Heartbeat(beat)) = frame.body else { panic!("heartbeats are heartbeats") };
             let tails = decode_offsets(&beat.tails, PARTITIONS).unwrap();
@@ -141,7 +141,7 @@ impl Rig {
     }
 
     fn stand(&mut self) {
-        self.session.stand(self.log.standing()).unwrap();
+        self.session.note_log_end(self.log.standing()).unwrap();
     }
 }
 
@@ -249,7 +249,7 @@ async fn an_origin_of_which_the_peer_was_not_told_ends_the_session_before_it_is_
     let mut e = Other::new("e", 9);
     rig.log.know(&e.name, e.incarnation);
     rig.log.promise(tag("e"), Hlc::new(5));
-    assert!(matches!(rig.session.stand(rig.log.standing()), Err(ShipError::NewOrigin { .. })));
+    assert!(matches!(rig.session.note_log_end(rig.log.standing()), Err(ShipError::NewOrigin { .. })));
     rig.log.push_blocks(vec![e.block(&["k1"], 10)]);
     assert!(matches!(rig.offer().await, Err(ShipError::NewOrigin { origin, .. }) if origin == tag("e")));
     assert_eq!(rig.session.take_durable(), None, "the log before it is not given up");

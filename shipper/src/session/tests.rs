@@ -209,12 +209,12 @@ async fn f02_a_heartbeat_waits_for_every_page_before_it() {
     rig.put(10).await;
     let idle = rig.reader.idle().await.unwrap().unwrap();
     rig.session.promise(idle.resolved().unwrap().clone(), 0);
-    assert_eq!((rig.send(), rig.session.next_heartbeats(0)), (0, vec![]));
+    assert_eq!((rig.send(), rig.session.next_heartbeats()), (0, vec![]));
     rig.ack(0, u64::MAX);
-    assert_eq!((rig.session.next_heartbeats(0), rig.send()), (vec![], 1));
-    let Some(Body::Heartbeat(heartbeat)) = rig.session.next_heartbeats(0).remove(0).body else { panic!() };
+    assert_eq!((rig.session.next_heartbeats(), rig.send()), (vec![], 1));
+    let Some(Body::Heartbeat(heartbeat)) = rig.session.next_heartbeats().remove(0).body else { panic!() };
     assert!(heartbeat.closed > rig.pages[0].groups[0].closed.get());
-    assert_eq!(rig.session.next_heartbeats(0), [], "once");
+    assert_eq!(rig.session.next_heartbeats(), [], "once");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,18 +1,47 @@
 //! The timeouts of a [`Session`], and the status that it reports while waiting for its peer.
 
-use tokio::time::Instant;
+use tokio::time::{Duration, Instant};
 
 use super::Session;
 use crate::error::ShipError;
 
-/// A peer acknowledges only whole pages, so it gets the silence timeout once for each of these amounts in flight.
+/// A peer without receipts acknowledges only whole pages, so it gets the silence timeout once for each of these amounts
+/// in flight.
 const BYTES_PER_TIMEOUT: u64 = 4 * 1024 * 1024;
+/// How long after the previous page a small one waits for more records.
+const SMALL_PAGE_DELAY: Duration = Duration::from_millis(5);
+/// How long skipped records wait for more of them before they are covered.
+const COVER_DELAY: Duration = Duration::from_millis(100);
 
 impl Session {
     /// When to call [`on_time`](Self::on_time) next.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let waiting = (self.is_owed() && !self.waits).then(|| self.moved_at + self.settings.ack_timeout);
-        [waiting, self.silent_at(), self.flow.turn_at()].into_iter().flatten().min()
+        let timers = [waiting, self.silent_at(), self.flow.turn_at(), self.cover_at(), self.small_page_at()];
+        timers.into_iter().flatten().min()
+    }
+
+    fn cover_at(&self) -> Option<Instant> {
+        self.skipped.as_ref().map(|skipped| skipped.since + COVER_DELAY)
+    }
+
+    /// When the open batch stops waiting for an acknowledgement. Only receipts keep such pages from flooding a slow line,
+    /// and a peer that holds back pages gains nothing from more of them.
+    fn small_page_at(&self) -> Option<Instant> {
+        let is_waiting = self.batch.as_ref().is_some_and(|batch| !batch.is_due);
+        (is_waiting && self.line.has_receipts() && self.held == 0).then(|| self.sent_at + SMALL_PAGE_DELAY)
+    }
+
+    /// Marks the open batch as due if it has waited long enough.
+    pub(super) fn end_delay(&mut self, now: Instant) {
+        if self.small_page_at().is_some_and(|at| at <= now) {
+            self.batch.iter_mut().for_each(|batch| batch.is_due = true);
+        }
+    }
+
+    /// Returns when the peer last got further with what it was sent.
+    pub(crate) fn moved_at(&self) -> Instant {
+        self.moved_at
     }
 
     /// Whether anything waits for the peer, not for its own turn under a limit.
@@ -22,8 +51,10 @@ impl Session {
 
     /// When a silent peer counts as dead. It may take long over pages that wait for writes of other clusters.
     fn silent_at(&self) -> Option<Instant> {
-        let owes = !self.ledger.is_empty() && self.held == 0;
-        let timeouts = u32::try_from(self.ledger.bytes() / BYTES_PER_TIMEOUT).unwrap_or(1).max(1);
+        // Another link may have delivered the records of a page that is still on this line.
+        let owes = (!self.ledger.is_empty() || !self.line.has_room()) && self.held == 0;
+        let unconfirmed = if self.line.has_receipts() { 0 } else { self.ledger.bytes() };
+        let timeouts = u32::try_from(unconfirmed / BYTES_PER_TIMEOUT).unwrap_or(1).max(1);
         owes.then(|| self.heard_at + self.settings.silence_timeout * timeouts)
     }
 
@@ -38,6 +69,10 @@ impl Session {
         }
         self.waits = self.is_owed() && now.duration_since(self.moved_at) >= self.settings.ack_timeout;
         self.flow.on_time(now);
+        if self.cover_at().is_some_and(|at| at <= now) {
+            self.cover(now);
+        }
+        self.end_delay(now);
         Ok(())
     }
 

@@ -41,9 +41,9 @@ impl Window {
         bytes < self.small_page
     }
 
-    /// Whether a group of that size still fits into an open page.
-    pub(crate) fn fits(&self, open: u64, group: u64) -> bool {
-        open == 0 || open + group <= self.page
+    /// Whether a group of that size still fits into an open page, on a line that suits pages of `line_page` bytes.
+    pub(crate) fn fits(&self, open: u64, group: u64, line_page: u64) -> bool {
+        open == 0 || open + group <= self.page.min(line_page)
     }
 
     /// Whether the bounds let a page of that size leave. A single one always may once there is credit at all, so no
@@ -51,11 +51,6 @@ impl Window {
     pub(crate) fn lets(&self, page: u64, in_flight: u64) -> bool {
         let allowed = self.own.min(self.credit);
         if in_flight == 0 { self.credit > 0 } else { in_flight.saturating_add(page) <= allowed }
-    }
-
-    /// Whether it is the own bound that keeps a page of that size, not the peer's credit.
-    pub(crate) fn is_full(&self, page: u64, in_flight: u64) -> bool {
-        in_flight > 0 && in_flight.saturating_add(page) > self.own && self.own <= self.credit
     }
 
     /// Whether it is better to send the open page now than to fill it.
@@ -90,7 +85,8 @@ mod tests {
         assert!(!window.is_time(1, 2) && !window.is_time(1023 * KIB, 2));
         assert!(window.is_time(1024 * KIB, 2), "a full page never waits for company");
         assert!(window.is_small(255 * KIB) && !window.is_small(256 * KIB));
-        assert!(window.fits(0, u64::MAX), "a large group is a page of its own");
-        assert!(window.fits(600 * KIB, 424 * KIB) && !window.fits(600 * KIB, 425 * KIB));
+        assert!(window.fits(0, u64::MAX, KIB), "a large group is a page of its own");
+        assert!(window.fits(600 * KIB, 424 * KIB, u64::MAX) && !window.fits(600 * KIB, 425 * KIB, u64::MAX));
+        assert!(!window.fits(10 * KIB, 7 * KIB, 16 * KIB), "a slow line gets smaller pages");
     }
 }

@@ -145,6 +145,7 @@ async fn a_link_that_is_slow_packs_by_itself() {
     let _shipper = rig.ship_with(settings);
     let mut conn = peer.meet().await;
     let welcome = Welcome { capabilities: vec![ZSTD.to_owned()], ..peer.welcome(1024 * 1024) };
+    tokio::time::sleep(Duration::from_millis(50)).await;
     conn.send_welcome(welcome).await;
     (0..4_000).for_each(|_| rig.log.put("k", 1_000));
     let mut taken = 0;

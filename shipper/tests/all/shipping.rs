@@ -45,6 +45,7 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "consumers".into(),
             "consumers_2".into(),
             "resume".into(),
+            "receipts".into(),
             "merge".into(),
             "cross-tree".into(),
             "long-members".into(),

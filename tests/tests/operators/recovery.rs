@@ -146,9 +146,12 @@ impl Run {
         }
     }
 
-    /// A site that is restored from before a retirement goes through it again, and health may ask for `--accept-loss`.
+    /// A site that is restored from before a retirement goes through it again, and health may ask for `--accept-loss`. So
+    /// does the replacement of a lost site, if it is seeded while the restored site is still partially seeded.
     fn finish_earlier_retirements(&mut self, at: usize) {
-        if self.round.restored != Some(at) {
+        let is_partial = self.cluster(at).trees().iter().any(|tree| tree.partially_seeded().is_some());
+        if !self.round.restored.is_some_and(|restored| restored == at || self.round.is_replaced && is_partial)
+        {
             return;
         }
         for retired in self.cluster(at).retirements() {

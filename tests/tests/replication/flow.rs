@@ -123,6 +123,9 @@ fn live_writes_of_others_keep_their_latency_while_a_backlog_drains() {
         let ids: Vec<_> = world.sites.iter().map(|site| site.id().clone()).collect();
         let delay = Duration::from_millis(20);
         (0..2).for_each(|at| world.network.set_delay(&ids[at], &ids[2], delay, delay));
+        // These values would shrink to almost nothing, and leave no backlog to speak of.
+        world.sites[0]
+            .exchange(&ids[2], |peer| peer.compression = tidewire_cluster::config::Compression::None);
         world.start_all().await;
         let mut normal = Vec::new();
         for n in 0..40 {

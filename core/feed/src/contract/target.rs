@@ -220,6 +220,12 @@ pub trait ApplyTarget: Send + Sync + 'static {
         Err(Error::new(ErrorKind::Refused, "this target does not accept seeds"))
     }
 
+    /// Returns a number that rises while the seed that is being received is merged, and is 0 before that.
+    #[doc(hidden)]
+    fn import_progress(&self) -> u64 {
+        0
+    }
+
     /// Returns the stored part of the seed that is being received or was interrupted.
     fn partial_seed(&self) -> Option<PartialSeed> {
         None

@@ -35,10 +35,6 @@ pub struct HomeCheck {
 impl HomeCheck {
     /// The start of an offer.
     pub const PREFIX: &str = "home-starts:";
-    /// The kind of refusal for the links and writes of a late copy.
-    pub const LATE_COPY: &str = "late_copy";
-    /// The kind of refusal for a seed or comparison from a site that has not checked its copy yet.
-    pub const HOME_CHANGED: &str = "home_changed";
 
     /// Finds the offer among the capabilities of a peer.
     pub fn offer_in(capabilities: &[String]) -> Option<&str> {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::id::ClusterId;
 use crate::latest::{Follower, Latest};
 
 /// After one signal, others are ignored for this long.
@@ -17,25 +18,55 @@ const OLD_AFTER: Duration = Duration::from_millis(200);
 
 /// Tells the consumers of a site that one of them has reached its destination. Clones share the same signal.
 #[derive(Clone, Debug)]
-pub struct RetrySignal(Arc<Latest<Option<Instant>>>);
+pub struct RetrySignal {
+    reached_at: Arc<Latest<Option<Instant>>>,
+    reached_peer: Arc<Latest<Option<ClusterId>>>,
+}
 
 impl Default for RetrySignal {
     fn default() -> Self {
-        Self(Arc::new(Latest::new(None)))
+        Self { reached_at: Arc::new(Latest::new(None)), reached_peer: Arc::new(Latest::new(None)) }
     }
 }
 
 impl RetrySignal {
     /// Signals that a destination was reached.
     pub fn tell(&self) {
+        self.signal(None);
+    }
+
+    /// Signals that a link with `peer` has opened.
+    #[doc(hidden)]
+    pub fn tell_of(&self, peer: &ClusterId) {
+        self.signal(Some(peer.clone()));
+    }
+
+    fn signal(&self, peer: Option<ClusterId>) {
         let now = Instant::now();
-        if self.0.get().is_none_or(|last| now.duration_since(last) >= OLD_AFTER) {
-            self.0.set(Some(now));
+        if self.reached_at.get().is_none_or(|last| now.duration_since(last) >= OLD_AFTER) {
+            self.reached_peer.set(peer);
+            self.reached_at.set(Some(now));
+        }
+    }
+
+    /// Waits until a destination other than `peer` is reached after this call.
+    ///
+    /// The links of many trees to one peer open one after another, so one of them says nothing about a slower one.
+    #[doc(hidden)]
+    pub fn other_than(&self, peer: ClusterId) -> impl Future<Output = ()> + use<> {
+        let mut reached = self.reached_peer.follow();
+        async move {
+            loop {
+                reached.changed().await;
+                if reached.get_and_mark_seen().is_none_or(|reached| reached != peer) {
+                    return;
+                }
+            }
         }
     }
 
     /// Subscribes to future signals.
     pub fn follow(&self) -> Follower<Option<Instant>> {
-        self.0.follow()
+        self.reached_at.follow()
     }
 }

@@ -22,6 +22,8 @@ mod cuttable_tests;
 mod decoders;
 mod encoding;
 #[doc(hidden)]
+pub mod fragments;
+#[doc(hidden)]
 pub mod frame_checksum;
 mod identity;
 mod link;

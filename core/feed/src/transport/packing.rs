@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use prost::Message;
-use zstd::bulk::{Compressor, Decompressor};
+use zstd::bulk::{Compressor, decompress};
 use zstd::zstd_safe::get_frame_content_size;
 
 use super::marks::violation;
@@ -23,7 +23,7 @@ const LEVEL: i32 = 1;
 /// the per-record data of a filtered block of the usual size.
 const HEAD_BYTES: usize = 64 * 1024 + FILTERED_RECORD_BYTES * (BLOCK_BYTES / (RECORD_HEADER_BYTES + 1));
 
-/// Compresses page parts. Use one per sender, because it reuses its compression tables.
+/// Compresses page parts. It reuses its compression tables, which take up to about 1 MB.
 pub struct Packer(Compressor<'static>);
 
 impl std::fmt::Debug for Packer {
@@ -59,23 +59,22 @@ impl Packer {
     }
 }
 
-/// Decompresses page parts. Each receiver has one, which allocates its tables for the first part and reuses them.
+/// Decompresses page parts. It keeps no tables between parts, because a site may have thousands of idle links.
 pub(super) struct Unpacker {
     most: usize,
-    tables: Option<Decompressor<'static>>,
 }
 
 impl Unpacker {
     /// `most` bounds the bytes of a part's records.
     pub(super) fn new(most: usize) -> Self {
-        Self { most, tables: None }
+        Self { most }
     }
 
     /// Decompresses the groups of a part.
     ///
     /// # Errors
     /// Returns `Protocol` if the data is not valid output of [`Packer::pack`] or exceeds the size limit.
-    pub(super) fn unpack(&mut self, packed: &[u8]) -> Result<Vec<PageGroup>, LinkError> {
+    pub(super) fn unpack(&self, packed: &[u8]) -> Result<Vec<PageGroup>, LinkError> {
         let most = self.most;
         let no_frame = || violation("a compressed part is not one zstd frame that states its length");
         let stated = get_frame_content_size(packed).ok().flatten().ok_or_else(no_frame)?;
@@ -86,12 +85,7 @@ impl Unpacker {
                  raise max_record_bytes on this site if the peer has larger records"
             )));
         };
-        let no_memory = |error| violation("not enough memory to decompress a part").with_source(error);
-        let tables = match &mut self.tables {
-            Some(tables) => tables,
-            none => none.insert(Decompressor::new().map_err(no_memory)?),
-        };
-        let plain = tables.decompress(packed, length).map_err(|error| no_frame().with_source(error))?;
+        let plain = decompress(packed, length).map_err(|error| no_frame().with_source(error))?;
         if plain.len() != length {
             return Err(no_frame());
         }
@@ -163,7 +157,7 @@ mod tests {
         let mut packed = plain.clone();
         let (before, after) = Packer::new().unwrap().pack(&mut packed, 0.8);
         assert!(after * 10 < before && packed.groups.is_empty() && packed.packed.len() == after);
-        let mut unpacker = Unpacker::new(before);
+        let unpacker = Unpacker::new(before);
         for _ in 0..2 {
             assert_eq!(unpacker.unpack(&packed.packed).unwrap(), plain.groups);
         }
@@ -208,7 +202,7 @@ mod tests {
         assert!(bomb.len() < 1_000, "a megabyte of zeros is {} bytes", bomb.len());
         let error = Unpacker::new(256 * 1024).unpack(&bomb).unwrap_err();
         assert!(error.to_string().contains("at most 262144"), "{error}");
-        let mut unpacker = Unpacker::new(1024 * 1024);
+        let unpacker = Unpacker::new(1024 * 1024);
         unpacker.unpack(&bomb).unwrap();
         for cut in 0..bomb.len() {
             unpacker.unpack(&bomb[..cut]).unwrap_err();

@@ -159,7 +159,7 @@ impl Assembler {
     /// Returns `Protocol` if the part is out of sequence or invalid.
     pub fn push(&mut self, mut part: wire::Page) -> Result<Option<Page>, LinkError> {
         if !part.packed.is_empty() {
-            let Some(unpacker) = self.unpacker.as_mut().filter(|_| part.groups.is_empty()) else {
+            let Some(unpacker) = self.unpacker.as_ref().filter(|_| part.groups.is_empty()) else {
                 return Err(violation(format!("page {} is compressed, which was not agreed", part.page_id)));
             };
             part.groups = unpacker.unpack(&std::mem::take(&mut part.packed))?;

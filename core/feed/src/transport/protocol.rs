@@ -21,6 +21,7 @@ const CAPABILITIES: &[&str] = &[
     wire::CONSUMERS_2,
     wire::REPORTS,
     wire::RESUME,
+    wire::RECEIPTS,
     wire::MERGE,
     wire::CROSS_TREE,
     wire::LONG_MEMBERS,

@@ -57,6 +57,13 @@ pub const REPORTS: &str = "reports";
 /// The capability of a site that can resume an interrupted seed.
 pub const RESUME: &str = "resume";
 
+/// The capability of a site that confirms the bytes of pages and seeds as they arrive, and accepts parts in fragments.
+pub const RECEIPTS: &str = "receipts";
+
+/// Says in a Welcome that another site is seeding the tree, and is the kind of the pause that shows how far it is. It
+/// requires [`RECEIPTS`].
+pub const SEEDING: &str = "seeding";
+
 /// The capability of a site that supports merged values, and the name of the feature of a tree that uses them. Older
 /// versions would keep only the last write of a counter or an element.
 pub const MERGE: &str = "merge";

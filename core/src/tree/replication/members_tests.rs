@@ -34,3 +34,14 @@ async fn f17_members_are_everybody_who_may_still_write_until_he_is_sealed() {
     tree.declare_members(Members { joined: [id("new")].into(), sealed });
     assert_eq!(names(&tree), Some(vec!["here".into()]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_relay_recognizes_the_error_for_a_recreated_log() {
+    use crate::transport::refusal::RefusalCause;
+
+    let mut site = Site::new("here", 1);
+    let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    tree.enroll(&id("known"), Incarnation::new(7)).await.expect("enrolled");
+    let error = tree.enroll(&id("known"), Incarnation::new(8)).await.expect_err("another log");
+    assert_eq!(RefusalCause::find(&error.to_string()), Some(RefusalCause::LogRecreated(id("known"))));
+}

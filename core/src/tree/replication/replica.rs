@@ -91,6 +91,7 @@ impl ApplyTarget for Tree {
                 ErrorKind::Conflict,
                 format!("sites {name} and {origin} have the same 64-bit tag; rename one of them"),
             )),
+            // A relay reads this as `RefusalCause::LogRecreated`. The tree may not use the transport, so a test compares them.
             Some(_) => Err(Error::new(
                 ErrorKind::Conflict,
                 format!(
@@ -157,6 +158,10 @@ impl ApplyTarget for Tree {
 
     async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
         self.seeds().stage_seed().await
+    }
+
+    fn import_progress(&self) -> u64 {
+        self.0.seeds.import_progress()
     }
 
     fn partial_seed(&self) -> Option<crate::tree::PartialSeed> {

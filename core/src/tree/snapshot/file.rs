@@ -4,6 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 
@@ -41,6 +42,8 @@ pub(crate) struct SnapshotFile {
     pub(in crate::tree) footer: SnapshotFooter,
     /// Bytes of the whole file.
     pub(in crate::tree) bytes: u64,
+    /// Counts the bytes of the chunks that were read, which shows that the import of a seed advances.
+    pub(in crate::tree) bytes_read: Arc<AtomicU64>,
 }
 
 impl SnapshotFile {
@@ -53,7 +56,7 @@ impl SnapshotFile {
         let file = disk.open(&dir.join(name.file()), OpenMode::Read)?;
         let bytes = file.len()?;
         let (header, footer, chunks) = read_ends(file.as_ref(), bytes)?;
-        let file = Self { file, name, header, footer, bytes };
+        let file = Self { file, name, header, footer, bytes, bytes_read: Arc::default() };
         file.check(chunks.start, chunks.end)?;
         Ok(file)
     }
@@ -114,6 +117,7 @@ impl SnapshotFile {
                 return Err(FormatError::Field("a chunk does not match its entry in the footer").into());
             }
             visit(&sealed, &bytes)?;
+            self.bytes_read.fetch_add(u64::from(place.length), Ordering::Relaxed);
         }
         Ok(())
     }

@@ -77,6 +77,12 @@ impl MemNetwork {
         self.both_ways(a, b, |wire| wire.delay = (shortest, longest.max(shortest)));
     }
 
+    /// Limits each direction between two sites to `bytes_per_second`, or removes the limit if that is 0. The frames of
+    /// all their links wait in one queue, as they do in a socket that the links share.
+    pub fn set_rate(&self, a: &ClusterId, b: &ClusterId, bytes_per_second: u64) {
+        self.both_ways(a, b, |wire| wire.rate = bytes_per_second);
+    }
+
     /// Sets the probability that a frame between two sites breaks its link, which loses all frames in flight.
     pub fn set_break_chance(&self, a: &ClusterId, b: &ClusterId, chance: f64) {
         self.both_ways(a, b, |wire| wire.break_chance = chance);
@@ -112,13 +118,13 @@ impl MemNetwork {
         self.both_ways(a, b, |wire| wire.cut_since = None);
     }
 
-    /// Ends every fault: cuts, breaks, repeats and reorders. Delays stay.
+    /// Ends every fault: cuts, breaks, repeats and reorders. Delays and rates stay.
     pub fn heal_all(&self) {
         {
             let mut state = self.state.lock();
             let NetworkState { wires, default_wire, .. } = &mut *state;
             for wire in wires.values_mut().chain([default_wire]) {
-                *wire = Wire { delay: wire.delay, ..Wire::default() };
+                *wire = Wire { delay: wire.delay, rate: wire.rate, free_at: wire.free_at, ..Wire::default() };
             }
         }
         self.wake(|_| true);
@@ -138,12 +144,19 @@ impl MemNetwork {
 
     /// Returns the number of open link directions, so that tests can check for leaks.
     pub fn open_links(&self) -> usize {
-        self.state.lock().pipes.iter().filter_map(Weak::upgrade).filter(|pipe| pipe.is_open()).count()
+        self.pipes().iter().filter(|pipe| pipe.is_open()).count()
     }
 
     /// The state of one direction now.
     pub(super) fn wire(&self, from: &ClusterId, to: &ClusterId) -> Wire {
         self.state.lock().wire(from, to).clone()
+    }
+
+    /// Returns when a frame of `bytes` that is sent now has passed the limited rate of its direction.
+    pub(super) fn queue(&self, from: &ClusterId, to: &ClusterId, bytes: usize) -> Instant {
+        let mut state = self.state.lock();
+        let wire = state.wires.get_mut(&(from.clone(), to.clone())).filter(|wire| wire.rate > 0);
+        wire.map_or_else(Instant::now, |wire| wire.queue(bytes, Instant::now()))
     }
 
     /// Joins two clusters by a new link; the first end is the caller's.

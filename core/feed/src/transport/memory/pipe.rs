@@ -157,7 +157,12 @@ impl PipeSender {
                 return Ok(Some(frame));
             }
             if !pipe.random.chance(wire.break_chance) {
-                let due = Instant::now() + wire.draw_delay(&pipe.random);
+                let left = if wire.rate > 0 {
+                    self.0.network.queue(&pipe.from, &pipe.to, size)
+                } else {
+                    Instant::now()
+                };
+                let due = left + wire.draw_delay(&pipe.random);
                 let due = flow.frames.back().map_or(due, |(last, ..)| due.max(*last));
                 let overtakes = pipe.random.chance(wire.reorder_chance);
                 let place = flow.frames.len().saturating_sub(usize::from(overtakes));

@@ -58,6 +58,8 @@ pub(crate) struct SeedBook {
     pub(in crate::tree) catching_up: AtomicBool,
     /// Held while a seed is being received, so that only one arrives at a time.
     pub(super) staging: Arc<tokio::sync::Mutex<()>>,
+    /// The bytes that the current import has read of its seed, in all its passes.
+    pub(super) import_reads: Arc<AtomicU64>,
     /// The part of an incoming seed that survives a break.
     pub(super) partial: PartialSeedStore,
     /// Whether the tree was opened with files of an incoming seed.
@@ -94,7 +96,13 @@ impl SeedBook {
             epoch: AtomicU64::new(0),
             catching_up: AtomicBool::new(false),
             staging: Arc::default(),
+            import_reads: Arc::default(),
         }
+    }
+
+    /// Returns a number that rises while a seed is being merged, and is otherwise 0.
+    pub(in crate::tree) fn import_progress(&self) -> u64 {
+        self.import_reads.load(Ordering::Relaxed)
     }
 
     /// Returns the partitions in which a sender that covers `theirs` is too far behind.

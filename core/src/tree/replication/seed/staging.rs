@@ -4,6 +4,7 @@ use crate::tree::{Imported, PartialSeed, ResumePoint, SeedPartners, SeedWish, St
 use std::io::IoSlice;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -336,6 +337,7 @@ impl Staging for TreeStaging {
         let (tasks, name) = (tree.0.tasks.clone(), format!("seed of {}", tree.0.identity.tree));
         let merge = async move {
             let imported = tree.seeds().import_seed(at, dropped, &partners, began).await;
+            tree.0.seeds.import_reads.store(0, Ordering::Relaxed);
             // Peers offer seeds to a full site unasked. If one does not help, the site can still continue from the log.
             let is_unhelpful =
                 imported.as_ref().is_err_and(Error::is_memory_full) && tree.check_memory(0).is_err();

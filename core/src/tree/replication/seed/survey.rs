@@ -52,7 +52,8 @@ impl Seeds<'_> {
                     ..state.claimed()
                 }
             };
-            let file = SnapshotFile::open(seeds.disk(), &dir, SnapshotName::new(0))?;
+            let mut file = SnapshotFile::open(seeds.disk(), &dir, SnapshotName::new(0))?;
+            file.bytes_read = seeds.import_reads.clone();
             let mut theirs = SeedSummary::of(&file.header, own, known);
             let at_risk_up_to = lacks_deletes_up_to(&mine, &observed, &theirs.progress);
             let late = |row: &EntryView<'_>| {

@@ -1,5 +1,6 @@
 //! Decides what an operator sees: ordinary work is a notice until it gets stuck, and a cause hides its consequences.
 
+use tidewire_core::tree::ApplyTarget;
 use tokio::time::Instant;
 
 use super::stalls::STALLED_AFTER;
@@ -34,7 +35,7 @@ fn progress(cluster: &Cluster, links: &[PeerStatus], problem: &HealthProblem) ->
     let tree = cluster.find_tree(name)?;
     let seed = cluster.0.links.seed_of(&tree.identity().tree);
     if problem.is(RESEEDING) {
-        Some(seed.map_or(0, |(_, bytes)| bytes))
+        Some(seed.map_or(0, |(_, bytes)| bytes + tree.import_progress()))
     } else if problem.is(DROPPING_KEYS) {
         Some(u64::MAX - tree.size().entries)
     } else if problem.is(CATCHING_UP) && seed.is_none() {

@@ -127,7 +127,9 @@ impl Links {
             return Some(self.state.lock().shippers.get(&(peer, name))?.advances());
         }
         let tree = self.state.lock().trees.get(&name)?.tree.clone();
-        Some(self.server()?.delivered_records(&peer, &name, &tree.progress().watermarks))
+        let server = self.server()?;
+        let delivered = server.delivered_records(&peer, &name, &tree.progress().watermarks);
+        Some(delivered.saturating_add(server.unfinished_progress(&peer, &name)))
     }
 
     /// Records of a tree that wait for writes of other clusters.

@@ -82,8 +82,8 @@ settings! {
         ///
         /// Pages and seeds count.
         pub rate_limit: ByteSize = bytes(0),
-        /// The compression of data sent to the peer: "none", "zstd", or "auto" to compress while the link is slow and
-        /// the data shrinks.
+        /// The compression of data sent to the peer: "none", "zstd", or "auto" to compress unless the round trip is
+        /// under 2 ms or the data does not shrink.
         pub compression: Compression = Compression::default(),
         /// Replicates without a connection, in place of url. Example: { type = "dir", send = "/media/out", receive =
         /// "/media/in", secret_file = "peer.secret" }. The types are "dir", "kafka" and "store". See docs/connect/mailboxes.md.

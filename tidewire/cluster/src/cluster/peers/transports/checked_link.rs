@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkReceiver, LinkSender, PeerIdentity, extend_timeout};
 use tokio::time::{Instant, timeout_at};
@@ -18,9 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use super::frame_checks::{FrameChecks, LinkEnd, Verdict, hello_in};
 use super::transport_health::TransportHealth;
 
-/// The kind of the refusal with which a site reports damage to the remote end.
-const DAMAGED: &str = "damaged";
-/// How long the remote end has to read that refusal and to end the link.
+/// How long the remote end has to read the refusal that reports damage, and to end the link.
 const FAREWELL: Duration = Duration::from_secs(1);
 
 /// Wraps a link. `peer` is the site that was dialled, if this end is the caller.
@@ -94,7 +93,12 @@ impl Outgoing {
 
 /// Returns whether a frame is a refusal that damage explains, on a link without checksums.
 fn blames_frame(frame: &Frame) -> bool {
-    matches!(&frame.body, Some(Body::Refusal(refusal)) if matches!(refusal.kind.as_str(), "malformed" | "checksum"))
+    matches!(refusal_kind(frame), Some(RefusalKind::Malformed | RefusalKind::Checksum))
+}
+
+fn refusal_kind(frame: &Frame) -> Option<RefusalKind> {
+    let Some(Body::Refusal(refusal)) = &frame.body else { return None };
+    RefusalKind::from_name(&refusal.kind)
 }
 
 struct CheckedSender {
@@ -137,10 +141,6 @@ impl CheckedReceiver {
             let mut checks = self.checks.lock();
             (checks.is_stranger(), checks.is_greeted(), checks.check(&mut frame), checks.is_peer_older())
         };
-        let refusal = match &frame.body {
-            Some(Body::Refusal(refusal)) => refusal.kind.as_str(),
-            _ => "",
-        };
         match verdict {
             Verdict::Repeated => self.health.note_repeat(&self.peer),
             Verdict::Early => self.fail(&format!("frames from {} were missing or out of order", self.peer)),
@@ -152,7 +152,7 @@ impl CheckedReceiver {
                 ));
             }
             Verdict::Damaged => self.fail(&format!("a frame from {} was damaged", self.peer)),
-            Verdict::Next if refusal == DAMAGED => {
+            Verdict::Next if refusal_kind(&frame) == Some(RefusalKind::Damaged) => {
                 let finding = format!("frames to {} were damaged, missing or out of order", self.peer);
                 self.failure = Some(self.health.note_damage(&finding));
             }
@@ -191,7 +191,7 @@ impl CheckedReceiver {
     async fn say_farewell(&mut self) {
         if let Some(outgoing) = self.outgoing.upgrade() {
             let detail = "a frame was damaged, missing or out of order; check the transport".to_owned();
-            let refusal = wire::Refusal { kind: DAMAGED.to_owned(), detail, retry: true };
+            let refusal = wire::Refusal { kind: RefusalKind::Damaged.name().to_owned(), detail, retry: true };
             let mut outgoing = outgoing.lock().await;
             let _unheard = outgoing.send(Frame::new(0, Body::Refusal(refusal))).await;
             outgoing.failure.clone_from(&self.failure);
@@ -246,5 +246,9 @@ impl LinkReceiver for CheckedReceiver {
 
     fn round_trip(&self) -> Duration {
         self.inner.round_trip()
+    }
+
+    fn compress_small_frames(&mut self, on: bool) -> bool {
+        self.inner.compress_small_frames(on)
     }
 }
