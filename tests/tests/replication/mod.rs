@@ -13,6 +13,7 @@ mod interest_changes;
 mod left_out;
 mod membership;
 mod merged;
+mod narrow_lines;
 mod new_sites;
 mod no_loops;
 mod older_log;
