@@ -270,8 +270,7 @@ impl Applier {
     }
 
     /// Returns a number that rises while a seed arrives and while it is merged, or `None` if no seed is in progress.
-    #[doc(hidden)]
-    pub fn seed_progress(&self) -> Option<u64> {
+    pub(crate) fn seed_progress(&self) -> Option<u64> {
         self.seed().map(|(_, bytes)| bytes + self.target().import_progress())
     }
 

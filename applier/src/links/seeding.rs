@@ -278,7 +278,10 @@ impl Running {
     /// merge, so every peer waits for that.
     pub(super) fn seed_pause(&self) -> Option<Pause> {
         let is_waiting = self.awaits_seed || self.applier.target().import_progress() > 0;
-        let progress = self.applier.seed_progress().filter(|_| is_waiting && self.receipts.is_agreed)?;
+        if !is_waiting || !self.receipts.is_agreed {
+            return None;
+        }
+        let progress = self.applier.seed_progress()?;
         Some(Pause { kind: PauseKind::Seeding(progress), detail: "the tree is being seeded".to_owned() })
     }
 }
