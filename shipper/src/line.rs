@@ -1,7 +1,7 @@
 //! [`Line`]: measures the network path of a link, and limits the bytes that are on their way. Does no I/O.
 //!
-//! Whatever a link sends beyond the capacity of the line waits in the socket, in front of other trees and of the pings
-//! that keep the connection open. So the receiver confirms bytes as they arrive, and the window is what the line carries
+//! Bytes that exceed the capacity of the line wait in the socket, in front of other trees and of the pings
+//! that keep the connection open. So the receiver confirms bytes as they arrive, and the window has as many bytes as the line carries
 //! in two of its shortest round trips plus 100 ms. That is enough to fill the line, and keeps its queue short.
 //!
 //! For example, a line of 2 Mbit/s with a round trip of 80 ms gets a window of 65,000 bytes plus [`BASE_BYTES`]. While the
@@ -21,9 +21,9 @@ use crate::settings::Settings;
 const SLACK: Duration = Duration::from_millis(100);
 /// Added to every window, so that a link keeps a share of a line whose queue is filled by others.
 const BASE_BYTES: u64 = 16 * 1024;
-/// On a slow line, the addition is only what it carries in this time, because each tree adds its own.
+/// On a slow line, the addition is limited to this time's worth of bytes, because each tree adds its own.
 const BASE_TIME: Duration = Duration::from_secs(3);
-/// The first window is what the line carries in this time at the rate of the handshake.
+/// The first window is this time's worth of bytes at the rate of the handshake.
 const FIRST_TIME: Duration = Duration::from_secs(1);
 /// The smallest window and the smallest piece. Below this size, headers would cost too much.
 const MIN_BYTES: u64 = 1024;

@@ -95,7 +95,7 @@ pub struct ShipperStatus {
     pub sessions: u64,
 }
 
-/// What a link sends.
+/// The kind of data that a link is sending.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Transfer {
     Page,

@@ -39,7 +39,7 @@ impl Session {
         }
     }
 
-    /// Returns when the peer last got further with what it was sent.
+    /// Returns when the peer last made progress.
     pub(crate) fn moved_at(&self) -> Instant {
         self.moved_at
     }

@@ -79,7 +79,7 @@ impl OutgoingCompression {
         self.stream.is_some()
     }
 
-    /// Does what the remote end does, unless this end has chosen.
+    /// Follows the remote end's choice, unless this end has chosen.
     pub(super) fn follow(&mut self, on: bool) {
         if !self.has_chosen {
             self.switch(on);

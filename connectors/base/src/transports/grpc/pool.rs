@@ -56,7 +56,7 @@ impl Connection {
     }
 }
 
-/// What the link that has waited longest does next.
+/// The next step of the link that has waited longest.
 #[derive(Debug)]
 pub(super) enum Choice {
     /// It joins the connection with this number.
