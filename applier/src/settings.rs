@@ -18,7 +18,7 @@ pub(crate) const RETRY: (Duration, Duration) = (Duration::from_millis(100), Dura
 pub(crate) const BUSY: Duration = Duration::from_secs(1);
 /// The interval at which acknowledgements are repeated as keep-alives while a peer has unapplied records.
 pub(crate) const REPEAT_ACK: Duration = Duration::from_secs(10);
-/// How often waiting groups are checked while no page arrives: this cluster's own writes can meet their dependencies.
+/// How often the applier checks its waiting groups, its gaps and its requests to relays while no frame arrives.
 pub(crate) const RECHECK: Duration = Duration::from_secs(1);
 /// The maximum number of pages and heartbeats in the inbox, in addition to the limit in bytes.
 pub(crate) const INBOX: usize = 256;

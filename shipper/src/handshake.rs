@@ -14,7 +14,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
 use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{PROTOCOLS, ZSTD};
+use tidewire_core::transport::{PROTOCOLS, PeerPace, ZSTD};
 use tidewire_core::tree::{Feature, Located, LogView, TreeIdentity};
 
 use crate::error::ShipError;
@@ -77,6 +77,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) stated_round_trip: Duration,
     /// Whether it exchanges reports.
     pub(crate) reports: bool,
+    /// How it expects to learn of progress.
+    pub(crate) pace: PeerPace,
     /// The starts of homes that it knows.
     pub(crate) home_offer: Option<String>,
     /// When it opened the tree, or zero if it is an older version.
@@ -205,6 +207,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let wants_seed = welcome.snapshot.as_ref().is_some_and(|request| request.now);
     Ok(PeerWelcome {
         reports,
+        pace: PeerPace::of(&welcome.capabilities),
         home_offer: HomeCheck::offer_in(&welcome.capabilities).map(str::to_owned),
         run: Hlc::new(welcome.run),
         incomplete: if reports { welcome.incomplete } else { wants_seed },

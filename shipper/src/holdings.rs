@@ -3,6 +3,9 @@
 //! Pages and heartbeats cannot do that. They cover only the origins that the link carries, and they stop while the peer
 //! holds back earlier pages.
 //!
+//! On a link that keeps up, pages say the same as the counts of the origins that it carries. A change of only those counts
+//! therefore waits for the next pulse.
+//!
 //! In a tree with batches across trees, some announcements cannot wait for their interval. A partially seeded peer takes
 //! this site's frontier as proof that it knows about the writes that this site had by then.
 
@@ -32,6 +35,8 @@ pub(crate) struct HoldingsAnnouncer {
     due_at: Instant,
     /// Whether the peer has sent anything since the last announcement.
     peer_responded: bool,
+    /// Whether a pulse has left since the last check.
+    has_pulsed: bool,
 }
 
 impl HoldingsAnnouncer {
@@ -44,6 +49,7 @@ impl HoldingsAnnouncer {
             last: wire::Holdings::default(),
             due_at: now,
             peer_responded: true,
+            has_pulsed: false,
         }
     }
 
@@ -57,6 +63,11 @@ impl HoldingsAnnouncer {
         self.peer_responded = true;
     }
 
+    /// Notes a pulse, so that any change leaves together with it.
+    pub(crate) fn note_pulse(&mut self, now: Instant) {
+        (self.has_pulsed, self.due_at) = (true, now);
+    }
+
     /// Returns an announcement if one is due and anything has changed. If frames are queued and the peer is silent,
     /// there is none, so that announcements cannot pile up on a stalled link.
     pub(crate) fn next(
@@ -64,6 +75,7 @@ impl HoldingsAnnouncer {
         log: &dyn LogView,
         lag: impl FnOnce() -> Lag,
         frames_are_queued: bool,
+        waits_for_pulse: impl FnOnce() -> bool,
         now: Instant,
     ) -> Option<Frame> {
         if now < self.due_at {
@@ -81,7 +93,20 @@ impl HoldingsAnnouncer {
             lag_seconds: lag.seconds,
             left_out: self.left_out.clone(),
         };
-        (holdings != self.last).then(|| self.announce(holdings))
+        let may_leave =
+            std::mem::take(&mut self.has_pulsed) || self.is_urgent(&holdings) || !waits_for_pulse();
+        (may_leave && holdings != self.last).then(|| self.announce(holdings))
+    }
+
+    /// Returns whether an announcement tells the peer something that the pages do not. While the link lags, announcements
+    /// also keep the peer from asking a relay in its place.
+    fn is_urgent(&self, holdings: &wire::Holdings) -> bool {
+        let is_lagging = holdings.lag_seconds > 0 || self.last.lag_seconds > 0;
+        self.last.sequence == 0 || is_lagging || self.has_uncarried_change(&holdings.origins)
+    }
+
+    fn has_uncarried_change(&self, origins: &[wire::OriginHolding]) -> bool {
+        origins.iter().any(|origin| !origin.carried && !self.last.origins.contains(origin))
     }
 
     /// Returns an announcement that must precede a page, because this site has learned of another origin.
@@ -101,7 +126,7 @@ impl HoldingsAnnouncer {
             return None;
         }
         let origins = self.origins(log);
-        let has_changed = origins.iter().any(|origin| !origin.carried && !self.last.origins.contains(origin));
+        let has_changed = self.has_uncarried_change(&origins);
         has_changed.then(|| self.announce(wire::Holdings { origins, ..self.last.clone() }))
     }
 

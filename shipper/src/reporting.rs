@@ -1,7 +1,7 @@
 //! [`Reporting`]: passes a peer's Welcome, acknowledgements and reports to the tree, and sends reports to the peer.
 
 use tidewire_core::id::ClusterId;
-use tidewire_core::reports::SiteCopy;
+use tidewire_core::reports::{Pulse, SiteCopy};
 use tidewire_core::transport::ReportLink;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::LogView;
@@ -12,10 +12,10 @@ use crate::handshake::PeerWelcome;
 use crate::outbox::Outbox;
 use crate::session::Session;
 
-/// Adds the capability for reports and the starts of homes to a Hello, if the log keeps reports.
+/// Adds the capabilities for reports and pulses, and the starts of homes, to a Hello, if the log keeps reports.
 pub(crate) fn offer(hello: &mut Frame, log: &dyn LogView) {
     if let (Some(Body::Hello(hello)), Some(board)) = (&mut hello.body, log.report_board()) {
-        hello.capabilities.push(wire::REPORTS.to_owned());
+        hello.capabilities.extend([wire::REPORTS, wire::PULSE].map(str::to_owned));
         hello.capabilities.extend(board.home_check().offer());
     }
 }
@@ -30,7 +30,8 @@ impl Reporting {
     /// Replaces the tree's knowledge of the peer with the contents of its Welcome.
     pub(crate) fn begin(log: &dyn LogView, peer: &ClusterId, welcomed: &PeerWelcome) -> Self {
         let link = log.report_board().map(|board| {
-            let mut link = ReportLink::new(board, peer.clone(), welcomed.session, welcomed.reports);
+            let mut link = ReportLink::new(board, peer.clone(), welcomed.session, welcomed.reports)
+                .with_pace(welcomed.pace);
             link.welcome(SiteCopy {
                 run: welcomed.run,
                 frontier: welcomed.frontier.clone(),
@@ -51,7 +52,12 @@ impl Reporting {
         session.receive(frame, Instant::now())
     }
 
-    /// Waits until there may be reports to send. Cancel-safe.
+    /// Returns the pulses that progress has to wait for, or `None` if it is to be sent at once.
+    pub(crate) fn pulse(&self, now: Instant) -> Option<Pulse> {
+        self.link.as_ref()?.pulse(now)
+    }
+
+    /// Waits until there may be reports to send, or the pace may have changed. Cancel-safe.
     pub(crate) async fn due(&mut self) {
         match &mut self.link {
             Some(link) => link.due().await,

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tidewire_core::error::{LinkError, SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
-use tidewire_core::reports::ReportBoard;
+use tidewire_core::reports::{Pulse, ReportBoard};
 use tidewire_core::sink::{Sink, SinkContext};
 use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::{Link, LinkReceiver};
@@ -55,6 +55,24 @@ impl OpenLink {
         while let Some(frame) = self.session.next_frame(Instant::now(), || self.log.reported_millis()) {
             self.outbox.push(frame);
         }
+    }
+
+    /// Sends the heartbeats that are due, after the holdings that must precede them.
+    fn send_heartbeats(&mut self, pulse: Option<Pulse>, now: Instant) {
+        let heartbeats = self.session.next_heartbeats();
+        if heartbeats.is_empty() {
+            return;
+        }
+        self.session.set_pace(pulse, now);
+        if let Some(holdings) = &mut self.holdings {
+            // Holdings bypass the queue. They cover nothing, so they may arrive early, but never out of sequence.
+            holdings.before_heartbeats(&*self.log).into_iter().for_each(|frame| self.outbox.push(frame));
+            if pulse.is_some() {
+                holdings.note_pulse(now);
+            }
+        }
+        self.session.enqueue(heartbeats);
+        self.release_frames();
     }
 
     /// Switches the transport's compression when the session has learned more about its line.
@@ -291,6 +309,9 @@ impl Shipper {
     fn flush(&mut self) {
         let Some(live) = &mut self.live else { return };
         live.update_compression();
+        let now = Instant::now();
+        let pulse = live.reports.pulse(now);
+        live.session.set_pace(pulse, now);
         // Queue heartbeats only after new pages or on an empty outbox, so that they cannot pile up on a stalled link.
         let mut may_promise = live.outbox.is_empty() && !live.session.has_queued_frames();
         live.release_frames();
@@ -305,14 +326,7 @@ impl Shipper {
             may_promise = true;
         }
         if may_promise {
-            live.session.flow().on_time(Instant::now());
-            let heartbeats = live.session.next_heartbeats();
-            // Holdings bypass the queue. They cover nothing, so they may arrive early, but never out of sequence.
-            let holdings = live.holdings.as_mut().filter(|_| !heartbeats.is_empty());
-            let update = holdings.and_then(|holdings| holdings.before_heartbeats(&*live.log));
-            update.into_iter().for_each(|frame| live.outbox.push(frame));
-            live.session.enqueue(heartbeats);
-            live.release_frames();
+            live.send_heartbeats(pulse, now);
         }
     }
 
@@ -355,9 +369,12 @@ impl Shipper {
     }
 
     fn announce_holdings(&mut self) {
-        let Some(OpenLink { holdings: Some(holdings), outbox, log, .. }) = &mut self.live else { return };
-        let lag = || self.board.read().lag;
-        if let Some(frame) = holdings.next(&**log, lag, !outbox.is_empty(), Instant::now()) {
+        let Some(OpenLink { holdings: Some(holdings), outbox, log, reports, .. }) = &mut self.live else {
+            return;
+        };
+        let (lag, now) = (|| self.board.read().lag, Instant::now());
+        let waits_for_pulse = || reports.pulse(now).is_some();
+        if let Some(frame) = holdings.next(&**log, lag, !outbox.is_empty(), waits_for_pulse, now) {
             outbox.push(frame);
         }
     }

@@ -13,6 +13,7 @@ use tidewire_core::dead_letters::RecordFault;
 use tidewire_core::error::Error;
 use tidewire_core::id::Hlc;
 use tidewire_core::logging::log_at;
+use tidewire_core::reports::Pulse;
 use tidewire_core::tasks::{BackgroundLoop, Tasks};
 use tidewire_core::tree::{Applied, Applying, TreeIdentity};
 use tokio::sync::mpsc;
@@ -22,7 +23,7 @@ use crate::admission::batch::Batch;
 use crate::admission::demand::Demands;
 use crate::admission::faults::TRIES;
 use crate::admission::gaps::Overdue;
-use crate::admission::gate::Gate;
+use crate::admission::gate::{Gate, Waiting};
 use crate::apply::applier::{Applier, AtRest, Message, Shared};
 use crate::apply::dead_lettering::{park_and_take_over, take_late, tell_given_up, tell_taken};
 use crate::apply::exclusive_task::ExclusiveTask;
@@ -52,6 +53,8 @@ pub(crate) struct Runner {
     epoch: u64,
     /// Latency probes that have arrived and are not visible yet.
     latency_probes: LatencyProbes,
+    /// When a link last delivered a page or a heartbeat.
+    heard_at: Option<Instant>,
 }
 
 impl Runner {
@@ -79,6 +82,7 @@ impl Runner {
             rounds,
             epoch: 0,
             latency_probes: LatencyProbes::default(),
+            heard_at: None,
         }
     }
 
@@ -104,7 +108,9 @@ impl Runner {
         let rests = self.in_flight.is_empty();
         let late = self.in_flight.since().filter(|_| self.stalled.is_none()).map(|since| since + BUSY);
         let is_partial = self.parts.as_ref().is_some_and(PartHolder::is_partially_seeded);
-        let rechecks = self.gate.is_holding() || self.demands.is_asking() || is_partial;
+        // Between two pulses, a gap can become overdue, and the settings or a retirement can change what to ask peers for.
+        let has_link = self.heard_at.is_some_and(|at| at.elapsed() < 2 * Pulse::INTERVAL);
+        let rechecks = has_link || self.gate.is_holding() || self.demands.is_asking() || is_partial;
         tokio::select! { biased;
             () = stop.cancelled() => return false,
             (batch, answer) = self.in_flight.next(), if !rests => return self.answered(batch, answer).await,
@@ -347,6 +353,7 @@ impl Runner {
             }
             Message::From(port, input) => (port, input),
         };
+        self.heard_at = Some(Instant::now());
         let mut applied = self.shared.target.progress();
         if port.has_ended() || !port.is_of(self.epoch) {
             return;
@@ -411,6 +418,16 @@ impl Runner {
         self.publish(false);
     }
 
+    /// Asks for heartbeats if they may end a wait. A short wait is normal, and ends with the pages that are on their way.
+    fn request_freshness(&self, waiting: &[Waiting]) {
+        let is_partial = self.parts.as_ref().is_some_and(PartHolder::is_partially_seeded);
+        if (is_partial || waiting.iter().any(|wait| wait.since.elapsed() >= RECHECK))
+            && let Some(board) = self.shared.target.report_board()
+        {
+            board.freshness().request();
+        }
+    }
+
     /// Publishes the progress to the sessions.
     fn publish(&mut self, closed: bool) {
         let progress = self.shared.target.progress();
@@ -426,6 +443,7 @@ impl Runner {
         if !waiting.is_empty() {
             applier.gaps().note_waiting(self.gate.first_waiting());
         }
+        self.request_freshness(&waiting);
         // A tree that cannot write has gaps through no fault of any link.
         let overdue = if self.stalled.is_some() { Overdue::default() } else { applier.overdue(&progress) };
         self.demands.set_delay(applier.relay_after());

@@ -134,7 +134,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         return farewell(link.sender, link.receiver, vec![Frame::new(0, Body::Goodbye(anew))]).await;
     }
     let mut welcome = welcome(&caller, &applier, &port, &now, (&origins, refused), server);
-    let reports = reporting::begin(&applier, &port, &mut welcome);
+    let reports = reporting::begin(&applier, &port, caller.pace, &mut welcome);
     let barred = server.barred(tree);
     let session = begin(&caller, &applier, &port, &now, (origins, barred), &welcome);
     tracing::info!(%tree, %peer, session = %port.number, remote = link.remote, "link opened");
@@ -316,6 +316,13 @@ impl Running {
                     if let Err(end) = self.send_reports().await {
                         return end;
                     }
+                    // A request for fresh progress also releases the frontier that was waiting for a pulse.
+                    if self.pace.awaits_pulse()
+                        && !self.is_pulsing()
+                        && let Err(end) = self.acknowledge(false).await
+                    {
+                        return end;
+                    }
                 }
                 taken = hand_over(&self.applier, &self.port, &mut pending), if waits => {
                     if !taken {
@@ -379,6 +386,8 @@ impl Running {
                 Err(End::There(reason))
             }
             Event::Page(page, beyond) => {
+                // The lag counts from now, and not from the last pulse.
+                self.slot.progress(&self.view.peek());
                 self.slot.reaches(page.origin, &page.through, true);
                 self.slot.came(page.bytes());
                 if let Some(beyond) = beyond {
@@ -398,6 +407,7 @@ impl Running {
                 self.slot.reaches(heartbeat.origin, &heartbeat.tails, false);
                 if heartbeat.origin == self.port.peer.tag() {
                     self.slot.comes(0);
+                    self.pace.note_pulse();
                 }
                 self.slot.progress(&self.applier.view());
                 Ok(Pending { input: Some(Input::Heartbeat(heartbeat)), ..Pending::default() })
@@ -422,7 +432,12 @@ impl Running {
         self.session.wish(&self.requested_origins(&view));
         let pause = self.seed_pause().or_else(|| pause_of(&self.applier, &self.port, &view));
         self.slot.paused(pause.as_ref());
-        let frontier = self.pace.release(&view.progress, |origin| self.port.carries(origin), Instant::now());
+        let is_carried = |origin| self.port.carries(origin);
+        let frontier = if self.is_pulsing() {
+            self.pace.release_at_pulse(&view.progress, is_carried)
+        } else {
+            self.pace.release(&view.progress, is_carried, Instant::now())
+        };
         let now = Standing { frontier, ..standing(&self.applier, &self.port, &view, pause.as_ref()) };
         match self.session.acknowledge(now, repeat) {
             Some(mut frame) => {

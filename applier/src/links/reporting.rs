@@ -1,7 +1,8 @@
 //! The applier's end of the exchange of reports on a link.
 
-use tidewire_core::transport::ReportLink;
 use tidewire_core::transport::wire::{self, Frame};
+use tidewire_core::transport::{PeerPace, ReportLink};
+use tokio::time::Instant;
 
 use crate::apply::applier::Applier;
 use crate::links::link::{End, Running};
@@ -9,19 +10,24 @@ use crate::links::port::{Ending, Port};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// Completes a Welcome with the facts that reports need, and starts the exchange. Returns `None` and withdraws the
-/// capability if the tree keeps no reports.
-pub(super) fn begin(applier: &Applier, port: &Port, welcome: &mut wire::Welcome) -> Option<ReportLink> {
+/// capabilities if the tree keeps no reports.
+pub(super) fn begin(
+    applier: &Applier,
+    port: &Port,
+    pace: PeerPace,
+    welcome: &mut wire::Welcome,
+) -> Option<ReportLink> {
     let Some(board) = applier.target().report_board() else {
-        welcome.capabilities.retain(|capability| capability != wire::REPORTS);
+        welcome.capabilities.retain(|capability| capability != wire::REPORTS && capability != wire::PULSE);
         return None;
     };
     (welcome.run, welcome.incomplete) = (board.run().get(), applier.target().is_incomplete());
     welcome.capabilities.extend(board.home_check().offer());
     let exchanges = welcome.capabilities.iter().any(|capability| capability == wire::REPORTS);
-    Some(ReportLink::new(board, port.peer.clone(), port.number, exchanges))
+    Some(ReportLink::new(board, port.peer.clone(), port.number, exchanges).with_pace(pace))
 }
 
-/// Waits until there may be reports to send. Cancel-safe.
+/// Waits until there may be reports to send, or the pace may have changed. Cancel-safe.
 pub(super) async fn due(reports: &mut Option<ReportLink>) {
     match reports {
         Some(link) => link.due().await,
@@ -30,6 +36,11 @@ pub(super) async fn due(reports: &mut Option<ReportLink>) {
 }
 
 impl Running {
+    /// Returns whether progress waits for pulses on this link.
+    pub(super) fn is_pulsing(&self) -> bool {
+        self.reports.as_ref().is_some_and(|link| link.pulse(Instant::now()).is_some())
+    }
+
     /// Sends the reports that the peer does not have yet.
     pub(super) async fn send_reports(&mut self) -> Result<(), End> {
         let frames = self.reports.as_mut().map(ReportLink::frames).unwrap_or_default();

@@ -62,7 +62,7 @@ struct SlotState {
     caught_up: Instant,
 }
 
-/// How long a connected peer may be silent before the status reports it. An idle peer sends a frame every second.
+/// How long a connected peer may be silent before the status reports it. An idle peer sends a pulse every 8 s.
 const SILENT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// One peer and one tree.

@@ -10,7 +10,7 @@ use tidewire_core::reports::HomeCheck;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::refusal::RefusalCause;
 use tidewire_core::transport::wire::{Hello, LEVELLING, PARTIAL, RELAY};
-use tidewire_core::transport::{PROTOCOLS, Protocols, ZSTD, common_capabilities};
+use tidewire_core::transport::{PROTOCOLS, PeerPace, Protocols, ZSTD, common_capabilities};
 use tidewire_core::tree::TreeIdentity;
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -24,6 +24,8 @@ pub(crate) struct Caller {
     pub(crate) protocol: u32,
     /// The optional parts that are used with it.
     pub(crate) capabilities: Vec<String>,
+    /// How it expects to learn of progress.
+    pub(crate) pace: PeerPace,
     /// The starts of homes that it knows.
     pub(crate) home_offer: Option<String>,
     pub(crate) boot: BootId,
@@ -125,6 +127,7 @@ pub(crate) fn identify(hello: &Hello) -> Result<Caller, Refusal> {
         levels: can(LEVELLING),
         packs: can(ZSTD),
         capabilities,
+        pace: PeerPace::of(&hello.capabilities),
         home_offer: HomeCheck::offer_in(&hello.capabilities).map(str::to_owned),
         peer: ClusterId::new(&hello.cluster).map_err(|error| malformed(&error))?,
         tree: TreeName::new(&hello.tree).map_err(|error| malformed(&error))?,

@@ -45,6 +45,7 @@ impl ResolvedMarks {
     /// Returns the mark to deliver after the changes of `batch`, if one is due. Call it for every batch, in order.
     /// `has_room` is false while the sink cannot take another mark.
     pub(crate) async fn after(&mut self, batch: &Batch, has_room: bool) -> Option<String> {
+        Outlook::request_after(batch, self.ctx.log.as_ref());
         if let Some(snapshot) = batch.snapshot() {
             self.seed = snapshot.complete.then_some(snapshot.seed);
         }

@@ -14,7 +14,7 @@ use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::Lsn;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::SinkContext;
-use tidewire_core::tree::Change;
+use tidewire_core::tree::{Change, Outlook};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::burst::{Burst, MessageAddress};
@@ -151,6 +151,9 @@ impl KafkaRun {
     /// Hands the effective changes of a batch to the client.
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         self.progress.look()?;
+        if self.writer.is_some() {
+            Outlook::request_after(batch, self.ctx.log.as_ref());
+        }
         if self.config.has_events() {
             return Box::pin(self.write_blocks(batch)).await;
         }

@@ -121,6 +121,7 @@ pub struct Hello {
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
     /// - "consumers_2": the caller can be the home of webhooks, and of consumers that retry forever.
     /// - "reports": the caller sends and accepts Reports.
+    /// - "pulse": the caller sends progress every 8 s, unless a site asks for it sooner (docs/internals/format.md).
     /// - "resume": the caller can resume an interrupted snapshot.
     /// - "receipts": the caller wants arriving bytes confirmed, and may send parts in fragments (docs/internals/format.md).
     /// - "merge": the caller supports merged values. Without it, a site gets no pages or snapshots of trees with them.
@@ -388,7 +389,8 @@ pub struct PageGroup {
     pub more: bool,
 }
 /// Reports progress without records, in the same ordered stream as pages. A shipper that has caught up sends one every
-/// 100 ms at first, and slows down to one per second.
+/// 100 ms at first, and slows down to one per second. With the capability "pulse", it sends one every 8 s unless a site
+/// asks for fresh progress.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Heartbeat {
     /// The tag of the origin, which is the caller or a forwarded origin that the Welcome allows. For a forwarded origin, a
@@ -486,7 +488,8 @@ pub struct Ack {
 /// shipper sends none during a snapshot, and ignores those that it receives then.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Reports {
-    /// The sender's own report, and those of other sites that it passes on unchanged. At most 256.
+    /// The sender's own report, and those of other sites that it passes on unchanged. At most 256. With the capability
+    /// "pulse", a lone report without a site asks for fresh progress during the next `as_of` milliseconds.
     #[prost(message, repeated, tag = "1")]
     pub reports: ::prost::alloc::vec::Vec<SiteReport>,
 }

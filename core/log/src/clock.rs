@@ -128,6 +128,7 @@ pub struct HybridClock {
     accepts: bool,
     /// The highest confirmed reading that has been stored.
     accepted: AtomicU64,
+    opened_at: tokio::time::Instant,
 }
 
 impl std::fmt::Debug for HybridClock {
@@ -161,7 +162,14 @@ impl HybridClock {
             downtime: DowntimeGuard::default(),
             accepts: false,
             accepted: AtomicU64::new(accepted.get()),
+            opened_at: tokio::time::Instant::now(),
         })
+    }
+
+    /// Returns when the clock was opened. All trees of the site count the pulses of their links from then.
+    #[doc(hidden)]
+    pub fn opened_at(&self) -> tokio::time::Instant {
+        self.opened_at
     }
 
     /// Marks the clock as confirmed by an operator, so that it is trusted until it jumps.

@@ -75,9 +75,20 @@ impl ClosedTimestamps {
         }
     }
 
+    /// Discards the queued timestamp of an origin, so that its next heartbeat has a newer one.
+    pub(crate) fn discard(&mut self, origin: OriginTag) {
+        self.due.remove(&origin);
+        self.free.remove(&origin);
+    }
+
     /// Whether any may leave.
     pub(crate) fn is_due(&self) -> bool {
         !self.due.is_empty()
+    }
+
+    /// Whether one is the first of its origin. Logs are kept only for the sites that are known to receive an origin.
+    pub(crate) fn has_first(&self) -> bool {
+        self.due.keys().chain(self.free.keys()).any(|origin| self.known.get(*origin) == Hlc::ZERO)
     }
 
     /// Removes and returns the timestamps that are due. All pages must have been sent.

@@ -98,6 +98,11 @@ impl FlowState {
         }
     }
 
+    /// Returns whether a latency probe is waiting for a heartbeat.
+    pub(crate) fn has_canary(&self) -> bool {
+        self.canary_due
+    }
+
     /// Whether the next closed timestamp of the local origin is a latency probe; each time once.
     pub(crate) fn take_canary(&mut self) -> bool {
         std::mem::take(&mut self.canary_due)

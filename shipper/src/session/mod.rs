@@ -10,6 +10,7 @@
 mod closed_timestamps;
 mod flow;
 mod groups;
+mod heartbeat_pace;
 mod interest_filter;
 pub(super) mod ledger;
 mod origin_progress;
@@ -27,6 +28,7 @@ use tidewire_core::error::LinkError;
 use tidewire_core::feed::{Cursor, Resolved};
 use tidewire_core::id::{ClusterId, Hlc, Lsn, OriginTag, PageId, SessionNumber};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::reports::Pulse;
 use tidewire_core::transport::fragments::counted_bytes;
 use tidewire_core::transport::marks::{decode_origin, decode_vector, encode_offsets};
 use tidewire_core::transport::pages::split;
@@ -37,6 +39,7 @@ use tokio::time::Instant;
 use self::closed_timestamps::{ClosedTimestamp, ClosedTimestamps};
 use self::flow::FlowState;
 use self::groups::SkippedRun;
+use self::heartbeat_pace::HeartbeatPace;
 use self::ledger::{Ledger, PeerMarks, SentPage};
 use self::origins::{Origins, WantedBlocks};
 use self::page_batch::{OpenPage, PageBatch};
@@ -93,6 +96,7 @@ pub(crate) struct Session {
     sent_at: Instant,
     skipped: Option<SkippedRun>,
     promises: ClosedTimestamps,
+    pace: HeartbeatPace,
     tail_bytes: u64,
     next_page: PageId,
     flushing: bool,
@@ -144,6 +148,7 @@ impl Session {
             sent_at: now,
             skipped: None,
             promises,
+            pace: HeartbeatPace::default(),
             tail_bytes: 0,
             next_page: PageId::new(1),
             flushing: false,
@@ -205,10 +210,21 @@ impl Session {
         self.flushing = flushing;
     }
 
+    /// Decides whether heartbeats may leave. With a `pulse`, they wait for it unless something depends on them.
+    pub(crate) fn set_pace(&mut self, pulse: Option<Pulse>, now: Instant) {
+        self.flow.on_time(now);
+        if self.flow.has_canary() && self.pace.pulse_at().is_some() {
+            // A probe with a timestamp that has been held back would measure that wait too.
+            self.promises.discard(self.me.origin());
+        }
+        let is_urgent = || self.flushing || self.flow.has_canary() || self.promises.has_first();
+        self.pace.update(pulse.filter(|_| !is_urgent()), now);
+    }
+
     /// The open page batch, if it is to leave now. Groups that the peer covers by now, because another link brought
     /// them, are left out.
     pub(crate) fn next_batch(&mut self, now: Instant) -> Option<OutgoingBatch> {
-        if self.flushing || self.promises.is_due() {
+        if self.flushing || self.pace.is_due() && self.promises.is_due() {
             self.cover(now);
         }
         self.end_delay(now);
@@ -297,9 +313,15 @@ impl Session {
 
     /// Returns the heartbeats that are due and whose records have all been sent.
     pub(crate) fn next_heartbeats(&mut self) -> Vec<Frame> {
+        if !self.pace.is_due() {
+            return Vec::new();
+        }
         // An open batch may wait long for its turn under a rate limit; closed timestamps that do not depend on it need
         // not.
         let due = if self.batch.is_some() { self.promises.take_free() } else { self.promises.take() };
+        if due.iter().any(|(origin, _)| *origin == self.me.origin()) {
+            self.pace.note_sent();
+        }
         due.into_iter().map(|(origin, promise)| self.heartbeat(origin, &promise)).collect()
     }
 

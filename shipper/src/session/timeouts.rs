@@ -18,7 +18,7 @@ impl Session {
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let waiting = (self.is_owed() && !self.waits).then(|| self.moved_at + self.settings.ack_timeout);
         let timers = [waiting, self.silent_at(), self.flow.turn_at(), self.cover_at(), self.small_page_at()];
-        timers.into_iter().flatten().min()
+        timers.into_iter().chain([self.pace.pulse_at()]).flatten().min()
     }
 
     fn cover_at(&self) -> Option<Instant> {

@@ -208,7 +208,7 @@ fn f51_the_metrics_that_others_rely_on_are_there_from_the_start() {
         sleep(Duration::from_secs(30)).await;
         world.sites.iter().for_each(|site| {
             let age = site.counter("tidewire_frontier_age_seconds");
-            assert!(age <= 3, "idle clusters promise all the time: {age} s");
+            assert!(age <= 9, "idle sites close a timestamp in each pulse: {age} s");
         });
         let ids: Vec<_> = world.sites.iter().map(|site| site.id().clone()).collect();
         world.network.cut(&ids[0], &ids[1]);

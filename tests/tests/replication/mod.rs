@@ -20,6 +20,7 @@ mod older_log;
 mod on_demand;
 mod parts;
 mod peers;
+mod quiet_links;
 mod relay;
 mod repair;
 mod reports;

@@ -92,13 +92,13 @@ fn f59_a_large_value_crosses_a_line_of_16_kbit_once() {
 }
 
 #[test]
-fn twelve_backlogs_in_both_directions_share_a_line_of_64_kbit() {
+fn twelve_backlogs_in_both_directions_share_a_line_of_16_kbit() {
     virtual_time(async {
         let names: Vec<String> = (0..12).map(|number| format!("tree-{number}")).collect();
         let add_trees = |world: &mut World| {
             world.sites.iter_mut().for_each(|site| names.iter().for_each(|name| site.add_tree(name)));
         };
-        let world = pair(64 * KBIT, ROUND_TRIP, add_trees).await;
+        let world = pair(16 * KBIT, ROUND_TRIP, add_trees).await;
         let mut trees = Vec::new();
         for name in &names {
             for at in 0..2 {
@@ -110,7 +110,7 @@ fn twelve_backlogs_in_both_directions_share_a_line_of_64_kbit() {
             }
         }
         let has_all = |tree: &Tree| tree.get("0/2").is_some() && tree.get("1/2").is_some();
-        calmly(&world, 2 * crossing(12 * 120_000, 64 * KBIT), || trees.iter().all(has_all)).await;
+        calmly(&world, 2 * crossing(12 * 120_000, 16 * KBIT), || trees.iter().all(has_all)).await;
         assert_eq!(
             world.sites[0].counter("tidewire_shipped_records_total"),
             12 * 3,

@@ -170,9 +170,10 @@ fn a_promise_without_records_goes_through_a_chain() {
         tokio::time::sleep(Duration::from_secs(10)).await;
         let first = reached(&world, 3, 0);
         assert!(first > 0, "nobody has ever written anything, and still: {}", world.account());
-        tokio::time::sleep(Duration::from_secs(10)).await;
+        // Each of the three links may hold a timestamp back for one pulse.
+        tokio::time::sleep(Duration::from_secs(40)).await;
         let second = reached(&world, 3, 0);
-        assert!(second >= first + 6_000, "{first} and then {second}");
+        assert!(second >= first + 20_000, "{first} and then {second}");
     });
 }
 
@@ -186,7 +187,8 @@ fn a_promise_without_records_goes_through_a_relay_that_is_busy_all_the_time() {
             Sequences::start(&world.sites[1..2], 3, Duration::ZERO..Duration::from_millis(2), &world.random);
         tokio::time::sleep(Duration::from_secs(3)).await;
         let before = reached(&world, 2, 0);
-        tokio::time::sleep(Duration::from_secs(6)).await;
+        // Each of the two links may hold a timestamp back for one pulse.
+        tokio::time::sleep(Duration::from_secs(13)).await;
         let after = reached(&world, 2, 0);
         sequences.stop().await;
         assert!(after >= before + 3_000, "{before} and then {after}");

@@ -218,7 +218,8 @@ fn a_site_that_may_only_write_to_a_peer_hears_of_its_progress_through_a_third() 
         sleep(60 * SECOND).await;
         for _ in 0..3 {
             let version = tree(&world, 2).put("key", "value").await.expect("written");
-            sleep(5 * SECOND).await;
+            // The report takes one pulse on each of its two links.
+            sleep(17 * SECOND).await;
             let received = tree(&world, 0).reports().received();
             let of_b = received.iter().find(|heard| heard.report.site == b).expect("c relays it");
             assert!(of_b.report.newest.get(version.origin) >= version.hlc, "{of_b:?}");

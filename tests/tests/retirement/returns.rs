@@ -142,6 +142,10 @@ async fn demand_that_the_lost_value_stays(world: &mut World) {
     assert_eq!(report.state, RetirementState::Blocked, "{report:?}");
     assert!(report.obstacles[0].contains("would delete values"), "{report:?}");
     sleep(30 * SECOND).await;
+    if !report.waiting.is_empty() {
+        // A site that was still comparing reports its refusal to the next command.
+        assert!(complete(world, "c").await.obstacles[0].contains("would delete values"));
+    }
     assert!((0..2).all(|at| count(world, at, "precious") == 1));
 
     put(world, 0, "precious").await;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tidewire_cluster::status::{HealthState, problem_kinds};
 use tidewire_cluster::{ErrorKind, KeyRange};
 use tidewire_core::limits::Limits;
+use tidewire_core::sink::SinkHost;
 use tidewire_core::sink::{SinkCall, SinkFault};
 use tidewire_tests::{ProblemFilter, ProblemQueries, SharedSink, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
@@ -35,7 +36,8 @@ fn a_sink_that_gains_an_owner_with_a_backlog_is_taken_over_from_the_log() {
             sink.add_to_all(&world).await;
             for _ in 0..3_000 {
                 let standby = sink.status(&world.sites[1]).expect("it runs");
-                if state(&sink, &world, 0) == "halted" && standby.owner_epoch == Some(1) {
+                let has_report = world.tree(1).heard_sinks().iter().any(|(_, it)| it.progress.is_some());
+                if state(&sink, &world, 0) == "halted" && standby.owner_epoch == Some(1) && has_report {
                     break;
                 }
                 sleep(Duration::from_millis(20)).await;

@@ -323,6 +323,7 @@ fn an_idle_site_rarely_stores_its_ceiling_and_still_closes_timestamps() {
         tokio::time::sleep(35 * SECOND).await;
         let renewals = renewals_in_a_minute(&world, false).await;
         assert!(renewals <= 6, "{renewals} renewals");
+        world.tree(1).reports().freshness().request();
         for _ in 0..30 {
             tokio::time::sleep(SECOND / 2).await;
             let closed = world.tree(1).progress().frontier.get(world.sites[0].id().tag()).millis();

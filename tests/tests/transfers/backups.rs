@@ -84,6 +84,18 @@ impl Run {
             .spawn(async move { Ok(Backup { files: backup.await?, transfers, kept: BTreeMap::new() }) });
     }
 
+    /// Follows the advice of health if two backups in a row have met a seed or a fault.
+    pub(super) fn repeat_failed_backups(&mut self) {
+        for at in 0..SITES {
+            let problems = self.world.cluster(at).problems();
+            let has_failed =
+                problems.iter().any(|problem| problem.cause.as_deref() == Some("backup.failing"));
+            if has_failed && self.backups.running[at].is_empty() {
+                self.begin_backup(at);
+            }
+        }
+    }
+
     /// Opens each new backup on its own. It must have only whole batches, and all that its site showed when it began.
     pub(super) async fn check_finished_backups(&mut self) {
         for at in 0..SITES {

@@ -211,6 +211,7 @@ impl Run {
         while let Some(obstacle) = obstacle(self) {
             assert!(Instant::now() < deadline, "after {patience:?}, {obstacle}");
             self.accept_unconfirmed_batches().await;
+            self.repeat_failed_backups();
             self.pass(SECOND / 2).await;
         }
     }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{LogView, Standing};
 use crate::causal::VersionVector;
+use crate::feed::Batch;
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag};
 
 /// The sites that write to a tree, or have written to it.
@@ -38,6 +39,17 @@ impl Outlook {
             *frontier = frontier.iter().filter(|(origin, _)| *origin == own).collect();
         }
         Self { writers, standing }
+    }
+
+    /// Asks the other sites for fresh timestamps if `batch` has changes, so that a mark soon closes their time. Without
+    /// changes, the marks of a sink follow the pulses of links.
+    #[doc(hidden)]
+    pub fn request_after(batch: &Batch, log: &dyn LogView) {
+        if (!batch.groups().is_empty() || batch.snapshot().is_some())
+            && let Some(board) = log.report_board()
+        {
+            board.freshness().request();
+        }
     }
 
     /// Returns the log position at which the outlook applies.

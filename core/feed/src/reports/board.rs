@@ -1,18 +1,23 @@
 //! [`ReportBoard`]: the reports of one tree, shared by its links and by everything that waits for other sites.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tokio::time::{Instant, sleep_until};
 
 use super::clean_stops::{self, CleanStops};
 use super::deliveries::without_deliveries;
+use super::freshness::Freshness;
 use super::home_check::HomeCheck;
 use super::narrowing::{self, Narrowing};
 use super::neighbors::{self, Neighbors};
 use super::own_report::{LocalProgress, OwnReport};
 use super::policy::ReportPolicy;
+use super::pulse::Pulse;
 use super::report::{ReceivedReport, SiteCopy, SiteReport, SiteView};
 use super::table::{ReportTable, StableOrigin};
 use crate::causal::VersionVector;
@@ -21,6 +26,9 @@ use crate::id::{ClusterId, Hlc, OriginTag, Version};
 use crate::latest::{Follower, Latest};
 use crate::limits::MAX_ATTACHMENT_BYTES;
 use crate::record::Interest;
+
+/// How long a wait for replicas relies on the acknowledgements of peers, if those can be enough.
+const DIRECT_REPLICAS_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 struct BoardState {
@@ -64,6 +72,8 @@ pub struct ReportBoard {
     any_change: Latest<()>,
     report_change: Latest<()>,
     home_check: HomeCheck,
+    freshness: Freshness,
+    pulse: Pulse,
 }
 
 impl ReportBoard {
@@ -88,7 +98,57 @@ impl ReportBoard {
             any_change: Latest::new(()),
             report_change: Latest::new(()),
             home_check: HomeCheck::default(),
+            freshness: Freshness::default(),
+            pulse: Pulse::new(Instant::now()),
         }
+    }
+
+    /// Makes the links of this tree pulse together with those of the site's other trees.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_pulse(self, pulse: Pulse) -> Self {
+        Self { pulse, ..self }
+    }
+
+    pub(crate) fn pulse(&self) -> Pulse {
+        self.pulse
+    }
+
+    /// Returns the requests for progress that cannot wait for a pulse.
+    #[doc(hidden)]
+    pub fn freshness(&self) -> &Freshness {
+        &self.freshness
+    }
+
+    /// Asks for fresh progress on behalf of a wait that began at `since`, until the future is dropped. The wait needs
+    /// `replicas` sites with the writes of `origins`.
+    ///
+    /// Peers acknowledge this site's own writes at once, so a confirmed write on a distant line needs no request.
+    #[doc(hidden)]
+    pub async fn request_replicas(
+        &self,
+        since: Instant,
+        origins: impl IntoIterator<Item = OriginTag>,
+        replicas: usize,
+    ) -> Infallible {
+        sleep_until(since + Freshness::WAIT_DELAY).await;
+        let linked = self.state.lock().table.entries.values().filter(|entry| entry.session.is_some()).count();
+        // The origin of another site's write is a replica too.
+        let known_at_once = |origin: OriginTag| if origin == self.site.tag() { 1 + linked } else { 2 };
+        let is_direct = origins.into_iter().all(|origin| known_at_once(origin) >= replicas);
+        self.freshness.request_from(if is_direct { since + DIRECT_REPLICAS_WAIT } else { since }).await
+    }
+
+    /// Returns whether `peer` has delivered this report, or a newer one of its site, on any link.
+    pub(crate) fn came_from(&self, peer: &ClusterId, report: &SiteReport) -> bool {
+        let state = self.state.lock();
+        let received = state.table.entries.get(&report.site).and_then(|entry| entry.received.as_ref());
+        received.is_some_and(|received| received.via.contains(peer))
+    }
+
+    /// Returns whether this site is sending the tree to `peer`.
+    pub(crate) fn is_sending_to(&self, peer: &ClusterId) -> bool {
+        self.state.lock().table.entries.get(peer).is_some_and(|entry| entry.session.is_some())
     }
 
     /// Returns the check that each link of the tree makes in its handshake.

@@ -6,18 +6,21 @@
 //! stable frontier), and which sites have a given write?
 //!
 //! Reports are kept only in memory. A site makes a new one when it has applied writes or an attachment has changed, but
-//! not when a heartbeat raises its frontier, so idle sites exchange none.
+//! not when a heartbeat raises its frontier, so idle sites exchange none. A report that shows nothing but progress
+//! waits for the next pulse of its link, unless a site has asked for fresh progress (see `freshness`).
 
 #[doc(hidden)]
 pub mod attachments;
 mod board;
 mod clean_stops;
 mod deliveries;
+mod freshness;
 mod home_check;
 mod narrowing;
 mod neighbors;
 mod own_report;
 mod policy;
+mod pulse;
 mod report;
 mod site_entry;
 mod table;
@@ -31,10 +34,15 @@ pub use clean_stops::CleanStops;
 #[doc(hidden)]
 pub use deliveries::DeliveryReport;
 #[doc(hidden)]
+pub use freshness::Freshness;
+pub(crate) use freshness::FreshnessLink;
+#[doc(hidden)]
 pub use home_check::{HomeCheck, HomeJudge};
 pub use neighbors::Neighbors;
 pub(crate) use neighbors::ProgressNeeds;
 pub use own_report::LocalProgress;
 pub use policy::{PeerRole, ReportPolicy};
+#[doc(hidden)]
+pub use pulse::Pulse;
 pub use report::{Presence, ReceivedReport, SiteCopy, SiteReport, SiteView};
 pub use table::StableOrigin;

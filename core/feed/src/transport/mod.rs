@@ -61,7 +61,7 @@ pub use message::{MessageLinks, MessageSocket};
 pub use packing::{Packer, ZSTD};
 pub use protocol::{PROTOCOLS, Protocols, common_capabilities};
 #[doc(hidden)]
-pub use reports::ReportLink;
+pub use reports::{PeerPace, ReportLink};
 pub use seam::{DialTarget, Listener, Transport};
 pub use stream::StreamLinks;
 #[cfg(any(test, feature = "test-util"))]

@@ -22,6 +22,7 @@ const CAPABILITIES: &[&str] = &[
     wire::REPORTS,
     wire::RESUME,
     wire::RECEIPTS,
+    wire::PULSE,
     wire::MERGE,
     wire::CROSS_TREE,
     wire::LONG_MEMBERS,

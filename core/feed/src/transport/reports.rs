@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use prost::Message;
-use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::marks::{decode_vector, encode_vector, violation};
 use super::wire::{self, Frame, frame::Body};
@@ -14,13 +14,39 @@ use crate::id::{ClusterId, Hlc, SessionNumber};
 use crate::latest::Follower;
 use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, MAX_KNOWN_CLUSTERS, MAX_NAME_BYTES};
 use crate::record::Interest;
-use crate::reports::{ProgressNeeds, ReportBoard, SiteCopy, SiteReport};
+use crate::reports::{FreshnessLink, ProgressNeeds, Pulse, ReportBoard, SiteCopy, SiteReport};
 use crate::small_map::SmallMap;
 
 /// The shortest time between two rounds of reports on a link.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The size at which a frame is full. One more report still fits within the limit for a message.
 const FRAME_BYTES: usize = 256 * 1024;
+
+/// How the other end of a link expects to learn of progress.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PeerPace {
+    /// It waits for pulses, and asks if it needs progress sooner.
+    Pulse,
+    /// It runs release 0.5 or earlier. It cannot ask, so this site asks on its behalf.
+    OlderRelease,
+    /// It is a mailbox on this site, which takes all progress at once and sends it on its own schedule.
+    #[default]
+    Mailbox,
+}
+
+impl PeerPace {
+    /// Reads the capabilities of a Hello or a Welcome.
+    pub fn of(capabilities: &[String]) -> Self {
+        let lists = |name: &str| capabilities.iter().any(|capability| capability == name);
+        if lists(wire::MAILBOX) {
+            Self::Mailbox
+        } else if lists(wire::PULSE) && lists(wire::REPORTS) {
+            Self::Pulse
+        } else {
+            Self::OlderRelease
+        }
+    }
+}
 
 /// One end of a link, as far as reports are concerned. Both the shipper and the applier have one per session.
 #[derive(Debug)]
@@ -30,14 +56,16 @@ pub struct ReportLink {
     session: SessionNumber,
     /// Whether both ends support the `Reports` frame.
     exchanges: bool,
+    pace: PeerPace,
+    freshness: FreshnessLink,
     /// The board's number for this session, on the end that receives acknowledgements.
     welcomed: Option<u64>,
     /// For each site, the newest report that has crossed the link in either direction.
     shared: SmallMap<ClusterId, Arc<SiteReport>>,
     /// When this site's own report was last sent, and the peer's report at that time.
     own_sent: Option<(Instant, Arc<SiteReport>)>,
-    /// When this site's own report is due, if it was held back.
-    own_due_at: Option<Instant>,
+    /// Ends when the reports that were held back are due.
+    held_back: Option<Pin<Box<Sleep>>>,
     changes: Follower<()>,
     /// When the next round may be sent, or `None` if it may be sent at once.
     pause: Option<Pin<Box<Sleep>>>,
@@ -50,6 +78,8 @@ impl ReportLink {
         let changes = board.follow_reports();
         board.meet(&peer, exchanges);
         Self {
+            freshness: board.freshness().link(),
+            pace: PeerPace::default(),
             board,
             peer,
             session,
@@ -57,10 +87,24 @@ impl ReportLink {
             welcomed: None,
             shared: SmallMap::new(),
             own_sent: None,
-            own_due_at: None,
+            held_back: None,
             changes,
             pause: None,
         }
+    }
+
+    /// Sets the pace that the handshake has agreed on. Without this, nothing waits for a pulse.
+    #[must_use]
+    pub fn with_pace(mut self, pace: PeerPace) -> Self {
+        debug_assert!(self.exchanges || pace != PeerPace::Pulse, "requests travel among reports");
+        self.pace = pace;
+        self
+    }
+
+    /// Returns the pulses that progress has to wait for, or `None` if it is to be sent at once.
+    pub fn pulse(&self, now: Instant) -> Option<Pulse> {
+        let waits = self.pace == PeerPace::Pulse && !self.board.freshness().is_requested(now);
+        waits.then(|| self.board.pulse())
     }
 
     /// Records the peer's copy as its Welcome describes it. Until this link is dropped, the peer's acknowledgements take
@@ -78,8 +122,15 @@ impl ReportLink {
         if frame.session != self.session.get() {
             return Ok(false);
         }
+        if self.pace == PeerPace::OlderRelease {
+            self.board.freshness().request();
+        }
         match (&frame.body, self.welcomed) {
             (Some(Body::Reports(reports)), _) if self.exchanges => {
+                if let Some(remaining) = decode_request(reports).filter(|_| self.pace == PeerPace::Pulse) {
+                    self.freshness.receive(self.board.freshness(), remaining, Instant::now());
+                    return Ok(true);
+                }
                 let reports = decode_reports(reports)?;
                 self.note_shared(&reports);
                 self.board.receive(&self.peer, reports);
@@ -104,53 +155,92 @@ impl ReportLink {
         }
     }
 
-    /// Waits until there may be reports to send. Then call [`frames`](Self::frames) or [`postpone`](Self::postpone).
-    /// Cancel-safe.
+    /// Waits until there may be reports to send, or the [`pulse`](Self::pulse) may have changed. Then call
+    /// [`frames`](Self::frames) or [`postpone`](Self::postpone). Cancel-safe.
     pub async fn due(&mut self) {
         if !self.exchanges {
             return std::future::pending().await;
         }
-        if let Some(pause) = &mut self.pause {
-            pause.as_mut().await;
-            self.pause = None;
-        }
-        match self.own_due_at {
-            Some(at) => _ = timeout_at(at, self.changes.changed()).await,
-            None => self.changes.changed().await,
+        let Self { pause, held_back, changes, freshness, pace, .. } = self;
+        let round = async {
+            if let Some(timer) = pause {
+                timer.as_mut().await;
+                *pause = None;
+            }
+            match held_back {
+                Some(timer) => tokio::select! { biased;
+                    () = changes.changed() => {}
+                    () = timer.as_mut() => {}
+                },
+                None => changes.changed().await,
+            }
+        };
+        tokio::select! { biased;
+            () = freshness.changes.changed(), if *pace == PeerPace::Pulse => {}
+            () = round => {}
         }
     }
 
-    /// Delays the next round, for example because the previous one has not left yet.
+    /// Delays the next round, because the previous one has not left yet.
     pub fn postpone(&mut self) {
+        self.freshness.changes.mark_seen();
+        self.pause_rounds();
+        self.hold_back_until(Some(Instant::now()));
+    }
+
+    fn pause_rounds(&mut self) {
         self.pause = Some(Box::pin(sleep_until(Instant::now() + INTERVAL)));
     }
 
+    fn hold_back_until(&mut self, at: Option<Instant>) {
+        if self.held_back.as_ref().map(|timer| timer.deadline()) != at {
+            self.held_back = at.map(|at| Box::pin(sleep_until(at)));
+        }
+    }
+
     /// Returns the reports that the peer needs now, and counts them as sent.
-    fn take_due(&mut self) -> Vec<Arc<SiteReport>> {
-        let (reports, now) = (self.board.reports_for(&self.peer), Instant::now());
-        let (needs, mut due) = (ProgressNeeds::new(&self.peer, &reports), Vec::new());
-        self.own_due_at = None;
+    fn take_due(&mut self, now: Instant) -> Vec<Arc<SiteReport>> {
+        let reports = self.board.reports_for(&self.peer);
+        let (needs, next_pulse) = (ProgressNeeds::new(&self.peer, &reports), self.wait_for_pulse(now));
+        let (is_pulsing, mut due, mut held_until) = (self.pulse(now).is_some(), Vec::new(), None);
         for report in &reports {
-            let shared = self.shared.get(&report.site);
+            let (shared, is_own) = (self.shared.get(&report.site), report.site == *self.board.site_name());
             if shared.is_some_and(|shared| shared.as_of >= report.as_of) {
                 continue;
             }
-            let is_progress = shared.is_some_and(|shared| report.is_progress_since(shared));
-            if report.site == *self.board.site_name() {
-                let can_wait =
-                    is_progress && shared.is_some_and(|shared| !needs.misses_writes(report, shared));
-                self.own_due_at = self.next_own_progress(&needs).filter(|at| can_wait && *at > now);
-                if self.own_due_at.is_some() {
+            // Only a report that shows nothing but progress may wait.
+            if let Some(earlier) = shared.filter(|shared| report.is_progress_since(shared)) {
+                let due_at = match is_own {
+                    false if needs.hears(&report.site) || self.board.came_from(&self.peer, report) => {
+                        continue;
+                    }
+                    false => next_pulse,
+                    true if is_pulsing => next_pulse,
+                    true if needs.misses_writes(report, earlier) => None,
+                    true => self.next_own_progress(&needs),
+                };
+                if let Some(at) = due_at.filter(|at| *at > now) {
+                    held_until = Some(at);
                     continue;
                 }
+            }
+            if is_own {
                 self.own_sent = needs.report.map(|theirs| (now, theirs.clone()));
-            } else if is_progress && needs.hears(&report.site) {
-                continue;
             }
             self.shared.insert(report.site.clone(), report.clone());
             due.push(report.clone());
         }
+        self.hold_back_until(held_until);
         due
+    }
+
+    /// Returns the pulse that progress has to wait for on this link, or `None` if it may leave now.
+    fn wait_for_pulse(&self, now: Instant) -> Option<Instant> {
+        let pulse = self.pulse(now)?;
+        let has_waited = self.held_back.as_ref().is_some_and(|timer| timer.deadline() <= now);
+        // Two sites usually have a link in each direction. Progress then takes only the one on which this site sends.
+        let is_second_link = self.welcomed.is_none() && self.board.is_sending_to(&self.peer);
+        (!has_waited || is_second_link).then(|| pulse.next_after(now))
     }
 
     /// Returns when the peer next needs a report on this site's progress, or `None` if it needs one at once.
@@ -165,8 +255,9 @@ impl ReportLink {
     /// session.
     pub fn frames(&mut self) -> Vec<Frame> {
         self.changes.mark_seen();
-        let (mut frames, mut bytes) = (Vec::<wire::Reports>::new(), 0);
-        for report in self.take_due() {
+        let (mut frames, mut bytes, now) = (Vec::<wire::Reports>::new(), 0, Instant::now());
+        let request = self.freshness.take_unsent(now).filter(|_| self.pace == PeerPace::Pulse);
+        for report in self.take_due(now) {
             let report = encode_report(&report);
             let size = report.encoded_len();
             match frames
@@ -184,9 +275,10 @@ impl ReportLink {
             }
         }
         if !frames.is_empty() {
-            self.postpone();
+            self.pause_rounds();
         }
-        frames.into_iter().map(|reports| Frame::new(self.session.get(), Body::Reports(reports))).collect()
+        let frames = request.map(encode_request).into_iter().chain(frames);
+        frames.map(|reports| Frame::new(self.session.get(), Body::Reports(reports))).collect()
     }
 }
 
@@ -195,6 +287,19 @@ impl Drop for ReportLink {
         if let Some(session) = self.welcomed {
             self.board.close(&self.peer, session);
         }
+    }
+}
+
+/// Encodes a request for fresh progress. Frames cannot gain fields, so it is a lone report without a site.
+fn encode_request(remaining: Duration) -> wire::Reports {
+    let as_of = u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX);
+    wire::Reports { reports: vec![wire::SiteReport { as_of, ..wire::SiteReport::default() }] }
+}
+
+fn decode_request(sent: &wire::Reports) -> Option<Duration> {
+    match sent.reports.as_slice() {
+        [report] if report.site.is_empty() => Some(Duration::from_millis(report.as_of)),
+        _ => None,
     }
 }
 

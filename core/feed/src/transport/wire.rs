@@ -60,6 +60,13 @@ pub const RESUME: &str = "resume";
 /// The capability of a site that confirms the bytes of pages and seeds as they arrive, and accepts parts in fragments.
 pub const RECEIPTS: &str = "receipts";
 
+/// The capability of a site whose progress waits for a pulse unless it is requested. It requires [`REPORTS`].
+pub const PULSE: &str = "pulse";
+
+/// Tells a shipper or an applier that its link ends at a mailbox on the same site. It never reaches a peer.
+#[doc(hidden)]
+pub const MAILBOX: &str = "mailbox";
+
 /// Says in a Welcome that another site is seeding the tree, and is the kind of the pause that shows how far it is. It
 /// requires [`RECEIPTS`].
 pub const SEEDING: &str = "seeding";

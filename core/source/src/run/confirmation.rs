@@ -1,6 +1,7 @@
 //! [`Confirmations`]: releases each stored position to the source once enough sites have it.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -56,8 +57,19 @@ impl Confirmations {
                 () = self.added.notified() => {}
                 () = reports.changed(), if is_waiting => {}
                 () = holding.changed(), if is_waiting => {}
+                never = self.request_replicas(), if is_waiting => match never {},
             }
         }
+    }
+
+    /// Asks for fresh progress if the oldest position has waited for replicas for too long.
+    async fn request_replicas(&self) -> Infallible {
+        let oldest = self.unconfirmed.lock().front().map(|oldest| (oldest.since, oldest.version.origin));
+        let wanted = self.shared.min_replicas();
+        let Some((since, origin)) = oldest.filter(|_| wanted > 1) else {
+            return std::future::pending().await;
+        };
+        self.shared.host.tree().reports().request_replicas(since, [origin], wanted).await
     }
 
     /// Confirms what enough sites have. Returns whether positions remain.

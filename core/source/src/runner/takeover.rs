@@ -23,6 +23,7 @@ impl SourceShared {
         let batches = ownership.records.values().map(|record| record.batches).fold(0, u64::wrapping_add);
         let since = wait.observe(batches);
         let (tree, mut running) = (self.host.tree(), ownership.unreleased_sites());
+        tree.reports().freshness().request();
         let waits = |patience| {
             Some(since + tree.source_access().timeout_for_sites(patience))
                 .filter(|until| Instant::now() < *until)

@@ -53,6 +53,9 @@ impl ReaderMarks {
 
     /// Returns the outlook for a periodic mark, if one is due and the reader has reached it. Cancel-safe.
     pub(super) async fn periodic(&mut self, tree: &Tree, position: Lsn) -> Option<Outlook> {
+        if self.last.is_some() {
+            tree.0.reports.freshness().request();
+        }
         if self.due_at(position).is_some_and(|at| at <= Instant::now()) {
             self.pending = Some(Outlook::of(tree).await);
         }

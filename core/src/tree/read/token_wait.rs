@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::token::Token;
 use crate::causal::VersionVector;
 use crate::contract::Progress;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
+use crate::reports::Freshness;
 use crate::tree::handle::Tree;
 
 impl Tree {
@@ -29,13 +32,19 @@ impl Tree {
         self.check_not_deleted()?;
         let mut moved = self.0.applied.moved.follow();
         let arrives = async {
+            // A token may come from a frontier instead of a write, and then only a heartbeat reaches it.
+            let start = Instant::now() + Freshness::WAIT_DELAY;
+            let mut requests = std::pin::pin!(self.0.reports.freshness().request_from(start));
             loop {
                 moved.mark_seen();
                 if self.covers(token.frontier()) {
                     return Ok(());
                 }
                 self.check_open()?;
-                moved.changed().await;
+                tokio::select! { biased;
+                    () = moved.changed() => {}
+                    never = &mut requests => match never {},
+                }
             }
         };
         if let Ok(ended) = tokio::time::timeout(wait, arrives).await {

@@ -3,10 +3,11 @@
 //! The [`ReportBoard`] makes the decisions. This file adds the tree's own progress, and does the waiting.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::stability::Stability;
 use crate::causal::VersionVector;
@@ -14,7 +15,7 @@ use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_ordinary_key;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, Version};
-use crate::reports::{LocalProgress, ReportBoard};
+use crate::reports::{Freshness, LocalProgress, Pulse, ReportBoard};
 use crate::tree::handle::Tree;
 use crate::tree::read::token::Token;
 use crate::wal::LogIdentity;
@@ -31,7 +32,8 @@ fn reading(clock: &HybridClock) -> Hlc {
 
 /// Creates the board of a tree that is being opened.
 pub(in crate::tree) fn open_board(log: &LogIdentity, clock: &HybridClock) -> Arc<ReportBoard> {
-    let board = ReportBoard::new(log.cluster.clone(), reading(clock));
+    let board =
+        ReportBoard::new(log.cluster.clone(), reading(clock)).with_pulse(Pulse::new(clock.opened_at()));
     log.origins.values().for_each(|(origin, _)| board.add_origin(origin));
     Arc::new(board)
 }
@@ -46,7 +48,8 @@ impl Tree {
     /// Returns the stable frontier: for each origin, the timestamp up to which every site has its writes on disk.
     ///
     /// This answers from memory and asks no peer. A site that has not reported since this site started holds the
-    /// frontier at zero. The frontier falls when a site joins or is restored from a backup.
+    /// frontier at zero. The frontier falls when a site joins or is restored from a backup. It can be about 8 s old for
+    /// each link on the way, so use [`wait_stable`](Self::wait_stable) instead of polling it.
     pub fn stable(&self) -> VersionVector {
         let stable = self.0.reports.stable(&self.stability().held_frontier());
         stable
@@ -64,7 +67,8 @@ impl Tree {
     pub async fn wait_stable(&self, token: &Token, wait: Duration) -> Result<(), Error> {
         let missing = || self.past_seals(self.stable()).first_missing(token.frontier());
         self.check_not_deleted()?;
-        let _elapsed = timeout(wait, self.stability().until(|| missing().is_none())).await;
+        let requests = self.0.reports.freshness().request_from(Instant::now() + Freshness::WAIT_DELAY);
+        let _elapsed = timeout(wait, self.stability().until(|| missing().is_none(), requests)).await;
         let Some((origin, _)) = missing() else { return Ok(()) };
         self.check_open()?;
         if self.0.tasks.stop_token().is_cancelled() {
@@ -100,9 +104,9 @@ impl Tree {
         wait: Duration,
     ) -> Result<usize, Error> {
         self.check_replicas(replicas)?;
-        let _elapsed =
-            timeout(wait, self.stability().until(|| self.stability().sites_with(version).len() >= replicas))
-                .await;
+        let is_done = || self.stability().sites_with(version).len() >= replicas;
+        let requests = self.0.reports.request_replicas(Instant::now(), [version.origin], replicas);
+        let _elapsed = timeout(wait, self.stability().until(is_done, requests)).await;
         Ok(self.stability().sites_with(version).len())
     }
 
@@ -144,8 +148,10 @@ impl Stability<'_> {
         sites
     }
 
-    /// Waits until `is_done` returns `true` or the tree stops. It is checked whenever any site makes progress.
-    async fn until(self, is_done: impl Fn() -> bool) {
+    /// Waits until `is_done` returns `true` or the tree stops. It is checked whenever any site makes progress, which
+    /// `requests` asks for meanwhile.
+    async fn until(self, is_done: impl Fn() -> bool, requests: impl Future<Output = Infallible>) {
+        let mut requests = std::pin::pin!(requests);
         tokio::task::consume_budget().await;
         let (mut others, mut moved) = (self.reports.follow(), self.applied.moved.follow());
         let stop = self.tree.0.tasks.stop_token();
@@ -159,6 +165,7 @@ impl Stability<'_> {
                 () = stop.cancelled() => return,
                 () = others.changed() => {}
                 () = moved.changed() => {}
+                never = &mut requests => match never {},
             }
         }
     }

@@ -45,8 +45,9 @@ impl ApplierSession {
     pub(super) async fn open(
         inlet: &LinkInlet,
         peer: &ClusterId,
-        hello: wire::Hello,
+        mut hello: wire::Hello,
     ) -> Result<Self, Option<wire::Refusal>> {
+        hello.capabilities.push(wire::MAILBOX.to_owned());
         let answered = timeout(WELCOME_TIMEOUT, async {
             let mut pipe = inlet.open(format!("mailbox of {peer}")).await?;
             pipe.outgoing.send(Frame::new(0, Body::Hello(hello))).await.ok()?;

@@ -203,7 +203,7 @@ impl SenderTask {
         welcome.capabilities = hello.capabilities.iter().filter(is_supported).cloned().collect();
         welcome.capabilities.retain(|name| !name.starts_with(HomeCheck::PREFIX));
         let offer = known.and_then(|known| HomeCheck::offer_in(&known.capabilities));
-        welcome.capabilities.extend(offer.map(str::to_owned));
+        welcome.capabilities.extend(offer.into_iter().chain([wire::MAILBOX]).map(str::to_owned));
         welcome.forwarded = taken.into_iter().filter(|origin| *origin != self.me.origin().get()).collect();
         wire::Welcome {
             session: self.sessions,

@@ -81,6 +81,9 @@ impl ReplicaGate {
         age: impl Fn() -> Duration,
         suffices: impl Fn(&VersionVector) -> bool,
     ) -> VersionVector {
+        let origins: Vec<OriginTag> = held.iter().map(|(origin, _)| origin).collect();
+        let board = self.host.report_board();
+        let mut requests = std::pin::pin!(board.request_replicas(Instant::now(), origins, self.min_replicas));
         loop {
             let acknowledgement = self.host.next_acknowledgement();
             let replicated = self.host.replicated_part(self.min_replicas, held);
@@ -89,7 +92,10 @@ impl ReplicaGate {
                 return replicated;
             }
             self.waiting_since.lock().get_or_insert_with(|| (Instant::now(), age()));
-            acknowledgement.await;
+            tokio::select! { biased;
+                () = acknowledgement => {}
+                never = &mut requests => match never {},
+            }
         }
     }
 }

@@ -39,6 +39,7 @@ impl Standby {
         let (owned, owner) = (self.owned.clone(), ownership.owner.clone());
         self.is_informed = true;
         self.note_takeover(&owner);
+        owned.host.report_board().freshness().request();
         let record = if self.is_fenced {
             let Some(record) = self.claim(sink, &ownership).await? else { return Ok(false) };
             if let Some(rival) = record.owner.as_ref().filter(|rival| **rival > owner) {

@@ -78,6 +78,10 @@ impl Tree {
             writes.mark_seen();
             // While memory stays nearly full, the site asks for further passes.
             let is_nearly_full = self.0.limits.memory.is_nearly_full();
+            if is_nearly_full || self.reaps_without_peers() {
+                // A pass frees memory only up to the frontier of the other sites.
+                self.0.reports.freshness().request();
+            }
             if !std::mem::replace(&mut was_nearly_full, is_nearly_full) && is_nearly_full {
                 return;
             }

@@ -360,6 +360,8 @@ impl<'a> Comparisons<'a> {
             if run.open.is_empty() || Instant::now() >= until || run.result.differences.len() >= MOST_FOUND {
                 return Ok(run.finish(terms));
             }
+            // Only a later frontier can tell a missing write from one that is on its way.
+            self.tree.reports().freshness().request();
             tokio::time::sleep(PAUSE).await;
         }
     }

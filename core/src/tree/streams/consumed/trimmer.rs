@@ -120,6 +120,8 @@ impl ConsumedTrimmer {
         let record = trim.to_record();
         self.pending.insert(stream.path.clone(), trim);
         if record != stored {
+            // Only a new step asks, so that a site that is away for weeks does not keep the other links busy.
+            tree.reports().freshness().request();
             let store = move |state: &mut StreamState| {
                 state.waiting_trim.clone_from(&record);
                 true

@@ -24,6 +24,8 @@ use crate::status::{
 
 /// The time between two samples.
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
+/// The time between two checks whether the clock is trusted.
+const CLOCK_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// How long work may make no progress before it is reported. This leaves time for sampling and for delayed
 /// acknowledgements, so that every stall is reported within a minute.
 pub(super) const STALLED_AFTER: Duration = Duration::from_secs(30);
@@ -50,7 +52,7 @@ pub(in crate::cluster) enum Delivery {
 }
 
 impl Cluster {
-    /// Starts the tasks that sample progress and that retry a failed renewal of the clock's ceiling.
+    /// Starts the tasks that sample progress and that look after the clock.
     pub(in crate::cluster) fn watch_progress(&self) {
         self.watch_rolled_back_items();
         let (inner, clock) = (Arc::downgrade(&self.0), self.0.clock.clone());
@@ -87,13 +89,29 @@ impl Cluster {
                 clock.retry_renewal().await;
             }
         };
+        let confirming = self.confirm_clock();
         self.0.tasks.spawn_until_stopped("progress watch", async move {
             tokio::select! { biased;
                 () = sampling => {}
                 () = remembering => {}
                 () = renewing => {}
+                () = confirming => {}
             }
         });
+    }
+
+    /// Asks the peers for their time while the clock is distrusted, because writes fail until one of them confirms it.
+    fn confirm_clock(&self) -> impl Future<Output = ()> + use<> {
+        let site = Arc::downgrade(&self.0);
+        async move {
+            loop {
+                sleep(CLOCK_CHECK_EVERY).await;
+                let Some(cluster) = site.upgrade().map(Cluster) else { return };
+                if cluster.0.clock.doubt().is_some() {
+                    cluster.trees().iter().for_each(|tree| tree.reports().freshness().request());
+                }
+            }
+        }
     }
 
     /// Takes a sample, and returns a health problem for everything that is stalled.

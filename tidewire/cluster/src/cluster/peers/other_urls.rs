@@ -1,7 +1,7 @@
 //! [`PeerUrls`]: dials a peer that has several addresses, of which only one listens at a time.
 //!
 //! A node that is paused keeps its connections open without answering, and a transport takes up to 30 seconds to notice
-//! that. A quiet link therefore checks whether the peer has moved to another of its addresses.
+//! that. A link that gets no reply therefore checks whether the peer has moved to another of its addresses.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,15 +17,18 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::wire::frame::Body;
 use tidewire_core::transport::{
-    DialTarget, Link, LinkReceiver, Listener, PeerIdentity, Transport, extend_timeout,
+    DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, Transport, extend_timeout,
 };
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// How long an address may take to answer before the next one is tried in addition.
 const HEAD_START: Duration = Duration::from_millis(500);
-/// How long a link may be quiet before the other addresses are probed, and how long its own address then has to answer.
+/// How long a link may wait for a reply before the other addresses are probed, and how long its own address then has to answer.
 const QUIET: Duration = Duration::from_secs(2);
+
+/// When a link sent the first frame to which the peer has not replied.
+type Unanswered = Arc<Mutex<Option<Instant>>>;
 
 /// A transport that ignores the URL of a [`DialTarget`], and tries the addresses of one peer in turn. All links to the
 /// peer share it.
@@ -99,14 +102,16 @@ impl Addresses {
         self: Arc<Self>,
         peer: ClusterId,
         own: usize,
-        has_heard: Arc<AtomicBool>,
+        unanswered: Unanswered,
     ) -> BoxFuture<'static, ()> {
         // Taken now, because the token may be replaced before the link is first read.
         let abandoned = self.abandoned.lock()[own].clone();
         let probing = async move {
             loop {
-                sleep(self.extended(QUIET)).await;
-                if !has_heard.swap(false, Ordering::Relaxed) && self.take_turn() {
+                sleep(self.extended(QUIET) / 2).await;
+                let is_overdue =
+                    unanswered.lock().is_some_and(|since| since.elapsed() >= self.extended(QUIET));
+                if is_overdue && self.take_turn() {
                     self.probe(&peer, own).await;
                 }
             }
@@ -125,7 +130,7 @@ impl Addresses {
 
     async fn probe(&self, peer: &ClusterId, own: usize) {
         let Ok((other, _)) = self.dial_any(peer, own + 1, self.urls.len() - 1).await else { return };
-        // Two addresses may lead to the same node, whose link is merely idle.
+        // Two addresses may lead to the same node, whose link is merely slow.
         self.has_sent[own].store(false, Ordering::Relaxed);
         let opens = matches!(timeout(self.extended(QUIET), self.dial(peer, own)).await, Ok((_, Ok(_))));
         // A dial may also be slow because it waits behind those of many trees, whose handshakes then succeed.
@@ -151,17 +156,18 @@ impl Transport for PeerUrls {
         let addresses = self.0.clone();
         let first = addresses.preferred.load(Ordering::Relaxed);
         let (index, link) = addresses.dial_any(&target.peer, first, addresses.urls.len()).await?;
-        let has_heard = Arc::new(AtomicBool::new(false));
-        let moved = addresses.clone().peer_moved(target.peer.clone(), index, has_heard.clone());
+        let unanswered = Unanswered::default();
+        let moved = addresses.clone().peer_moved(target.peer.clone(), index, unanswered.clone());
+        let sender = WatchedSender { inner: link.sender, unanswered: unanswered.clone() };
         let receiver = WatchedReceiver {
             inner: link.receiver,
             addresses,
             index,
             moved: Some(moved),
-            has_heard,
+            unanswered,
             is_accepted: false,
         };
-        Ok(Link { receiver: Box::new(receiver), ..link })
+        Ok(Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link })
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
@@ -181,6 +187,26 @@ impl Transport for PeerUrls {
     }
 }
 
+/// The sending half of a link, which notes when a reply is due.
+struct WatchedSender {
+    inner: Box<dyn LinkSender>,
+    unanswered: Unanswered,
+}
+
+#[async_trait]
+impl LinkSender for WatchedSender {
+    async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
+        if !matches!(frame.body, Some(Body::Reports(_) | Body::Holdings(_))) {
+            self.unanswered.lock().get_or_insert_with(Instant::now);
+        }
+        self.inner.send(frame).await
+    }
+
+    async fn close(&mut self) {
+        self.inner.close().await;
+    }
+}
+
 /// The receiving half of a link, which breaks when the peer moves to another address.
 struct WatchedReceiver {
     inner: Box<dyn LinkReceiver>,
@@ -188,7 +214,7 @@ struct WatchedReceiver {
     index: usize,
     /// `None` once the peer has moved.
     moved: Option<BoxFuture<'static, ()>>,
-    has_heard: Arc<AtomicBool>,
+    unanswered: Unanswered,
     /// Whether the remote end has sent anything other than a refusal.
     is_accepted: bool,
 }
@@ -200,7 +226,7 @@ impl LinkReceiver for WatchedReceiver {
             tokio::select! {
                 biased;
                 received = self.inner.receive() => {
-                    self.has_heard.store(true, Ordering::Relaxed);
+                    *self.unanswered.lock() = None;
                     let is_reply = matches!(&received, Ok(Some(frame)) if !matches!(frame.body, Some(Body::Refusal(_))));
                     if is_reply {
                         self.addresses.has_sent[self.index].store(true, Ordering::Relaxed);
@@ -250,8 +276,6 @@ impl Drop for WatchedReceiver {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-
-    use tidewire_core::transport::LinkSender;
 
     use super::*;
 
@@ -337,11 +361,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn quiet_links_break_only_when_the_peer_has_moved() {
+    async fn links_without_a_reply_break_only_when_the_peer_has_moved() {
         let (nodes, urls, target) = peer(&[("a", Node::Listening), ("b", Node::Listening)]);
         let mut links = [urls.dial(&target).await.unwrap(), urls.dial(&target).await.unwrap()];
-        assert!(timeout(QUIET * 10, links[0].receiver.receive()).await.is_err(), "both lead to one node");
+        links[1].sender.send(Frame::default()).await.unwrap();
+        assert!(timeout(QUIET * 10, links[1].receiver.receive()).await.is_err(), "both lead to one node");
         nodes.0.lock().insert("a", Node::Paused);
+        assert!(timeout(QUIET * 10, links[0].receiver.receive()).await.is_err(), "an idle link dials nobody");
+        links[0].sender.send(Frame::default()).await.unwrap();
         for (link, patience) in links.iter_mut().zip([QUIET * 3, Duration::ZERO]) {
             let error = timeout(patience, link.receiver.receive()).await.unwrap().unwrap_err();
             assert!(error.to_string().contains("has moved"), "{error}");
@@ -365,12 +392,13 @@ mod tests {
     async fn a_slow_dial_breaks_no_link_while_the_address_sends_frames() {
         let (nodes, urls, target) = peer(&[("a", Node::Listening), ("b", Node::Listening)]);
         let mut quiet = urls.dial(&target).await.unwrap();
+        quiet.sender.send(Frame::default()).await.unwrap();
         let mut busy = WatchedReceiver {
             inner: Box::new(Busy),
             addresses: urls.0.clone(),
             index: 0,
             moved: Some(std::future::pending::<()>().boxed()),
-            has_heard: Arc::default(),
+            unanswered: Arc::default(),
             is_accepted: false,
         };
         nodes.0.lock().insert("a", Node::Paused);

@@ -283,6 +283,9 @@ impl RetirementDriver<'_> {
             }
         }
         turn.requests = requests;
+        if is_unfinished {
+            inbox.trees.iter().for_each(|tree| tree.enrolled.tree.reports().freshness().request());
+        }
         Ok(is_unfinished)
     }
 

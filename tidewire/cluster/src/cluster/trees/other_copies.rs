@@ -25,6 +25,10 @@ const PAGE: (usize, usize) = (1_000, 1024 * 1024);
 /// Tells the other sites that this one will keep only these prefixes. An empty list withdraws that.
 pub(super) fn announce(tree: &Tree, prefixes: &[String]) {
     tree.reports().announce_interest(prefixes);
+    if !prefixes.is_empty() {
+        // The keys may go only once other sites are known to have them.
+        tree.reports().freshness().request();
+    }
 }
 
 /// Withdraws the announcement for a tree when it is dropped, unless the tree has been taken out.

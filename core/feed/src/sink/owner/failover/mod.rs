@@ -22,7 +22,7 @@ use crate::sink::contract::Sink;
 
 /// How often a standby with undelivered writes looks for a sign of the owner.
 pub(super) const LISTEN_EVERY: Duration = Duration::from_millis(250);
-/// An owner sends a heartbeat each second, so a shorter silence is no reason to read the destination.
+/// An owner sends a heartbeat each second when it is asked to, so a shorter silence is no reason to read the destination.
 const NORMAL_SILENCE: Duration = Duration::from_secs(2);
 /// The time between the turns of two standbys, in which the second hears of the first one's takeover.
 const TURN: Duration = Duration::from_secs(3);
@@ -125,6 +125,7 @@ impl OwnedSink {
                 let reason = format!("{UNREADABLE}: no response for {} s", began.elapsed().as_secs());
                 *self.failover_obstacle.lock() = Some((reason, shown_from));
             }
+            self.host.report_board().freshness().request();
             sleep(LISTEN_EVERY).await;
         }
     }
@@ -166,6 +167,7 @@ impl Standby {
         if owned.is_all_delivered(owned.progress().as_ref()) {
             return Ok(OwnerWatch::Idle);
         }
+        owned.host.report_board().freshness().request();
         let contacts = owned.contacts(owner);
         let silent_since = suspicion.listen(owner, &contacts, Instant::now());
         let stand_by = |obstacle: Option<String>| {
