@@ -23,6 +23,9 @@ use crate::status::Lag;
 
 /// The minimum time between two announcements.
 const INTERVAL: Duration = Duration::from_millis(500);
+/// The same if only a lasting lag has changed. The backlogs of many trees would otherwise fill a slow line with
+/// announcements. It is below the default of `relay_after`.
+const LAG_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The announcements of one session.
 #[derive(Debug)]
@@ -33,6 +36,8 @@ pub(crate) struct HoldingsAnnouncer {
     left_out: String,
     last: wire::Holdings,
     due_at: Instant,
+    /// When a change of only the lag may next be announced.
+    lag_due_at: Instant,
     /// Whether the peer has sent anything since the last announcement.
     peer_responded: bool,
     /// Whether a pulse has left since the last check.
@@ -48,6 +53,7 @@ impl HoldingsAnnouncer {
             left_out: route.reasons.join("; "),
             last: wire::Holdings::default(),
             due_at: now,
+            lag_due_at: now,
             peer_responded: true,
             has_pulsed: false,
         }
@@ -95,7 +101,13 @@ impl HoldingsAnnouncer {
         };
         let may_leave =
             std::mem::take(&mut self.has_pulsed) || self.is_urgent(&holdings) || !waits_for_pulse();
-        (may_leave && holdings != self.last).then(|| self.announce(holdings))
+        let is_same_backlog =
+            holdings.lag_seconds.min(self.last.lag_seconds) > 0 && holdings.origins == self.last.origins;
+        if !may_leave || holdings == self.last || is_same_backlog && now < self.lag_due_at {
+            return None;
+        }
+        self.lag_due_at = now + LAG_INTERVAL;
+        Some(self.announce(holdings))
     }
 
     /// Returns whether an announcement tells the peer something that the pages do not. While the link lags, announcements

@@ -57,6 +57,8 @@ pub(crate) struct Line {
     shortest_round_trip: Duration,
     /// The longest round trip that the transport states, or zero.
     stated_round_trip: Duration,
+    /// How long the latest receipt took.
+    last_delay: Duration,
     sent: u64,
     confirmed: u64,
     in_flight: VecDeque<SentPiece>,
@@ -73,6 +75,7 @@ impl Line {
             max_window,
             shortest_round_trip: round_trip,
             stated_round_trip: Duration::ZERO,
+            last_delay: Duration::ZERO,
             sent: 0,
             confirmed: 0,
             in_flight: VecDeque::new(),
@@ -98,6 +101,11 @@ impl Line {
     /// Returns whether another piece may be sent.
     pub(crate) fn has_room(&self) -> bool {
         self.sent - self.confirmed < self.window
+    }
+
+    /// Returns how long the next receipt may take without anything being wrong.
+    pub(crate) fn usual_delay(&self) -> Duration {
+        self.last_delay.saturating_mul(2)
     }
 
     /// Returns the number of bytes that the peer has confirmed.
@@ -152,6 +160,7 @@ impl Line {
     /// Sets the window from the bytes that the line has carried in the `delay` between a piece and its receipt.
     fn adapt(&mut self, piece: SentPiece, delay: Duration) {
         self.note_round_trip(delay);
+        self.last_delay = delay;
         let horizon =
             self.shortest_round_trip.max(self.stated_round_trip).saturating_mul(2).saturating_add(SLACK);
         let window_for = |bytes: u64| {

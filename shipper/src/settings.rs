@@ -39,7 +39,8 @@ pub struct Settings {
     pub small_pages: usize,
     /// How long to wait for the reply to the Hello. Defaults to 5 s.
     pub welcome_timeout: Duration,
-    /// How long unacknowledged data may make no progress before the shipper is reported as waiting. Defaults to 10 s.
+    /// How long unacknowledged data may make no progress before the shipper is reported as waiting. A line on which
+    /// receipts take longer gets more time. Defaults to 10 s.
     pub ack_timeout: Duration,
     /// How long to wait for any acknowledgement while pages are in flight before closing the link. A peer that runs
     /// release 0.5 or earlier acknowledges only whole pages, so it must then exceed the time that 8 MiB take. Defaults to

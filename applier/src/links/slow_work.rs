@@ -13,6 +13,9 @@ const SLOW_AFTER: Duration = Duration::from_secs(5);
 pub(super) struct SlowWork {
     /// When the page began in this session, and its bytes so far.
     current: Option<(Instant, u64)>,
+    /// Whether the previous page was slow. The line is then known to be, and the first bytes count too.
+    was_slow: bool,
+    is_slow: bool,
     /// The most bytes that any session has delivered of it. Sending those again is no progress.
     furthest: u64,
     /// Likewise for the progress of a seed for which the link waits.
@@ -26,9 +29,10 @@ impl SlowWork {
     pub(super) fn count(&mut self, bytes: u64, now: Instant) {
         let (began, received) = self.current.get_or_insert((now, 0));
         *received += bytes;
+        self.is_slow = now.duration_since(*began) >= SLOW_AFTER;
         if *received > self.furthest {
             self.furthest = *received;
-            self.advances += u64::from(now.duration_since(*began) >= SLOW_AFTER);
+            self.advances += u64::from(self.is_slow || self.was_slow);
         }
     }
 
@@ -40,7 +44,7 @@ impl SlowWork {
 
     /// Notes that the page is complete, or that its session has ended.
     pub(super) fn end_attempt(&mut self) {
-        self.current = None;
+        (self.current, self.was_slow) = (None, std::mem::take(&mut self.is_slow));
     }
 
     /// Notes that a page has brought new records, so that later work is no repetition.
@@ -63,7 +67,9 @@ mod tests {
         };
         assert_eq!([4, 8, 8, 6, 9].map(|seconds| attempt(&mut page, seconds)), [0, 3, 3, 3, 4]);
         page.start_next();
-        assert_eq!(attempt(&mut page, 6), 5);
+        assert_eq!(attempt(&mut page, 4), 8, "it follows a slow page");
+        page.start_next();
+        assert_eq!(attempt(&mut page, 4), 8);
     }
 
     #[test]

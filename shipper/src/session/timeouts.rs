@@ -4,6 +4,7 @@ use tokio::time::{Duration, Instant};
 
 use super::Session;
 use crate::error::ShipError;
+use crate::settings::Settings;
 
 /// A peer without receipts acknowledges only whole pages, so it gets the silence timeout once for each of these amounts
 /// in flight.
@@ -16,9 +17,16 @@ const COVER_DELAY: Duration = Duration::from_millis(100);
 impl Session {
     /// When to call [`on_time`](Self::on_time) next.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        let waiting = (self.is_owed() && !self.waits).then(|| self.moved_at + self.settings.ack_timeout);
+        let waiting = (self.is_owed() && !self.waits).then(|| self.moved_at + self.ack_timeout());
         let timers = [waiting, self.silent_at(), self.flow.turn_at(), self.cover_at(), self.small_page_at()];
         timers.into_iter().chain([self.pace.pulse_at()]).flatten().min()
+    }
+
+    /// When the link counts as waiting. On a crowded line, a fixed time would change its state with every receipt, and the
+    /// reports about that would crowd the line even more.
+    fn ack_timeout(&self) -> Duration {
+        let Settings { ack_timeout, silence_timeout, .. } = self.settings;
+        ack_timeout.max(self.line.usual_delay().min(silence_timeout))
     }
 
     fn cover_at(&self) -> Option<Instant> {
@@ -67,7 +75,7 @@ impl Session {
             let silence = now.duration_since(self.heard_at);
             return Err(ShipError::Silent { peer: self.peer.clone(), silence });
         }
-        self.waits = self.is_owed() && now.duration_since(self.moved_at) >= self.settings.ack_timeout;
+        self.waits = self.is_owed() && now.duration_since(self.moved_at) >= self.ack_timeout();
         self.flow.on_time(now);
         if self.cover_at().is_some_and(|at| at <= now) {
             self.cover(now);

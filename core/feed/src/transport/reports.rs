@@ -205,7 +205,10 @@ impl ReportLink {
         let (is_pulsing, mut due, mut held_until) = (self.pulse(now).is_some(), Vec::new(), None);
         for report in &reports {
             let (shared, is_own) = (self.shared.get(&report.site), report.site == *self.board.site_name());
-            if shared.is_some_and(|shared| shared.as_of >= report.as_of) {
+            // A peer needs its own report only once, in case it is from an earlier run.
+            if shared.is_some_and(|shared| {
+                shared.as_of >= report.as_of || report.site == self.peer && shared.copy.run == report.copy.run
+            }) {
                 continue;
             }
             // Only a report that shows nothing but progress may wait.
