@@ -1,12 +1,14 @@
 """Kills, freezes and isolates the owner of a Kafka and a PostgreSQL sink. Start it with `scripts/kafka failover`.
 
 Three sites accept writes of distinct keys all the time. Nobody gives a command, and a fault ends only when other sites
-deliver both sinks. An isolated site loses its peers, but still reaches both destinations.
+deliver both sinks. An isolated site loses its peers, but still reaches both destinations. If TIDEWIRE_OTHER names the
+binary of another version, one site runs that.
 """
 
 import http.client
 import itertools
 import json
+import os
 import random
 import signal
 import threading
@@ -69,7 +71,8 @@ def start_sites(binary: Path, folder: Path, kafka: Cluster, database: Database, 
     sites = []
     for name in NAMES:
         peers = "".join(section("[[peers]]", id=peer, url=links[name, peer].url) for peer in NAMES if peer != name)
-        sites.append(cleanup.enter_context(closing(Server(binary, folder / name, ports[name], text + peers))))
+        version = Path(os.environ.get("TIDEWIRE_OTHER", binary)) if name == "north" else binary
+        sites.append(cleanup.enter_context(closing(Server(version, folder / name, ports[name], text + peers))))
     return sites, links
 
 
@@ -136,7 +139,7 @@ def inject_faults(sites: list[Server], links: Links, count: int, rng: random.Ran
         with fault_on(sites[NAMES.index(owner)], fault, links):
             successor = await_delivery([site for site in sites if site.name != owner])[sink]
             seconds = time.monotonic() - began
-        print(f"fault {number}: {fault} {owner}, the owner of {sink}; {successor} delivers after {seconds:.0f} s", flush=True)
+        print(f"fault {number}: {fault} {owner}, the owner of {sink}; {successor} delivers after {seconds:.1f} s", flush=True)
 
 
 def await_rest(sites: list[Server]) -> None:

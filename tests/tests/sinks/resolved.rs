@@ -147,6 +147,22 @@ fn behind(mark: &Value, end: u64) -> Vec<String> {
 }
 
 #[test]
+fn a_mark_closes_the_time_of_a_write_without_waiting_for_a_pulse() {
+    virtual_time(async {
+        let (mut world, disk) = (World::new(1, 3), MemDisk::new());
+        world.start_all().await;
+        add_sink(&world, 0, &disk, None).await;
+        for _ in 0..4 {
+            // The links fall quiet, and each write comes at another point between two pulses.
+            sleep(70 * SECOND).await;
+            let version = world.tree(1).put("key", "").await.expect("written");
+            sleep(4 * SECOND).await;
+            assert_eq!(behind(&last_mark(&disk), version.hlc.get()), [""; 0]);
+        }
+    });
+}
+
+#[test]
 fn a_window_waits_for_every_site_that_may_write_and_for_no_other() {
     virtual_time(async {
         let (mut world, disk) = (World::new(1, 3), MemDisk::new());

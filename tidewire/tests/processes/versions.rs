@@ -3,10 +3,13 @@
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use tidewire::Hlc;
 
 use super::load::Stream;
 use super::server::Server;
-use super::{TREE, eventually, random, sized};
+use super::{TREE, eventually, random, sized, time_limit};
 
 /// The binary of this version.
 pub(super) const OWN: &str = env!("CARGO_BIN_EXE_tidewire");
@@ -94,4 +97,55 @@ fn neighbouring_versions_work_together_under_load_in_any_order_of_upgrades() {
         "{} writes acknowledged, all kept on both; the other version counted as a replica {counted} times",
         stream.count()
     );
+}
+
+/// Starts three sites in a row, of which the middle one relays.
+fn chain(binaries: [&PathBuf; 3]) -> [Server; 3] {
+    let mut servers = ["a", "b", "c"].map(Server::new);
+    let ports = servers.each_ref().map(|server| (server.id(), server.replication_port()));
+    for (at, server) in servers.iter_mut().enumerate() {
+        server.configure(&[], "");
+        let mut text = std::fs::read_to_string(server.config()).expect("read");
+        for (_, (id, port)) in ports.iter().enumerate().filter(|(other, _)| other.abs_diff(at) == 1) {
+            text += &format!("[[peers]]\nid = \"{id}\"\nurl = \"http://127.0.0.1:{port}\"\nforward = true\n");
+        }
+        std::fs::write(server.config(), text).expect("written");
+        start(server, binaries[at]);
+    }
+    servers
+}
+
+/// Checks that the marks on `reader` are nearly current for all three sites.
+fn check_marks(reader: &Server) {
+    let marks = reader.api().change_lines("from=now").filter(|line| line["resolved"].is_object());
+    // The first mark may come before the other sites have heard that somebody reads.
+    for mark in marks.skip(1).take(sized(1, 3)) {
+        for site in ["a", "b", "c"] {
+            let hlc =
+                Hlc::new(mark["resolved"][site].as_str().expect("a timestamp").parse().expect("a number"));
+            let closed_at = UNIX_EPOCH + Duration::from_millis(hlc.millis());
+            let age = SystemTime::now().duration_since(closed_at).unwrap_or_default();
+            assert!(age <= time_limit(3), "on {}, the mark of {site} is {age:?} old", reader.id());
+        }
+    }
+}
+
+#[test]
+fn writes_replicas_and_marks_pass_a_relay_between_neighbouring_versions() {
+    let (old, new) = (other(), PathBuf::from(OWN));
+    for binaries in [[&new, &new, &old], [&new, &old, &new], [&old, &new, &old]].into_iter().take(sized(1, 3))
+    {
+        let [a, _relay, c] = &chain(binaries);
+        for (writer, reader) in [(a, c), (c, a)] {
+            // Three replicas can be asked for once the far site has reported.
+            eventually("the site behind the relay counts as a replica", 60, || {
+                let put = ["put", TREE, writer.id(), "1", "--replicas", "3", "--wait", "30s"];
+                (writer.tidewire(&put).0 == Some(0)).then_some(())
+            });
+            assert!(reader.api().value(writer.id()).is_some());
+        }
+        // At full size, the requests of those writes end first.
+        std::thread::sleep(Duration::from_secs(sized(0, 65) as u64));
+        [c, a].into_iter().for_each(check_marks);
+    }
 }
