@@ -103,7 +103,7 @@ impl Shipper {
         self.board().set_serves_repairs(welcomed.serves_repairs);
         self.board().set_sums_renewed(welcomed.sums_renewed);
         self.board().set_drops_consumer_options(welcomed.drops_consumer_options);
-        self.board().greeted(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
+        self.board().note_handshake(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
         self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
         log.note_peer_support(&peer, &welcomed.features);
         if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, &welcomed.features) {

@@ -75,7 +75,7 @@ impl Route {
     }
 
     /// Returns how long to wait before reconnecting to retry the excluded origins, or `None` if none is missing.
-    pub(crate) fn look_again_after(&self, barred: &BTreeSet<OriginTag>) -> Option<Duration> {
+    pub(crate) fn recheck_after(&self, barred: &BTreeSet<OriginTag>) -> Option<Duration> {
         let owes = self.asked.iter().flatten().any(|origin| !self.carried.contains_key(origin));
         if owes || !self.left_out.is_subset(barred) {
             return Some(LOOK_AGAIN);
@@ -98,7 +98,7 @@ impl Route {
     }
 
     /// Adds an origin that the peer accepts, given the peer's position in the local log.
-    pub(crate) fn take_up(&mut self, name: &ClusterId, held: OriginMarks, located: Located) {
+    pub(crate) fn carry(&mut self, name: &ClusterId, held: OriginMarks, located: Located) {
         match located {
             Located::At(cursor) => {
                 self.carried.insert(name.tag(), held);

@@ -39,9 +39,9 @@ fn route() -> Route {
 #[test]
 fn a_link_starts_where_the_first_of_its_origins_goes_on() {
     let mut route = route();
-    route.take_up(&id("c"), marks(7), Located::At(at(80)));
+    route.carry(&id("c"), marks(7), Located::At(at(80)));
     assert_eq!(route.from, at(50));
-    route.take_up(&id("d"), marks(8), Located::At(at(20)));
+    route.carry(&id("d"), marks(8), Located::At(at(20)));
     assert_eq!((route.from, route.carried.len()), (at(20), 3));
     assert!(route.reasons.is_empty());
 }
@@ -51,8 +51,8 @@ fn f55_an_origin_with_two_histories_is_left_out_by_name_and_the_link_goes_on() {
     let mut route = route();
     let mark = |hlc| tidewire_core::causal::Watermark { next: Offset::new(4), hlc: Hlc::new(hlc) };
     let (held, here) = (mark(9), mark(8));
-    route.take_up(&id("c"), marks(7), Located::WentBack { partition: PartitionId::new(0), held, here });
-    route.take_up(&id("d"), marks(8), Located::FellOff { lowest: Lsn::new(10) });
+    route.carry(&id("c"), marks(7), Located::WentBack { partition: PartitionId::new(0), held, here });
+    route.carry(&id("d"), marks(8), Located::FellOff { lowest: Lsn::new(10) });
     assert_eq!((route.carried.len(), route.from), (1, at(50)));
     assert!(route.omitted.contains(&id("c").tag()) && route.omitted.contains(&id("d").tag()));
     assert!(route.reasons[0].contains("writes of c") && route.reasons[0].contains("older copy"));
@@ -78,9 +78,9 @@ fn f04_what_the_peer_does_not_take_or_means_otherwise_is_not_carried() {
 #[test]
 fn whatever_is_left_out_is_tried_again_and_seldom_if_the_peer_has_barred_it() {
     let (mut route, none) = (route(), BTreeSet::new());
-    route.take_up(&id("c"), marks(7), Located::At(at(80)));
-    assert_eq!(route.look_again_after(&none), None);
+    route.carry(&id("c"), marks(7), Located::At(at(80)));
+    assert_eq!(route.recheck_after(&none), None);
     route.leave_out(&id("d"), "there is no room for its dead letters");
-    assert_eq!(route.look_again_after(&none), Some(LOOK_AGAIN));
-    assert_eq!(route.look_again_after(&[id("d").tag()].into()), Some(LOOK_AGAIN_BARRED));
+    assert_eq!(route.recheck_after(&none), Some(LOOK_AGAIN));
+    assert_eq!(route.recheck_after(&[id("d").tag()].into()), Some(LOOK_AGAIN_BARRED));
 }

@@ -248,7 +248,7 @@ impl Shipper {
             }
             board.transfer_reached(Transfer::Seed, flow.position(resumed_bytes), began);
             board.note_seed_progress(flow.import_progress);
-            board.flows(false, pace.limited().filter(|_| !flow.whole));
+            board.set_flow(false, pace.limited().filter(|_| !flow.whole));
             let turn_at = pace.due_at().filter(|_| outbox.is_empty() && flow.has_room());
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;
             tokio::select! { biased;

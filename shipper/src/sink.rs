@@ -241,7 +241,7 @@ impl Shipper {
                     if matches!(located, Located::FellOff { .. }) && terms.cover(name.tag()) {
                         return Ok(Dialed::Seed(link, Box::new(welcomed)));
                     }
-                    route.take_up(&name, held, located);
+                    route.carry(&name, held, located);
                 }
                 Err(why) => route.leave_out_refused(&name, &why),
             }
@@ -277,7 +277,7 @@ impl Shipper {
         (self.config.hold)(from);
         self.config.news.tell_of(&peer);
         let holds_lost = handshake::holds_lost_writes(log.as_ref(), welcomed);
-        let after = holds_lost.then_some(LOST_WRITES_RECHECK).or(route.look_again_after(&welcomed.barred));
+        let after = holds_lost.then_some(LOST_WRITES_RECHECK).or(route.recheck_after(&welcomed.barred));
         self.recheck_at = after.map(|after| Instant::now() + self.config.extended(after));
         if self.board.opened(route.carried.clone(), from, &route.reasons, holds_lost) {
             route.log_reasons(&me, &peer, &welcomed.barred);
@@ -357,10 +357,10 @@ impl Shipper {
         if let Some(OpenLink { session, .. }) = &mut self.live {
             let paused = session.flow().paused(&self.config.peer.peer).is_some();
             let limited = session.flow().limited(Instant::now());
-            self.board.flows(paused, limited);
+            self.board.set_flow(paused, limited);
             self.board.note_seed_progress(session.flow().seed_progress());
             let ledger = session.ledger();
-            self.board.moved(ledger.peer(), ledger.durable(), session.oldest(), session.waits());
+            self.board.set_progress(ledger.peer(), ledger.durable(), session.oldest(), session.waits());
             if let Some((bytes, sent_at)) = session.oldest_page_progress() {
                 self.board.transfer_reached(Transfer::Page, bytes, sent_at);
             }

@@ -228,7 +228,7 @@ impl StatusBoard {
     }
 
     /// Records the capabilities that the peer listed in its answer.
-    pub(crate) fn greeted(&self, compares: bool, joins_appends: bool, serves_consumers: bool) {
+    pub(crate) fn note_handshake(&self, compares: bool, joins_appends: bool, serves_consumers: bool) {
         let mut now = self.now.lock();
         (now.compares, now.joins_appends) = (Some(compares), joins_appends);
         now.serves_consumers = serves_consumers;
@@ -290,14 +290,20 @@ impl StatusBoard {
     }
 
     /// How the link flows: whether the peer asks for a pause, and the limit that pages wait for.
-    pub(crate) fn flows(&self, paused: bool, limited: Option<String>) {
+    pub(crate) fn set_flow(&self, paused: bool, limited: Option<String>) {
         self.metrics.paused.set(paused);
         self.metrics.limited.set(limited.is_some());
         self.now.lock().limited = limited;
     }
 
     /// The session has moved.
-    pub(crate) fn moved(&self, peer: &PeerMarks, cursor: Cursor, oldest: Option<Hlc>, waits: Option<String>) {
+    pub(crate) fn set_progress(
+        &self,
+        peer: &PeerMarks,
+        cursor: Cursor,
+        oldest: Option<Hlc>,
+        waits: Option<String>,
+    ) {
         {
             let mut now = self.now.lock();
             now.state = if waits.is_some() { ShipperState::Waiting } else { ShipperState::Streaming };
@@ -389,13 +395,13 @@ impl StatusBoard {
             (now.state, now.reason) = (error.state(), Some(error.to_string()));
             (now.failure, now.seed_progress) = (Some(error.clone()), None);
         }
-        self.flows(false, None);
+        self.set_flow(false, None);
         self.read();
     }
 
     /// The session has ended without a fault.
     pub(crate) fn closed(&self) {
-        self.flows(false, None);
+        self.set_flow(false, None);
         let mut now = self.now.lock();
         if matches!(now.state, ShipperState::Streaming | ShipperState::Waiting) {
             (now.state, now.reason) = (ShipperState::Connecting, None);

@@ -52,7 +52,7 @@ impl Demands {
     }
 
     /// Records that data from `origin` arrived, either over its direct link or through a relay.
-    pub(crate) fn came(&mut self, origin: OriginTag, directly: bool, now: Instant) {
+    pub(crate) fn note_arrival(&mut self, origin: OriginTag, directly: bool, now: Instant) {
         let Some(demand) = self.demands.get_mut(&origin) else { return };
         if directly {
             demand.heard = Some(now);
@@ -61,13 +61,13 @@ impl Demands {
         }
     }
 
-    /// Returns whether any demand is active. If so, the result of `look` can change just because time passes.
+    /// Returns whether any demand is active. If so, the result of `poll` can change just because time passes.
     pub(crate) fn is_asking(&self) -> bool {
         !self.demands.is_empty()
     }
 
     /// Starts or renews the demands for origins whose gaps are overdue.
-    pub(crate) fn insist(&mut self, origins: &BTreeSet<OriginTag>, now: Instant) {
+    pub(crate) fn request(&mut self, origins: &BTreeSet<OriginTag>, now: Instant) {
         for origin in origins {
             self.demands.entry(*origin).or_insert(Demand { waited: now, used: now, heard: None }).waited =
                 now;
@@ -75,7 +75,7 @@ impl Demands {
     }
 
     /// The origins to ask for now, given the groups that wait.
-    pub(crate) fn look<'a>(
+    pub(crate) fn poll<'a>(
         &mut self,
         waiting: impl Iterator<Item = &'a Waiting>,
         now: Instant,
@@ -119,30 +119,30 @@ mod tests {
     async fn f15_neighbours_are_asked_once_a_wait_is_too_long_and_let_off_when_the_origin_is_back() {
         let (begin, mut demands) = (Instant::now(), Demands::new(Some(5 * SECOND)));
         let wait = waits(begin);
-        assert!(demands.look([&wait].into_iter(), begin + 4 * SECOND).is_empty() && !demands.is_asking());
-        assert_eq!(demands.look([&wait].into_iter(), begin + 5 * SECOND), [A].into());
+        assert!(demands.poll([&wait].into_iter(), begin + 4 * SECOND).is_empty() && !demands.is_asking());
+        assert_eq!(demands.poll([&wait].into_iter(), begin + 5 * SECOND), [A].into());
         // Brought by a neighbour: nothing waits any more, and it goes on being asked for.
-        demands.came(A, false, begin + 6 * SECOND);
-        assert_eq!(demands.look([].into_iter(), begin + 60 * SECOND), [A].into());
-        demands.came(A, true, begin + 6 * SECOND);
+        demands.note_arrival(A, false, begin + 6 * SECOND);
+        assert_eq!(demands.poll([].into_iter(), begin + 60 * SECOND), [A].into());
+        demands.note_arrival(A, true, begin + 6 * SECOND);
         assert_eq!(
-            demands.look([].into_iter(), begin + 61 * SECOND),
+            demands.poll([].into_iter(), begin + 61 * SECOND),
             [A].into(),
             "heard before it had settled"
         );
-        demands.came(A, true, begin + 62 * SECOND);
-        assert!(demands.look([].into_iter(), begin + 62 * SECOND).is_empty() && !demands.is_asking());
+        demands.note_arrival(A, true, begin + 62 * SECOND);
+        assert!(demands.poll([].into_iter(), begin + 62 * SECOND).is_empty() && !demands.is_asking());
     }
 
     #[tokio::test(start_paused = true)]
     async fn what_nobody_needs_for_long_is_asked_for_no_more_and_what_is_used_is() {
         let (begin, mut demands) = (Instant::now(), Demands::new(Some(SECOND)));
         let wait = waits(begin);
-        demands.look([&wait].into_iter(), begin + SECOND);
-        demands.came(A, false, begin + 200 * SECOND);
-        assert_eq!(demands.look([].into_iter(), begin + 400 * SECOND), [A].into());
-        assert!(demands.look([].into_iter(), begin + 500 * SECOND).is_empty());
+        demands.poll([&wait].into_iter(), begin + SECOND);
+        demands.note_arrival(A, false, begin + 200 * SECOND);
+        assert_eq!(demands.poll([].into_iter(), begin + 400 * SECOND), [A].into());
+        assert!(demands.poll([].into_iter(), begin + 500 * SECOND).is_empty());
         let mut never = Demands::new(None);
-        assert!(never.look([&wait].into_iter(), begin + 900 * SECOND).is_empty());
+        assert!(never.poll([&wait].into_iter(), begin + 900 * SECOND).is_empty());
     }
 }

@@ -20,8 +20,8 @@ pub(crate) fn sift(
 ) -> Result<Vec<(Block, u16)>, Refusal> {
     let mut fresh: Vec<(Block, u16)> = Vec::with_capacity(blocks.len());
     for block in blocks {
-        let goes_on = block.runs().any(|run| run.end() > admitted.get(run.partition).next);
-        if block.is_filtered() && !goes_on {
+        let continues = block.runs().any(|run| run.end() > admitted.get(run.partition).next);
+        if block.is_filtered() && !continues {
             *duplicates += u64::from(block.count());
             continue;
         }
@@ -29,7 +29,7 @@ pub(crate) fn sift(
         *duplicates += covered;
         if covered == u64::from(block.count()) {
             // Coverage beyond the records of a block is kept too, or the peer would send the block for ever.
-            if goes_on {
+            if continues {
                 fresh.push((Coverage::of(&block).cover(block.origin(), admitted.incarnation()), 0));
             }
             continue;

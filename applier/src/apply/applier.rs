@@ -136,7 +136,7 @@ impl Applier {
         if interest == self.target().interest() {
             return Ok(());
         }
-        let answer = self.turn(Work::Hold(interest)).await;
+        let answer = self.schedule_exclusive(Work::Hold(interest)).await;
         let ended = Error::shutting_down;
         answer.ok_or_else(ended)?.await.map_err(|_| ended())?.map(drop)
     }
@@ -146,7 +146,7 @@ impl Applier {
     #[doc(hidden)]
     pub async fn pause(&self) -> Option<oneshot::Sender<()>> {
         let (paused, guard) = oneshot::channel();
-        let _done = self.turn(Work::Pause(paused)).await?;
+        let _done = self.schedule_exclusive(Work::Pause(paused)).await?;
         guard.await.ok()
     }
 
@@ -245,7 +245,7 @@ impl Applier {
     }
 
     /// Schedules exclusive work between two batches. Returns `None` if the applier has stopped.
-    pub(crate) async fn turn(&self, work: Work) -> Option<oneshot::Receiver<Done>> {
+    pub(crate) async fn schedule_exclusive(&self, work: Work) -> Option<oneshot::Receiver<Done>> {
         let (answer, answered) = oneshot::channel();
         self.0.inbox.send(Message::AtRest(AtRest::Exclusive(ExclusiveTask { work, answer }))).await.ok()?;
         Some(answered)

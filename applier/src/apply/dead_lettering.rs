@@ -63,7 +63,7 @@ pub(crate) async fn park_and_take_over(
 }
 
 /// Counts a page or heartbeat of an origin that was taken, or ends the session that brought it.
-pub(crate) fn tell_taken(
+pub(crate) fn record_admission(
     origins: &Mutex<Origins>,
     port: &Port,
     origin: OriginTag,
@@ -85,7 +85,7 @@ pub(crate) fn tell_taken(
 }
 
 /// Logs and counts records that were applied without their dependencies.
-pub(crate) fn tell_given_up(applier: &Applier, origins: &Mutex<Origins>, given_up: &GaveUp) {
+pub(crate) fn report_given_up(applier: &Applier, origins: &Mutex<Origins>, given_up: &GaveUp) {
     let GaveUp { origin, on, until, records } = *given_up;
     tracing::warn!(
         tree = %applier.identity().tree,

@@ -63,7 +63,7 @@ impl InFlight {
     }
 
     /// Returns `frontier` as it will be once all batches in flight are applied.
-    pub(crate) fn reaches(&self, mut frontier: VersionVector) -> VersionVector {
+    pub(crate) fn frontier_after(&self, mut frontier: VersionVector) -> VersionVector {
         for held in self.0.iter().flat_map(|one| &one.batch.groups) {
             frontier.raise(held.group.origin, held.group.closed);
         }

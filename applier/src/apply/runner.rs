@@ -25,11 +25,11 @@ use crate::admission::faults::TRIES;
 use crate::admission::gaps::Overdue;
 use crate::admission::gate::{Gate, Waiting};
 use crate::apply::applier::{Applier, AtRest, Message, Shared};
-use crate::apply::dead_lettering::{park_and_take_over, take_late, tell_given_up, tell_taken};
+use crate::apply::dead_lettering::{park_and_take_over, record_admission, report_given_up, take_late};
 use crate::apply::exclusive_task::ExclusiveTask;
 use crate::apply::in_flight::InFlight;
 use crate::observe::latency_probes::LatencyProbes;
-use crate::observe::metrics::{applied, show_origins, took};
+use crate::observe::metrics::{applied, observe_latencies, show_origins};
 use crate::observe::view::{Input, View};
 use crate::partners::holder::PartHolder;
 use crate::protocol::pause::Stall;
@@ -88,7 +88,7 @@ impl Runner {
 
     pub(crate) async fn run(mut self) {
         self.publish(false);
-        while self.step().await && self.go_on().await {}
+        while self.step().await && self.process_pending().await {}
         if let Some(parts) = &mut self.parts {
             parts.collect(&mut self.gate);
         }
@@ -105,7 +105,7 @@ impl Runner {
     /// Waits for the next event. Returns `false` if the applier should stop.
     async fn step(&mut self) -> bool {
         let stop = self.shared.stop.clone();
-        let rests = self.in_flight.is_empty();
+        let is_idle = self.in_flight.is_empty();
         let late = self.in_flight.since().filter(|_| self.stalled.is_none()).map(|since| since + BUSY);
         let is_partial = self.parts.as_ref().is_some_and(PartHolder::is_partially_seeded);
         // Between two pulses, a gap can become overdue, and the settings or a retirement can change what to ask peers for.
@@ -113,17 +113,17 @@ impl Runner {
         let rechecks = has_link || self.gate.is_holding() || self.demands.is_asking() || is_partial;
         tokio::select! { biased;
             () = stop.cancelled() => return false,
-            (batch, answer) = self.in_flight.next(), if !rests => return self.answered(batch, answer).await,
+            (batch, answer) = self.in_flight.next(), if !is_idle => return self.answered(batch, answer).await,
             Some(message) = self.messages.recv(), if self.at_rest.is_none() => self.take(message),
             () = sleep_until(late.unwrap_or_else(Instant::now)), if late.is_some() => self.is_busy(),
             () = PartHolder::woken(self.parts.as_ref()) => {}
-            () = sleep(RECHECK), if rests && rechecks => {}
+            () = sleep(RECHECK), if is_idle && rechecks => {}
         }
         true
     }
 
     /// Processes pending messages and submits the ready groups. Returns `false` if the tree has shut down.
-    async fn go_on(&mut self) -> bool {
+    async fn process_pending(&mut self) -> bool {
         loop {
             while self.at_rest.is_none()
                 && let Ok(message) = self.messages.try_recv()
@@ -133,13 +133,13 @@ impl Runner {
             if !self.collect_parts().await {
                 return false;
             }
-            let rests = self.in_flight.is_empty() && !self.is_coordinating();
-            let goes_on = match self.at_rest.take_if(|_| rests) {
+            let is_idle = self.in_flight.is_empty() && !self.is_coordinating();
+            let continues = match self.at_rest.take_if(|_| is_idle) {
                 Some(work) => self.work_at_rest(work).await.then_some(true),
                 None if self.at_rest.is_some() => Some(false),
                 None => self.hand_over().await,
             };
-            match goes_on {
+            match continues {
                 Some(true) => {}
                 Some(false) => break,
                 None => return false,
@@ -189,7 +189,7 @@ impl Runner {
 
     async fn work_at_rest(&mut self, work: AtRest) -> bool {
         match work {
-            AtRest::Exclusive(turn) => self.turn(turn).await,
+            AtRest::Exclusive(turn) => self.run_exclusive(turn).await,
             AtRest::Forget(origins, done) => {
                 origins.into_iter().for_each(|origin| self.gate.forget(origin));
                 drop(done);
@@ -204,7 +204,7 @@ impl Runner {
         if !self.exchange_parts().await {
             return None;
         }
-        let frontier = self.in_flight.reaches(self.shared.target.visible());
+        let frontier = self.in_flight.frontier_after(self.shared.target.visible());
         self.give_up(&frontier);
         // One batch is written or applied while the next one waits for its turn, however long its groups are.
         let most = self.shared.settings.apply_bytes;
@@ -312,13 +312,13 @@ impl Runner {
     fn give_up(&mut self, frontier: &VersionVector) {
         let Some(patience) = self.shared.settings.apply_after else { return };
         for one in self.gate.give_up(frontier, patience, Instant::now()) {
-            tell_given_up(&Applier(self.shared.clone()), &self.shared.origins, &one);
+            report_given_up(&Applier(self.shared.clone()), &self.shared.origins, &one);
         }
     }
 
     /// Runs exclusive work, then drops the waiting groups and restarts the links. Returns `false` if the tree has shut
     /// down.
-    async fn turn(&mut self, ExclusiveTask { work, answer }: ExclusiveTask) -> bool {
+    async fn run_exclusive(&mut self, ExclusiveTask { work, answer }: ExclusiveTask) -> bool {
         let (target, before) = (self.shared.target.clone(), self.shared.target.interest());
         let Some(done) = self.rounds.unless_stopped(work.run(&*target, self.epoch)).await else {
             return false;
@@ -343,12 +343,12 @@ impl Runner {
                 return;
             }
             Message::ListQueued(answer) => {
-                let _gone =
-                    answer.send(self.gate.queued(&self.in_flight.reaches(self.shared.target.visible())));
+                let _gone = answer
+                    .send(self.gate.queued(&self.in_flight.frontier_after(self.shared.target.visible())));
                 return;
             }
             Message::Needed(origin) => {
-                self.demands.insist(&[origin].into(), Instant::now());
+                self.demands.request(&[origin].into(), Instant::now());
                 return;
             }
             Message::From(port, input) => (port, input),
@@ -361,7 +361,7 @@ impl Runner {
         let (origin, taken) = match input {
             Input::Page(page, permit, mut letters) => {
                 let (origin, id) = (page.origin, page.id);
-                self.demands.came(origin, origin == port.peer.tag(), Instant::now());
+                self.demands.note_arrival(origin, origin == port.peer.tag(), Instant::now());
                 if self.parts.is_some() && self.shared.has_parts.load(Ordering::Acquire) {
                     self.gate.hold_parts(self.shared.identity.tree.tag());
                 }
@@ -380,16 +380,16 @@ impl Runner {
             }
             Input::Heartbeat(heartbeat) => {
                 if heartbeat.origin == port.peer.tag() {
-                    self.demands.came(heartbeat.origin, true, Instant::now());
+                    self.demands.note_arrival(heartbeat.origin, true, Instant::now());
                 }
                 let taken = self.gate.heartbeat(&heartbeat, &applied).map(|()| 0);
                 if heartbeat.canary && taken.is_ok() {
-                    self.latency_probes.set_out(heartbeat.origin, heartbeat.closed);
+                    self.latency_probes.add(heartbeat.origin, heartbeat.closed);
                 }
                 (heartbeat.origin, taken)
             }
         };
-        tell_taken(&self.shared.origins, &port, origin, taken);
+        record_admission(&self.shared.origins, &port, origin, taken);
     }
 
     fn applied(&mut self, batch: &Batch) {
@@ -403,17 +403,17 @@ impl Runner {
         let wall = self.shared.target.wall_millis();
         let origins = self.shared.origins.lock();
         applied(&origins, &batch.counts());
-        took(&origins, wall, batch.written());
+        observe_latencies(&origins, wall, batch.written());
     }
 
     fn stall(&mut self, error: &Error) {
         log_at!(self.rounds.log_level(), tree = %self.shared.identity.tree, %error,
                 "cannot append replicated writes to the log; keeping them and retrying");
-        let said = error.to_string();
+        let message = error.to_string();
         self.stalled = Some(Arc::new(if error.is_memory_full() {
-            Stall::MemoryFull { live_bytes: self.shared.target.live_bytes(), said }
+            Stall::MemoryFull { live_bytes: self.shared.target.live_bytes(), message }
         } else {
-            Stall::Failing { full: error.is_disk_full(), said }
+            Stall::Failing { full: error.is_disk_full(), message }
         }));
         self.publish(false);
     }
@@ -432,8 +432,8 @@ impl Runner {
     fn publish(&mut self, closed: bool) {
         let progress = self.shared.target.progress();
         let arrived = self.latency_probes.arrived(&progress.frontier);
-        took(&self.shared.origins.lock(), self.shared.target.wall_millis(), arrived);
-        let frontier = self.in_flight.reaches(self.shared.target.visible());
+        observe_latencies(&self.shared.origins.lock(), self.shared.target.wall_millis(), arrived);
+        let frontier = self.in_flight.frontier_after(self.shared.target.visible());
         let mut waiting = self.gate.waiting(&frontier);
         waiting.extend(self.parts.iter().flat_map(|parts| parts.waiting(&self.gate, &frontier)));
         let Shared { identity, origins, .. } = &*self.shared;
@@ -447,9 +447,9 @@ impl Runner {
         // A tree that cannot write has gaps through no fault of any link.
         let overdue = if self.stalled.is_some() { Overdue::default() } else { applier.overdue(&progress) };
         self.demands.set_delay(applier.relay_after());
-        self.demands.insist(&overdue.origins, Instant::now());
+        self.demands.request(&overdue.origins, Instant::now());
         let mut wanted =
-            self.demands.look(waiting.iter().filter(|wait| wait.partners.is_empty()), Instant::now());
+            self.demands.poll(waiting.iter().filter(|wait| wait.partners.is_empty()), Instant::now());
         applier.retain_requestable(&mut wanted);
         let seed_from = overdue.seed_from.into_iter().next();
         let (stalled, epoch) = (self.stalled.clone(), self.epoch);

@@ -55,7 +55,7 @@ impl Running {
                 let me = self.applier.identity().origin();
                 let holdings = Holdings::read(announced, me, |origin| port.carries(origin))
                     .map_err(|refusal| End::Here(Ending::Refused(refusal)))?;
-                self.slot.announces(holdings.clone(), &self.applier.view());
+                self.slot.note_holdings(holdings.clone(), &self.applier.view());
                 let here = self.applier.target().progress().watermarks;
                 let mut gaps = self.applier.gaps();
                 gaps.hear(peer, holdings, &here, Instant::now());

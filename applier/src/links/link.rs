@@ -110,7 +110,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     };
     let entered = enrolled.and_then(|(origins, refused, last_writes)| {
         port.carry(origins.clone());
-        slot.leaves_out(&caller, &refused);
+        slot.note_left_out(&caller, &refused);
         server
             .enter(&caller, link.receiver.identity(), &slot, &port)
             .map(|()| (origins, refused, last_writes))
@@ -130,8 +130,8 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let mut view = applier.follow_view();
     let now = view.get_and_mark_seen();
     if !port.is_of(now.epoch) {
-        let anew = wire::Goodbye { reason: ANEW.to_owned() };
-        return farewell(link.sender, link.receiver, vec![Frame::new(0, Body::Goodbye(anew))]).await;
+        let goodbye = wire::Goodbye { reason: NEW_EPOCH.to_owned() };
+        return farewell(link.sender, link.receiver, vec![Frame::new(0, Body::Goodbye(goodbye))]).await;
     }
     let mut welcome = welcome(&caller, &applier, &port, &now, (&origins, refused), server);
     let reports = reporting::begin(&applier, &port, caller.pace, &mut welcome);
@@ -232,7 +232,7 @@ fn begin(
         session.accept_fragments(applier.settings());
     }
     if caller.takes_requests() {
-        session.open_to_wishes();
+        session.allow_relay_requests();
     }
     if welcome.snapshot.is_some() {
         session.open_to_seed(barred);
@@ -272,7 +272,7 @@ struct Pending {
 }
 
 /// Why a session of an older epoch ends.
-const ANEW: &str =
+const NEW_EPOCH: &str =
     "the tree was seeded from a snapshot, or its home or the set of keys that it holds has changed";
 
 pub(crate) const SHUTTING_DOWN: End = End::Here(Ending::Goodbye("shutting down"));
@@ -291,7 +291,7 @@ impl Running {
                 return end;
             }
             let waits = pending.page.is_some() || pending.input.is_some();
-            let keep_alive_at = self.owes().then(|| self.receipts.sent_at + REPEAT_ACK);
+            let keep_alive_at = self.has_unacknowledged().then(|| self.receipts.sent_at + REPEAT_ACK);
             let repeat_at = keep_alive_at.into_iter().chain(self.receipts.due_at()).min();
             let frontier_at = self.pace.due_at();
             tokio::select! { biased;
@@ -342,7 +342,7 @@ impl Running {
     }
 
     /// Whether the peer waits for a seed, or something that it sent may not be acknowledged yet.
-    fn owes(&self) -> bool {
+    fn has_unacknowledged(&self) -> bool {
         self.awaits_seed
             || self.applier.queued(&self.port.peer) > 0
             || self.view.peek().waiting(&self.port).next().is_some()
@@ -382,17 +382,17 @@ impl Running {
             Event::Nothing | Event::SeedBytes(_) | Event::SeedEnd(_) => Ok(Pending::default()),
             Event::SeedBegin(front) => Ok(Pending { seed: Some(front), ..Pending::default() }),
             Event::Goodbye(reason) => {
-                self.slot.parts(&reason);
+                self.slot.note_goodbye(&reason);
                 Err(End::There(reason))
             }
             Event::Page(page, beyond) => {
                 // The lag counts from now, and not from the last pulse.
                 self.slot.progress(&self.view.peek());
-                self.slot.reaches(page.origin, &page.through, true);
-                self.slot.came(page.bytes());
+                self.slot.note_ends(page.origin, &page.through, true);
+                self.slot.count_received_bytes(page.bytes());
                 if let Some(beyond) = beyond {
-                    self.slot.reaches(page.origin, &beyond.tails, true);
-                    self.slot.comes(beyond.bytes);
+                    self.slot.note_ends(page.origin, &beyond.tails, true);
+                    self.slot.set_remaining_bytes(beyond.bytes);
                 }
                 Ok(Pending { page: Some((page, Vec::new())), ..Pending::default() })
             }
@@ -400,13 +400,13 @@ impl Running {
                 let judged = judge(&self.applier, &self.port.peer, faults);
                 let letters =
                     judged.map_err(|refusal| End::Here(Ending::Refused(refusal.of_page(page.id))))?;
-                self.slot.reaches(page.origin, &page.through, true);
+                self.slot.note_ends(page.origin, &page.through, true);
                 Ok(Pending { page: Some((page, letters)), ..Pending::default() })
             }
             Event::Heartbeat(heartbeat) => {
-                self.slot.reaches(heartbeat.origin, &heartbeat.tails, false);
+                self.slot.note_ends(heartbeat.origin, &heartbeat.tails, false);
                 if heartbeat.origin == self.port.peer.tag() {
-                    self.slot.comes(0);
+                    self.slot.set_remaining_bytes(0);
                     self.pace.note_pulse();
                 }
                 self.slot.progress(&self.applier.view());
@@ -417,8 +417,8 @@ impl Running {
 
     /// Fails if the session belongs to an earlier epoch of the tree.
     pub(crate) fn check_epoch(&self) -> Result<(), End> {
-        let goes_on = self.port.is_of(self.view.peek().epoch);
-        if goes_on { Ok(()) } else { Err(End::Here(Ending::Goodbye(ANEW))) }
+        let continues = self.port.is_of(self.view.peek().epoch);
+        if continues { Ok(()) } else { Err(End::Here(Ending::Goodbye(NEW_EPOCH))) }
     }
 
     async fn acknowledge(&mut self, repeat: bool) -> Result<(), End> {
@@ -429,7 +429,7 @@ impl Running {
         }
         self.check_epoch()?;
         self.check_seed_request(&view)?;
-        self.session.wish(&self.requested_origins(&view));
+        self.session.request_origins(&self.requested_origins(&view));
         let pause = self.seed_pause().or_else(|| pause_of(&self.applier, &self.port, &view));
         self.slot.paused(pause.as_ref());
         let is_carried = |origin| self.port.carries(origin);

@@ -31,7 +31,7 @@ impl LoopGuard {
     }
 
     /// How long the link is still shut, if it is.
-    pub(crate) fn shut(&self, now: Instant) -> Option<Duration> {
+    pub(crate) fn blocked(&self, now: Instant) -> Option<Duration> {
         self.shut_until.and_then(|until| until.checked_duration_since(now)).filter(|left| !left.is_zero())
     }
 
@@ -41,7 +41,7 @@ impl LoopGuard {
     }
 
     /// Records that a session delivered data. Returns whether the link counts as healthy.
-    pub(crate) fn brought(&mut self, now: Instant) -> bool {
+    pub(crate) fn note_delivery(&mut self, now: Instant) -> bool {
         let proven = self.trips == 0 || self.entered.is_some_and(|since| now.duration_since(since) >= PROVEN);
         if proven {
             (self.trips, self.shut_until) = (0, None);
@@ -57,17 +57,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn f13_each_trip_shuts_the_link_for_longer_until_a_session_has_proven_itself() {
         let (mut wire, mut now) = (LoopGuard::default(), Instant::now());
-        assert!(wire.brought(now), "nothing was ever wrong");
+        assert!(wire.note_delivery(now), "nothing was ever wrong");
         for expected in [30, 60, 120, 240, 480, 600, 600] {
             wire.entered(now);
             assert_eq!(wire.trip(now).as_secs(), expected);
-            assert_eq!(wire.shut(now).map(|left| left.as_secs()), Some(expected));
+            assert_eq!(wire.blocked(now).map(|left| left.as_secs()), Some(expected));
             now += Duration::from_secs(expected);
-            assert_eq!(wire.shut(now), None);
+            assert_eq!(wire.blocked(now), None);
         }
         wire.entered(now);
-        assert!(!wire.brought(now + Duration::from_secs(9)), "a page before the loop proves nothing");
-        assert!(wire.brought(now + PROVEN));
+        assert!(!wire.note_delivery(now + Duration::from_secs(9)), "a page before the loop proves nothing");
+        assert!(wire.note_delivery(now + PROVEN));
         assert_eq!(wire.trip(now).as_secs(), 30, "what is over is forgotten");
     }
 }

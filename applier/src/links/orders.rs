@@ -40,7 +40,7 @@ impl Server {
     pub fn restart(&self, peer: &ClusterId) {
         let state = self.inner.state.lock();
         for slot in state.peers.get(peer).iter().flat_map(|entry| entry.slots.values()) {
-            slot.begin_anew(Ending::Goodbye("the operator restarted the link"));
+            slot.restart(Ending::Goodbye("the operator restarted the link"));
         }
     }
 

@@ -247,7 +247,10 @@ impl Running {
         let bytes = staging.bytes();
         tracing::info!(%tree, %peer, bytes, "received a complete snapshot; merging it into the tree");
         let applier = self.applier.clone();
-        let mut answer = applier.turn(Work::Import(staging, self.port.clone())).await.ok_or(SHUTTING_DOWN)?;
+        let mut answer = applier
+            .schedule_exclusive(Work::Import(staging, self.port.clone()))
+            .await
+            .ok_or(SHUTTING_DOWN)?;
         let imported = loop {
             let again = Instant::now() + REPEAT;
             tokio::select! { biased;

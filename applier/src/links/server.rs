@@ -353,7 +353,7 @@ impl ServerInner {
             slot.refused(&refusal);
             return Err(refusal);
         }
-        if let Some(refusal) = slot.shut() {
+        if let Some(refusal) = slot.blocked() {
             return Err(refusal);
         }
         caller.relays &= rights.forwards(&caller.peer);

@@ -156,7 +156,7 @@ impl Slot {
     }
 
     /// The peer ends the session, and says why.
-    pub(crate) fn parts(&self, reason: &str) {
+    pub(crate) fn note_goodbye(&self, reason: &str) {
         self.state.lock().parted = Some(reason.to_owned());
     }
 
@@ -191,7 +191,7 @@ impl Slot {
     }
 
     /// Records the peer's announcement of its holdings.
-    pub(crate) fn announces(&self, holdings: Holdings, view: &View) {
+    pub(crate) fn note_holdings(&self, holdings: Holdings, view: &View) {
         self.progress(view);
         self.state.lock().holdings = Some((holdings, Instant::now()));
     }
@@ -233,9 +233,9 @@ impl Slot {
     }
 
     /// Records the forwarded origins that the new session excludes. Logs each reason that is new.
-    pub(crate) fn leaves_out(&self, caller: &Caller, refused: &[wire::OriginRefusal]) {
+    pub(crate) fn note_left_out(&self, caller: &Caller, refused: &[wire::OriginRefusal]) {
         let before = self.state.lock().left_out.clone().unwrap_or_default();
-        let said = refused.iter().filter_map(|wire::OriginRefusal { origin, kind, detail }| {
+        let message = refused.iter().filter_map(|wire::OriginRefusal { origin, kind, detail }| {
             let (name, _) = caller.forwarded.iter().find(|(name, _)| name.tag().get() == *origin)?;
             let refusal = format!("{kind}: {detail}");
             let reason = format!("writes from {name} are not accepted through {}: {refusal}", self.peer);
@@ -249,14 +249,14 @@ impl Slot {
             }
             Some(reason)
         });
-        let said = said.collect::<Vec<_>>().join("; ");
-        self.state.lock().left_out = (!said.is_empty()).then_some(said);
+        let message = message.collect::<Vec<_>>().join("; ");
+        self.state.lock().left_out = (!message.is_empty()).then_some(message);
     }
 
     /// Returns the refusal for new sessions while the loop guard blocks the link.
-    pub(crate) fn shut(&self) -> Option<Refusal> {
+    pub(crate) fn blocked(&self) -> Option<Refusal> {
         let state = self.state.lock();
-        let left = state.wire.shut(Instant::now())?;
+        let left = state.wire.blocked(Instant::now())?;
         let mut refusal = state.refused.clone()?;
         refusal.page = None;
         refusal.detail =
@@ -265,7 +265,7 @@ impl Slot {
     }
 
     /// Ends the present session, and clears the refusals noted against the peer.
-    pub(crate) fn begin_anew(&self, ending: Ending) {
+    pub(crate) fn restart(&self, ending: Ending) {
         let mut state = self.state.lock();
         (state.boots, state.refused, state.wire) = (BootHistory::default(), None, LoopGuard::default());
         if let Some(live) = state.live.take() {
@@ -282,10 +282,10 @@ impl Slot {
 
     /// Records that the peer has an origin's records up to `ends`, as shown by a page or heartbeat. Clears the last
     /// refusal if the link is healthy.
-    pub(crate) fn reaches(&self, origin: OriginTag, ends: &[(PartitionId, Offset)], by_page: bool) {
+    pub(crate) fn note_ends(&self, origin: OriginTag, ends: &[(PartitionId, Offset)], by_page: bool) {
         let mut state = self.state.lock();
         let now = Instant::now();
-        if state.wire.brought(now) {
+        if state.wire.note_delivery(now) {
             state.refused = None;
         }
         if by_page {
@@ -313,12 +313,12 @@ impl Slot {
     }
 
     /// Sets the number of bytes that the peer still has to send.
-    pub(crate) fn comes(&self, bytes: u64) {
+    pub(crate) fn set_remaining_bytes(&self, bytes: u64) {
         self.state.lock().to_come = bytes;
     }
 
     /// Subtracts received bytes from those that the peer still has to send.
-    pub(crate) fn came(&self, bytes: u64) {
+    pub(crate) fn count_received_bytes(&self, bytes: u64) {
         let mut state = self.state.lock();
         state.to_come = state.to_come.saturating_sub(bytes);
     }
@@ -342,12 +342,12 @@ impl Slot {
         }
     }
 
-    /// Returns the current status and refreshes the gauges. `rests` is whether an operator has paused the peer.
+    /// Returns the current status and refreshes the gauges. `is_paused` is whether an operator has paused the peer.
     /// `explain` describes a wait for dependencies, and may look at other slots.
     pub(crate) fn status(
         &self,
         applier: &Applier,
-        rests: bool,
+        is_paused: bool,
         explain: impl FnOnce(&Waiting) -> String,
     ) -> ReceiveStatus {
         let view = applier.view();
@@ -368,7 +368,7 @@ impl Slot {
         let pause = state.pause.clone().or_else(|| view.stalled.as_deref().map(Stall::pause));
         let paused = pause.is_some() && state.live.is_some();
         let (state_name, reason) = match (&state.refused, &state.live, pause, explanation) {
-            _ if rests => {
+            _ if is_paused => {
                 (ReceiveState::Paused, Some("paused by the operator; received writes are kept".into()))
             }
             (_, Some(_), ..) if seed.is_some() => {
@@ -379,9 +379,9 @@ impl Slot {
             (Some(refusal), ..) => (ReceiveState::Refused, Some(refusal.to_string())),
             (_, None, ..) => {
                 let parted =
-                    state.parted.as_ref().map(|said| format!("; it closed the last link with: {said}"));
-                let said = format!("{} is not connected{}", self.peer, parted.unwrap_or_default());
-                (ReceiveState::Connecting, Some(said))
+                    state.parted.as_ref().map(|message| format!("; it closed the last link with: {message}"));
+                let message = format!("{} is not connected{}", self.peer, parted.unwrap_or_default());
+                (ReceiveState::Connecting, Some(message))
             }
             (_, _, Some(Pause { kind, detail }), explanation) => {
                 let wait = explanation.map_or_else(String::new, |text| format!(". {text}"));

@@ -12,7 +12,7 @@ pub(crate) struct LatencyProbes(Vec<(OriginTag, Hlc)>);
 
 impl LatencyProbes {
     /// Adds a probe. It completes once all earlier writes of its origin are applied.
-    pub(crate) fn set_out(&mut self, origin: OriginTag, closed: Hlc) {
+    pub(crate) fn add(&mut self, origin: OriginTag, closed: Hlc) {
         if self.0.len() < MOST {
             self.0.push((origin, closed));
         }
@@ -32,15 +32,15 @@ mod tests {
     fn a_probe_arrives_once_and_only_when_its_promise_holds() {
         let (a, b) = (OriginTag::new(1), OriginTag::new(2));
         let mut latency_probes = LatencyProbes::default();
-        latency_probes.set_out(a, Hlc::new(5));
-        latency_probes.set_out(b, Hlc::new(5));
+        latency_probes.add(a, Hlc::new(5));
+        latency_probes.add(b, Hlc::new(5));
         let mut frontier = VersionVector::default();
         frontier.raise(a, Hlc::new(4));
         assert_eq!(latency_probes.arrived(&frontier), []);
         frontier.raise(a, Hlc::new(9));
         assert_eq!(latency_probes.arrived(&frontier), [(a, Hlc::new(5))]);
         assert_eq!(latency_probes.arrived(&frontier), []);
-        (0..2 * MOST).for_each(|_| latency_probes.set_out(b, Hlc::new(5)));
+        (0..2 * MOST).for_each(|_| latency_probes.add(b, Hlc::new(5)));
         frontier.raise(b, Hlc::new(5));
         assert_eq!(latency_probes.arrived(&frontier).len(), MOST, "bounded");
     }

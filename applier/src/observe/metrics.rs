@@ -92,7 +92,7 @@ impl PeerMetrics {
 
 /// Records the latency of writes that are visible now, by the wall clock here. A clock that is behind an origin's shows
 /// 0.
-pub(crate) fn took(
+pub(crate) fn observe_latencies(
     origins: &SmallMap<OriginTag, (ClusterId, OriginMetrics)>,
     wall: Option<u64>,
     written: impl IntoIterator<Item = (OriginTag, Hlc)>,

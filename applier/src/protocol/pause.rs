@@ -63,14 +63,14 @@ pub(crate) enum Stall {
         /// There is no room on the disk.
         full: bool,
         /// The error of the log.
-        said: String,
+        message: String,
     },
     /// The next records have values, and memory is full. They are kept and retried.
     MemoryFull {
         /// The memory that the tree's live data occupies.
         live_bytes: u64,
         /// The error of the tree.
-        said: String,
+        message: String,
     },
     /// A call of the log has not been answered for long.
     Busy,
@@ -80,12 +80,14 @@ impl Stall {
     /// The message for peers.
     pub(crate) fn pause(&self) -> Pause {
         match self {
-            Self::Failing { full: true, said } => Pause { kind: PauseKind::DiskFull, detail: said.clone() },
-            Self::Failing { full: false, said } => {
-                Pause { kind: PauseKind::LogFailing, detail: said.clone() }
+            Self::Failing { full: true, message } => {
+                Pause { kind: PauseKind::DiskFull, detail: message.clone() }
             }
-            Self::MemoryFull { live_bytes, said } => {
-                Pause { kind: PauseKind::MemoryFull(*live_bytes), detail: said.clone() }
+            Self::Failing { full: false, message } => {
+                Pause { kind: PauseKind::LogFailing, detail: message.clone() }
+            }
+            Self::MemoryFull { live_bytes, message } => {
+                Pause { kind: PauseKind::MemoryFull(*live_bytes), detail: message.clone() }
             }
             Self::Busy => Pause {
                 kind: PauseKind::LogBusy,
@@ -111,8 +113,8 @@ mod tests {
 
     #[test]
     fn a_pause_names_the_nearest_cause_and_none_is_none() {
-        let full = Stall::Failing { full: true, said: "no space".into() };
-        let failing = Stall::Failing { full: false, said: "broken".into() };
+        let full = Stall::Failing { full: true, message: "no space".into() };
+        let failing = Stall::Failing { full: false, message: "broken".into() };
         let kind = |stall, credit, held| pause(stall, credit, held).map(|pause| pause.kind);
         assert_eq!(kind(Some(&full), 0, 7), Some(PauseKind::DiskFull));
         assert_eq!(kind(Some(&failing), 0, 0), Some(PauseKind::LogFailing));

@@ -170,12 +170,12 @@ impl Session {
     }
 
     /// Notes that the peer forwards other origins on demand.
-    pub(crate) fn open_to_wishes(&mut self) {
+    pub(crate) fn allow_relay_requests(&mut self) {
         self.relays = true;
     }
 
     /// Sets the origins whose writes the peer is asked for, from the next acknowledgement on.
-    pub(crate) fn wish(&mut self, wanted: &BTreeSet<OriginTag>) {
+    pub(crate) fn request_origins(&mut self, wanted: &BTreeSet<OriginTag>) {
         let others = wanted.iter().filter(|origin| self.relays && **origin != self.terms.peer.tag());
         self.wanted = others.map(|origin| origin.get()).collect();
     }
@@ -379,6 +379,10 @@ impl Session {
     /// Builds an acknowledgement with the changes since the last one. Returns `None` if there are none, unless `repeat`
     /// is set.
     pub(crate) fn acknowledge(&mut self, now: Standing<'_>, repeat: bool) -> Option<Frame> {
+        debug_assert!(
+            !self.wanted.contains(&self.terms.peer.tag().get()),
+            "a peer is no relay of its own writes"
+        );
         let room = (now.credit, now.held);
         let pause = now.pause.map(|pause| pause.kind);
         let moved = |(origin, marks): &(OriginTag, &OriginMarks)| {

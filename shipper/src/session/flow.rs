@@ -3,10 +3,9 @@
 //! It tracks a pause requested by the peer, the open page batch's turn under the rate limit, how much of the log
 //! remains after a page, and when the next latency probe is due.
 
-use tidewire_core::causal::Watermarks;
+use tidewire_core::causal::{OriginMarks, Watermarks};
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::transport::marks::encode_offsets;
 use tidewire_core::transport::wire;
 use tokio::time::{Duration, Instant};
 
@@ -35,7 +34,7 @@ pub(crate) struct FlowState {
     limited_at: Option<Instant>,
     pause: Option<wire::Pause>,
     /// Where records of an origin end, until a page has said so.
-    beyond: SmallMap<OriginTag, Vec<wire::PartitionMark>>,
+    beyond: SmallMap<OriginTag, OriginMarks>,
     beyond_bytes: u64,
     canary_every: Option<Duration>,
     canary_at: Instant,
@@ -75,7 +74,7 @@ impl FlowState {
     }
 
     /// Records that the page batch was sent as `sent` bytes.
-    pub(crate) fn left(&mut self, sent: u64) {
+    pub(crate) fn note_sent(&mut self, sent: u64) {
         self.turn = RateTurn::NotTaken;
         if let Some(rate) = &self.rate {
             rate.settle(self.taken, sent);
@@ -115,20 +114,13 @@ impl FlowState {
 
     /// Records where the log ends and how many of its bytes remain to be read.
     pub(crate) fn note_log_end(&mut self, ends: &Watermarks, bytes: u64) {
-        let ends = ends.iter().map(|(origin, marks)| {
-            let ends: Vec<_> = marks.iter().map(|(partition, mark)| (partition, mark.next)).collect();
-            (origin, encode_offsets(&ends))
-        });
-        self.beyond = ends.collect();
+        self.beyond = ends.iter().map(|(origin, marks)| (origin, marks.clone())).collect();
         self.beyond_bytes = bytes;
     }
 
-    /// Adds to a page of an origin how much of the log lies beyond it, unless an earlier page had that.
-    pub(crate) fn add_log_end(&mut self, origin: OriginTag, last: &mut wire::Page) {
-        if let Some(tails) = self.beyond.remove(&origin) {
-            last.tails = tails;
-            last.tail_bytes = self.beyond_bytes;
-        }
+    /// Returns where the records of an origin end and how many bytes of the log remain, once for each look at the log.
+    pub(crate) fn take_log_end(&mut self, origin: OriginTag) -> Option<(OriginMarks, u64)> {
+        self.beyond.remove(&origin).map(|tails| (tails, self.beyond_bytes))
     }
 
     /// Why the peer takes nothing, if it has asked for a pause.
@@ -165,7 +157,7 @@ mod tests {
         let settings = Settings { rate: Some(RateLimit::new(1_000)), ..Settings::default() };
         let mut flow = FlowState::new(&settings, now);
         assert!(flow.may_leave(1_100, now), "the first has nothing to wait for");
-        flow.left(1_100);
+        flow.note_sent(1_100);
         assert!(!flow.may_leave(500, now) && !flow.may_leave(500, now));
         let at = flow.turn_at().unwrap();
         assert_eq!(at - now, Duration::from_secs(1));
@@ -173,7 +165,7 @@ mod tests {
         flow.on_time(at);
         assert_eq!(flow.turn_at(), None, "nothing to wait for any more, whatever the window says");
         assert!(flow.may_leave(500, at));
-        flow.left(100);
+        flow.note_sent(100);
         assert!(!flow.may_leave(1, at));
         assert_eq!(
             flow.turn_at().unwrap() - at,

@@ -37,7 +37,7 @@ impl Session {
     /// The parts of a group that the peer wants. Found once per group.
     fn wanted_blocks(&mut self, group: &Group) -> WantedBlocks {
         let known = self.wanted.take().filter(|wanted| wanted.is_of(group));
-        known.unwrap_or_else(|| self.lines.wanted_blocks(group, |block| self.ledger.lacks(block)))
+        known.unwrap_or_else(|| self.origins.wanted_blocks(group, |block| self.ledger.lacks(block)))
     }
 
     /// Adds a group for which there is room. `cursor_after` is the log position after it.
@@ -87,7 +87,7 @@ impl Session {
     /// Covers skipped records after a page's worth. The pump reads only a limited number of bytes past the durable
     /// position, and that position cannot pass a record that is not covered.
     fn count_skipped(&mut self, group: &Group, now: Instant) {
-        if !self.lines.has_uncovered() {
+        if !self.origins.has_uncovered() {
             return;
         }
         let skipped = self.skipped.get_or_insert(SkippedRun { bytes: 0, since: now });
@@ -101,7 +101,7 @@ impl Session {
     fn sendable(&self, block: &Block, kept: Kept) -> (Block, Kept) {
         let (block, kept) = self.uncovered(block, kept);
         if self.is_restricted
-            && let Ok(Some(confined)) = self.lines.confine(&block, self.me.partitions)
+            && let Ok(Some(confined)) = self.origins.confine(&block, self.me.partitions)
         {
             return (confined, Kept::Whole);
         }
@@ -112,7 +112,7 @@ impl Session {
     fn check_confinable(&self, group: &Group) -> Result<(), ShipError> {
         let mut lacking =
             group.blocks().iter().map(|framed| &framed.block).filter(|block| self.ledger.lacks(block));
-        let Some(fault) = lacking.find_map(|block| self.lines.confine(block, self.me.partitions).err())
+        let Some(fault) = lacking.find_map(|block| self.origins.confine(block, self.me.partitions).err())
         else {
             return Ok(());
         };
@@ -131,7 +131,7 @@ impl Session {
         let Some(part) = held.and_then(|held| uncovered_part(block, held, self.me.partitions)) else {
             return (block.clone(), kept);
         };
-        let kept = self.lines.keeps(&part);
+        let kept = self.origins.keeps(&part);
         (part, kept)
     }
 
@@ -142,17 +142,17 @@ impl Session {
         }
         // A sent record may depend on one that was left out, of any origin. So the left-out ones are covered first: the
         // peer must never wait for a later page.
-        if self.lines.has_uncovered() && blocks.iter().any(|(_, kept)| *kept != Kept::Nothing) {
+        if self.origins.has_uncovered() && blocks.iter().any(|(_, kept)| *kept != Kept::Nothing) {
             self.cover(now);
         }
-        for group in self.lines.take(origin, closed, blocks, self.at) {
+        for group in self.origins.take(origin, closed, blocks, self.at) {
             self.fill(origin, group, now);
         }
     }
 
     /// How many records were left out for the interest of the peer since this was last asked.
     pub(crate) fn count_left_out(&mut self) -> u64 {
-        self.lines.count_left_out()
+        self.origins.count_left_out()
     }
 
     /// Adds a group to the open page batch.
@@ -160,14 +160,14 @@ impl Session {
         if self.batch.is_none() && self.ledger.is_empty() {
             self.moved_at = now;
         }
-        let before = self.lines.settled(self.at);
-        if let Some(stands) = self.lines.stands(origin) {
-            self.batch.get_or_insert_with(PageBatch::new).add(origin, group, before, stands);
+        let before = self.origins.settled(self.at);
+        if let Some(coverage) = self.origins.coverage(origin) {
+            self.batch.get_or_insert_with(PageBatch::new).add(origin, group, before, coverage);
         }
     }
 
     fn pass(&mut self) {
-        let settled = self.lines.settled(self.at);
+        let settled = self.origins.settled(self.at);
         match &mut self.batch {
             Some(batch) => batch.pass(settled),
             None => self.ledger.pass(settled),
@@ -178,7 +178,7 @@ impl Session {
     pub(super) fn cover(&mut self, now: Instant) {
         self.skipped = None;
         // Cover one origin at a time, so that no page makes a position durable that the next page has yet to cover.
-        while let Some((origin, group)) = self.lines.close() {
+        while let Some((origin, group)) = self.origins.close() {
             self.fill(origin, group, now);
             self.pass();
         }

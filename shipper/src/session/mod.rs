@@ -79,7 +79,7 @@ pub(crate) struct Session {
     ledger: Ledger,
     /// The peer's watermarks when the session began, which were checked against the log.
     held_at_start: PeerMarks,
-    lines: Origins,
+    origins: Origins,
     /// Whether the peer may read only some keys, so that no trace of the others may be sent.
     is_restricted: bool,
     /// The parts that the peer wants of the next group.
@@ -132,7 +132,7 @@ impl Session {
             queued_bytes: 0,
             compressor: PageCompressor::new(settings.compression, welcomed.unpacks),
             flow: FlowState::new(&settings, now),
-            lines: Origins::new(&route.carried, welcomed.interest.clone()),
+            origins: Origins::new(&route.carried, welcomed.interest.clone()),
             is_restricted: !settings.readable.is_all(),
             wanted: None,
             omitted: route.omitted,
@@ -175,10 +175,10 @@ impl Session {
         if self.forwards && self.asked.is_none() {
             self.demand_known(standing.progress.frontier.iter().map(|(origin, _)| origin))?;
         }
-        let Self { promises, lines, ledger, me, .. } = self;
-        let nothing = |origin: OriginTag| Some(OriginMarks::new(lines.incarnation(origin)?, me.partitions));
+        let Self { promises, origins, ledger, me, .. } = self;
+        let nothing = |origin: OriginTag| Some(OriginMarks::new(origins.incarnation(origin)?, me.partitions));
         promises.free(&standing.progress, nothing, |origin, tails| {
-            lines.is_behind(origin, tails, ledger.peer().get(&origin))
+            origins.is_behind(origin, tails, ledger.peer().get(&origin))
         });
         promises.save(standing);
         self.reach();
@@ -186,16 +186,16 @@ impl Session {
     }
 
     fn reach(&mut self) {
-        let Self { promises, lines, me, at, .. } = self;
+        let Self { promises, origins, me, at, .. } = self;
         let nothing = |origin: OriginTag| {
-            lines.incarnation(origin).map(|incarnation| OriginMarks::new(incarnation, me.partitions))
+            origins.incarnation(origin).map(|incarnation| OriginMarks::new(incarnation, me.partitions))
         };
         promises.reach(at.lsn, nothing);
     }
 
     /// Returns whether the handshake decided to carry `origin` or to leave it out.
     pub(crate) fn knows(&self, origin: OriginTag) -> bool {
-        self.lines.incarnation(origin).is_some() || self.omitted.contains(&origin)
+        self.origins.incarnation(origin).is_some() || self.omitted.contains(&origin)
     }
 
     fn demand_known(&self, mut origins: impl Iterator<Item = OriginTag>) -> Result<(), ShipError> {
@@ -232,7 +232,7 @@ impl Session {
         let batch = self.batch.as_ref().filter(|_| self.queue.is_empty() && self.line.has_room())?;
         let bytes = batch.bytes();
         let is_due = batch.is_due || self.flushing || self.window.is_time(bytes, self.ledger.small());
-        if !(is_due && self.window.lets(bytes, self.ledger.bytes()) && self.flow.may_leave(bytes, now)) {
+        if !(is_due && self.window.allows(bytes, self.ledger.bytes()) && self.flow.may_leave(bytes, now)) {
             return None;
         }
         if self.ledger.is_empty() {
@@ -245,25 +245,30 @@ impl Session {
         for (index, open) in pages.into_iter().enumerate() {
             self.send(open, small && index == last, now, &mut out);
         }
-        self.flow.left(out.sent);
+        self.flow.note_sent(out.sent);
         self.sent_at = now;
         Some(out)
     }
 
     fn send(&mut self, mut open: OpenPage, small: bool, at: Instant, out: &mut OutgoingBatch) {
         let (origin, cursor_after) = (open.origin, open.cursor_after);
-        let Some(incarnation) = self.lines.incarnation(origin) else { return };
+        let Some(incarnation) = self.origins.incarnation(origin) else { return };
         if !open.leave_out(|block| !self.ledger.lacks(block)) {
             self.ledger.pass(cursor_after);
             return;
         }
         let (bytes, first_hlc) = (open.bytes(), open.first_hlc());
         let page = open.into_page(self.next_page, incarnation);
-        self.lines.leaves(origin, &page.through);
+        self.origins.note_sent(origin, &page.through);
         self.next_page = self.next_page.next();
         let mut parts = split(&page);
         out.sent += bytes.saturating_sub(self.compressor.compress(&mut parts, &self.line));
-        parts.last_mut().into_iter().for_each(|last| self.flow.add_log_end(origin, last));
+        // The end of the log is news only if this page does not reach it.
+        let log_end =
+            self.flow.take_log_end(origin).filter(|(tails, _)| !self.origins.is_behind(origin, tails, None));
+        if let Some((last, (tails, bytes))) = parts.last_mut().zip(log_end) {
+            (last.tails, last.tail_bytes) = (encode_tails(&tails), bytes);
+        }
         let first_byte = self.queued_bytes;
         self.queued_bytes += parts.iter().map(|part| counted_bytes(part) as u64).sum::<u64>();
         out.frames.extend(parts.into_iter().map(|part| self.frame(Body::Page(part))));
@@ -316,6 +321,10 @@ impl Session {
         if !self.pace.is_due() {
             return Vec::new();
         }
+        debug_assert!(
+            self.batch.is_some() || !self.promises.is_due() || !self.origins.has_uncovered(),
+            "skipped records are covered before the timestamp that passes them"
+        );
         // An open batch may wait long for its turn under a rate limit; closed timestamps that do not depend on it need
         // not.
         let due = if self.batch.is_some() { self.promises.take_free() } else { self.promises.take() };
@@ -327,12 +336,11 @@ impl Session {
 
     fn heartbeat(&mut self, origin: OriginTag, promise: &ClosedTimestamp) -> Frame {
         let canary = origin == self.me.origin() && self.flow.take_canary();
-        let tails: Vec<_> = promise.tails.iter().map(|(partition, mark)| (partition, mark.next)).collect();
         self.frame(Body::Heartbeat(wire::Heartbeat {
             origin: origin.get(),
             incarnation: promise.tails.incarnation().get(),
             closed: promise.closed.get(),
-            tails: encode_offsets(&tails),
+            tails: encode_tails(&promise.tails),
             tail_bytes: self.tail_bytes,
             canary,
             clock_ms: 0,
@@ -372,7 +380,7 @@ impl Session {
         let link = |error: LinkError| ShipError::Link { peer: self.peer.clone(), error };
         let before = self.ledger.durable();
         for encoded in &ack.watermarks {
-            let Some(agreed) = self.lines.incarnation(OriginTag::new(encoded.origin)) else { continue };
+            let Some(agreed) = self.origins.incarnation(OriginTag::new(encoded.origin)) else { continue };
             let (origin, marks) = decode_origin(encoded, self.me.partitions).map_err(link)?;
             if origin == self.me.origin() {
                 check_incarnation(Some(&marks), &self.peer, &self.me)?;
@@ -388,6 +396,7 @@ impl Session {
         if self.take_receipt(ack.snapshot_bytes, now)? || self.ledger.durable() != before {
             (self.moved_at, self.waits) = (now, false);
         }
+        debug_assert!(self.ledger.durable().lsn <= self.at.lsn, "only what was read can be durable");
         self.heard_at = now;
         self.held = ack.held_bytes;
         if let Some(sent_at) = self.ledger.take_settled().filter(|_| !self.line.has_receipts()) {
@@ -461,7 +470,7 @@ impl Session {
 
     /// Returns whether any record that has been read is unacknowledged.
     pub(crate) fn has_backlog(&self) -> bool {
-        self.batch.is_some() || !self.ledger.is_empty() || self.lines.has_uncovered()
+        self.batch.is_some() || !self.ledger.is_empty() || self.origins.has_uncovered()
     }
 
     /// Returns whether all unacknowledged pages are being held back by the peer, which may take hours.
@@ -472,6 +481,11 @@ impl Session {
     fn frame(&self, body: Body) -> Frame {
         Frame::new(self.number.get(), body)
     }
+}
+
+fn encode_tails(tails: &OriginMarks) -> Vec<wire::PartitionMark> {
+    let offsets: Vec<_> = tails.iter().map(|(partition, mark)| (partition, mark.next)).collect();
+    encode_offsets(&offsets)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use tidewire_core::id::{Incarnation, Offset, PartitionId};
 pub(crate) struct OriginProgress {
     pub(crate) incarnation: Incarnation,
     /// Where coverage by the pages so far ends, sent or open.
-    pub(crate) stands: BTreeMap<PartitionId, Offset>,
+    pub(crate) coverage: BTreeMap<PartitionId, Offset>,
     /// Where coverage by the pages ends that have left.
     left: BTreeMap<PartitionId, Offset>,
 }
@@ -18,12 +18,12 @@ pub(crate) struct OriginProgress {
 impl OriginProgress {
     /// Nothing is sent yet to a peer that covers `held`.
     pub(crate) fn new(held: &OriginMarks) -> Self {
-        let stands: BTreeMap<_, _> = held.iter().map(|(partition, mark)| (partition, mark.next)).collect();
-        Self { incarnation: held.incarnation(), left: stands.clone(), stands }
+        let coverage: BTreeMap<_, _> = held.iter().map(|(partition, mark)| (partition, mark.next)).collect();
+        Self { incarnation: held.incarnation(), left: coverage.clone(), coverage }
     }
 
     /// A page has left that covers up to `through`.
-    pub(crate) fn leaves(&mut self, through: &[(PartitionId, Offset)]) {
+    pub(crate) fn note_sent(&mut self, through: &[(PartitionId, Offset)]) {
         for (partition, end) in through {
             let left = self.left.entry(*partition).or_insert(Offset::ZERO);
             *left = (*left).max(*end);

@@ -38,14 +38,14 @@ impl WantedBlocks {
 
 #[derive(Debug)]
 struct CarriedOrigin {
-    line: OriginProgress,
+    progress: OriginProgress,
     filter: InterestFilter,
 }
 
 /// The origins that a session carries.
 #[derive(Debug)]
 pub(crate) struct Origins {
-    lines: SmallMap<OriginTag, CarriedOrigin>,
+    origins: SmallMap<OriginTag, CarriedOrigin>,
     /// Which keys the peer holds.
     interest: Interest,
 }
@@ -53,21 +53,21 @@ pub(crate) struct Origins {
 impl Origins {
     /// For a peer that covers so much of each and holds these keys.
     pub(crate) fn new(carried: &PeerMarks, interest: Interest) -> Self {
-        let line = |(origin, marks): (&OriginTag, &OriginMarks)| {
+        let entry = |(origin, marks): (&OriginTag, &OriginMarks)| {
             (
                 *origin,
                 CarriedOrigin {
-                    line: OriginProgress::new(marks),
+                    progress: OriginProgress::new(marks),
                     filter: InterestFilter::new(*origin, marks.incarnation()),
                 },
             )
         };
-        Self { lines: carried.iter().map(line).collect(), interest }
+        Self { origins: carried.iter().map(entry).collect(), interest }
     }
 
     /// The incarnation of an origin's log, if the origin is carried.
     pub(crate) fn incarnation(&self, origin: OriginTag) -> Option<Incarnation> {
-        self.lines.get(&origin).map(|carried| carried.line.incarnation)
+        self.origins.get(&origin).map(|carried| carried.progress.incarnation)
     }
 
     /// Matches the blocks of a group that the peer lacks against its interest.
@@ -97,40 +97,40 @@ impl Origins {
         blocks: Vec<(Block, Kept)>,
         before: Cursor,
     ) -> Vec<PageGroup> {
-        let line = self.lines.get_mut(&origin);
-        line.map_or_else(Vec::new, |line| line.filter.take((closed, blocks), &self.interest, before))
+        let carried = self.origins.get_mut(&origin);
+        carried.map_or_else(Vec::new, |carried| carried.filter.take((closed, blocks), &self.interest, before))
     }
 
     /// How many records were left out for the interest of the peer since this was last asked.
     pub(crate) fn count_left_out(&mut self) -> u64 {
-        self.lines.values_mut().map(|line| line.filter.count()).sum()
+        self.origins.values_mut().map(|carried| carried.filter.count()).sum()
     }
 
     /// Returns a group that covers the skipped records of one origin, if any origin has some.
     pub(crate) fn close(&mut self) -> Option<(OriginTag, PageGroup)> {
-        self.lines.iter_mut().find_map(|(origin, line)| Some((*origin, line.filter.close()?)))
+        self.origins.iter_mut().find_map(|(origin, carried)| Some((*origin, carried.filter.close()?)))
     }
 
     /// Whether something was left out that is not covered yet.
     pub(crate) fn has_uncovered(&self) -> bool {
-        self.lines.values().any(|line| line.filter.before().is_some())
+        self.origins.values().any(|carried| carried.filter.before().is_some())
     }
 
     /// Given that the log was read up to `at`, returns the position before which every record is either in a page, or
     /// filtered out and covered.
     pub(crate) fn settled(&self, at: Cursor) -> Cursor {
-        let before = self.lines.values().filter_map(|line| line.filter.before());
+        let before = self.origins.values().filter_map(|carried| carried.filter.before());
         before.min_by_key(|cursor| cursor.lsn).unwrap_or(at)
     }
 
     /// Where coverage of an origin ends.
-    pub(crate) fn stands(&mut self, origin: OriginTag) -> Option<&mut CoverageEnds> {
-        self.lines.get_mut(&origin).map(|carried| &mut carried.line.stands)
+    pub(crate) fn coverage(&mut self, origin: OriginTag) -> Option<&mut CoverageEnds> {
+        self.origins.get_mut(&origin).map(|carried| &mut carried.progress.coverage)
     }
 
     /// A page of an origin has left that covers up to `through`.
-    pub(crate) fn leaves(&mut self, origin: OriginTag, through: &[(PartitionId, Offset)]) {
-        self.lines.get_mut(&origin).into_iter().for_each(|carried| carried.line.leaves(through));
+    pub(crate) fn note_sent(&mut self, origin: OriginTag, through: &[(PartitionId, Offset)]) {
+        self.origins.get_mut(&origin).into_iter().for_each(|carried| carried.progress.note_sent(through));
     }
 
     /// Whether everything of an origin before some tails has left, or is covered by the peer, which covers `held` by now.
@@ -140,6 +140,6 @@ impl Origins {
         tails: &OriginMarks,
         held: Option<&OriginMarks>,
     ) -> bool {
-        self.lines.get(&origin).is_some_and(|carried| carried.line.is_behind(tails, held))
+        self.origins.get(&origin).is_some_and(|carried| carried.progress.is_behind(tails, held))
     }
 }

@@ -44,7 +44,7 @@ impl PageBatch {
         origin: OriginTag,
         group: PageGroup,
         before: Cursor,
-        stands: &mut BTreeMap<PartitionId, Offset>,
+        coverage: &mut BTreeMap<PartitionId, Offset>,
     ) {
         self.bytes += group.blocks.iter().map(|block| block.bytes().len() as u64).sum::<u64>();
         let goes_on = |page: &&mut OpenPage| page.origin == origin && !page.is_beyond(&group);
@@ -55,7 +55,7 @@ impl PageBatch {
                 self.pages.last_mut().expect("it was just pushed")
             }
         };
-        page.add(group, stands);
+        page.add(group, coverage);
     }
 
     /// Records that everything before `cursor` is in a page or need not be sent.
@@ -93,9 +93,9 @@ impl OpenPage {
         runs.any(|run| self.ranges.get(&run.partition).is_some_and(|(_, end)| run.first < *end))
     }
 
-    fn add(&mut self, group: PageGroup, stands: &mut BTreeMap<PartitionId, Offset>) {
+    fn add(&mut self, group: PageGroup, coverage: &mut BTreeMap<PartitionId, Offset>) {
         for run in group.blocks.iter().flat_map(Block::runs) {
-            let stand = stands.entry(run.partition).or_insert(Offset::ZERO);
+            let stand = coverage.entry(run.partition).or_insert(Offset::ZERO);
             let range = self.ranges.entry(run.partition).or_insert(((*stand).min(run.first), *stand));
             *stand = (*stand).max(run.end());
             range.1 = *stand;

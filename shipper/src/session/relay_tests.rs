@@ -80,7 +80,7 @@ impl Rig {
         for other in [&c, &d] {
             log.know(&other.name, other.incarnation);
             let nothing = OriginMarks::new(other.incarnation, PARTITIONS);
-            route.take_up(&other.name, nothing, Located::At(log.end()));
+            route.carry(&other.name, nothing, Located::At(log.end()));
         }
         let welcomed =
             PeerWelcome { session: SessionNumber::new(3), credit: u64::MAX, ..PeerWelcome::default() };

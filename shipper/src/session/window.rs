@@ -48,7 +48,7 @@ impl Window {
 
     /// Whether the bounds let a page of that size leave. A single one always may once there is credit at all, so no
     /// page is too large to ever go.
-    pub(crate) fn lets(&self, page: u64, in_flight: u64) -> bool {
+    pub(crate) fn allows(&self, page: u64, in_flight: u64) -> bool {
         let allowed = self.own.min(self.credit);
         if in_flight == 0 { self.credit > 0 } else { in_flight.saturating_add(page) <= allowed }
     }
@@ -71,11 +71,11 @@ mod tests {
 
     #[test]
     fn credit_and_the_own_window_both_bound_what_is_in_flight() {
-        assert!(window(100 * KIB).lets(60 * KIB, 40 * KIB));
-        assert!(!window(100 * KIB).lets(60 * KIB, 41 * KIB));
-        assert!(!window(u64::MAX).lets(KIB, 8 * KIB * KIB));
-        assert!(window(1).lets(5 * KIB * KIB, 0), "a single page always may");
-        assert!(!window(0).lets(1, 0), "but not without credit");
+        assert!(window(100 * KIB).allows(60 * KIB, 40 * KIB));
+        assert!(!window(100 * KIB).allows(60 * KIB, 41 * KIB));
+        assert!(!window(u64::MAX).allows(KIB, 8 * KIB * KIB));
+        assert!(window(1).allows(5 * KIB * KIB, 0), "a single page always may");
+        assert!(!window(0).allows(1, 0), "but not without credit");
     }
 
     #[test]
