@@ -20,10 +20,10 @@ use super::config::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HEADER_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES,
 };
 use super::connections::Connections;
+use super::dialer::{Dialer, TlsLease};
 use super::error::from_status;
 use super::halves::{Out, Side, link};
 use super::pool::Dialled;
-use super::tls_dialer::{TlsDialer, TlsLease};
 
 /// Opens a link to a URL such as `http://us-east.example:7400`. `lingering` owns tasks that briefly outlive the link.
 pub(super) async fn dial(
@@ -89,7 +89,6 @@ fn connect(uri: Uri, tls: Option<&TlsTerms>) -> Dialled {
     let lease = tls.filter(|_| uri.scheme_str() == Some("https")).map(|terms| Arc::new(TlsLease::new(terms)));
     let endpoint = Endpoint::from(uri)
         .connect_timeout(CONNECT_TIMEOUT)
-        .tcp_nodelay(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES)
@@ -97,11 +96,7 @@ fn connect(uri: Uri, tls: Option<&TlsTerms>) -> Dialled {
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE)
         .keep_alive_while_idle(true);
-    let channel = match &lease {
-        Some(lease) => endpoint.connect_with_connector_lazy(TlsDialer::new(lease.clone())),
-        None => endpoint.connect_lazy(),
-    };
-    (channel, lease)
+    (endpoint.connect_with_connector_lazy(Dialer::new(lease.clone())), lease)
 }
 
 fn no_answer(url: &str) -> LinkError {

@@ -19,8 +19,8 @@ use tokio::time::{Instant, timeout_at};
 use tonic::transport::Channel;
 
 use super::config::FIRST_ANSWER;
+use super::dialer::TlsLease;
 use super::pool::{Choice, Dialled, Pool};
-use super::tls_dialer::TlsLease;
 
 /// The pool of one URL, and the line of links that wait for it.
 #[derive(Debug, Default)]

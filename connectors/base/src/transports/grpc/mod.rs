@@ -20,6 +20,7 @@ mod codec;
 mod compression;
 mod config;
 mod connections;
+mod dialer;
 mod error;
 mod first_frame;
 mod halves;
@@ -27,8 +28,8 @@ mod pending_connections;
 mod pool;
 mod server;
 mod service;
+mod shared_packets;
 mod socket;
-mod tls_dialer;
 mod zstd_stream;
 
 use std::sync::Arc;

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 
 use super::config::{FIRST_ANSWER, HELLO_DEADLINE, MAX_FRESH_CONNECTIONS, MAX_STREAMS};
-use super::tls_dialer::TlsLease;
+use super::dialer::TlsLease;
 
 /// A channel, with its lease if it uses TLS.
 pub(super) type Dialled = (Channel, Option<Arc<TlsLease>>);

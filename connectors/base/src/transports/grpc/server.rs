@@ -25,6 +25,7 @@ use super::config::{
 };
 use super::pending_connections::PendingConnections;
 use super::service::Replication;
+use super::shared_packets::SharedPackets;
 use super::socket::Socket;
 use crate::accept::{AcceptRetry, next_connection};
 use crate::tls::keep_current;
@@ -109,7 +110,7 @@ fn incoming(
     tls: Option<TlsTerms>,
     kill: CancellationToken,
     pending: Arc<PendingConnections>,
-) -> impl Stream<Item = Result<Socket, std::io::Error>> {
+) -> impl Stream<Item = Result<SharedPackets<Socket>, std::io::Error>> {
     let connections = futures::stream::unfold(listener, async |listener| {
         let log = |error: &std::io::Error| tracing::warn!(%error, "the replication port cannot accept a connection");
         Some((next_connection(&listener, ACCEPT_RETRY, log).await, listener))
@@ -118,7 +119,7 @@ fn incoming(
     // If the option cannot be set, the client has already disconnected.
     connections.filter(|(stream, _)| ready(stream.set_nodelay(true).is_ok())).map(move |(stream, remote)| {
         let visitor = pending.admit(remote, kill.child_token());
-        Ok(Socket::new(AcceptedStream::new(stream, tls.clone()), visitor))
+        Ok(SharedPackets::new(Socket::new(AcceptedStream::new(stream, tls.clone()), visitor)))
     })
 }
 

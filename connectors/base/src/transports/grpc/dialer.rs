@@ -1,4 +1,4 @@
-//! [`TlsDialer`]: connects to `https` URLs and records the server's identity.
+//! [`Dialer`]: opens a connection, and records the server's identity if it uses TLS.
 
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
@@ -14,11 +14,13 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
 use tonic::codegen::http::Uri;
 use tonic::codegen::{BoxFuture, Service, StdError};
 
 use super::accepted_stream::TlsTerms;
 use super::config::CONNECT_TIMEOUT;
+use super::shared_packets::SharedPackets;
 use crate::tls::{Credentials, explain_failure, peer_identity};
 
 /// The server identity and the lifetime of an outgoing TLS connection.
@@ -58,16 +60,29 @@ impl TlsLease {
             || !Arc::ptr_eq(&self.client, &self.credentials.client())
             || self.identity().is_some_and(expired)
     }
+
+    async fn secure(&self, tcp: TcpStream, host: &str) -> Result<TlsStream<TcpStream>, StdError> {
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
+        let stream = TlsConnector::from(self.client.clone()).connect(name, tcp).await;
+        let stream =
+            stream.map_err(|error| explain_failure(&error, "tls.ca").map_or(error.into(), StdError::from))?;
+        let identity = peer_identity(stream.get_ref().1)?;
+        if *self.identity.get_or_init(|| identity.clone()) != identity {
+            return Err("the server presented a different certificate after reconnecting".into());
+        }
+        Ok(stream)
+    }
 }
 
 #[derive(Clone)]
-pub(super) struct TlsDialer {
+pub(super) struct Dialer {
     tcp: HttpConnector,
-    lease: Arc<TlsLease>,
+    /// `None` for plain TCP.
+    lease: Option<Arc<TlsLease>>,
 }
 
-impl TlsDialer {
-    pub(super) fn new(lease: Arc<TlsLease>) -> Self {
+impl Dialer {
+    pub(super) fn new(lease: Option<Arc<TlsLease>>) -> Self {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
@@ -75,22 +90,10 @@ impl TlsDialer {
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
         Self { tcp, lease }
     }
-
-    async fn secure(self, tcp: TcpStream, host: &str) -> Result<TlsStream<TcpStream>, StdError> {
-        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-        let stream = TlsConnector::from(self.lease.client.clone()).connect(name, tcp).await;
-        let stream =
-            stream.map_err(|error| explain_failure(&error, "tls.ca").map_or(error.into(), StdError::from))?;
-        let identity = peer_identity(stream.get_ref().1)?;
-        if *self.lease.identity.get_or_init(|| identity.clone()) != identity {
-            return Err("the server presented a different certificate after reconnecting".into());
-        }
-        Ok(stream)
-    }
 }
 
-impl Service<Uri> for TlsDialer {
-    type Response = TokioIo<TlsStream<TcpStream>>;
+impl Service<Uri> for Dialer {
+    type Response = TokioIo<SharedPackets<Either<TcpStream, TlsStream<TcpStream>>>>;
     type Error = StdError;
     type Future = BoxFuture<Self::Response, StdError>;
 
@@ -103,7 +106,11 @@ impl Service<Uri> for TlsDialer {
         Box::pin(async move {
             let host = uri.host().unwrap_or_default().to_owned();
             let tcp = dialer.tcp.call(uri).await?.into_inner();
-            dialer.secure(tcp, &host).await.map(TokioIo::new)
+            let stream = match &dialer.lease {
+                Some(lease) => Either::Right(lease.secure(tcp, &host).await?),
+                None => Either::Left(tcp),
+            };
+            Ok(TokioIo::new(SharedPackets::new(stream)))
         })
     }
 }
