@@ -258,6 +258,26 @@ fn the_marks_of_a_reader_stay_fresh() {
 }
 
 #[test]
+fn a_reader_without_periodic_marks_gets_one_that_covers_the_last_write() {
+    virtual_time(async {
+        let mut world = mesh(2);
+        settle(&mut world).await;
+        let (writer, idle) = (tree(&world, 0), world.sites[1].id().tag());
+        in_each_phase(async || {
+            let mut changes = writer.changes(Start::Now);
+            let written = writer.put("key", "value").await.expect("written").hlc;
+            let covers =
+                |event| matches!(event, Event::Resolved { frontier, .. } if frontier.get(idle) >= written);
+            let covered = async { while !covers(changes.next().await.expect("an event")) {} };
+            tokio::time::timeout(PULSE + 2 * SECOND, covered).await.expect("a mark covers the write");
+            assert!(tokio::time::timeout(2 * PULSE, changes.next()).await.is_err(), "it is the last one");
+            assert!(!writer.reports().freshness().is_requested(Instant::now()));
+        })
+        .await;
+    });
+}
+
+#[test]
 fn a_gap_is_closed_without_waiting_for_a_pulse() {
     for phase in 0..8 {
         virtual_time(async {

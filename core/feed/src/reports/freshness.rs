@@ -18,6 +18,8 @@ const RENEW_AFTER: Duration = Duration::from_secs(20);
 /// How much later than the peer's a request must end to be sent to it. A request that has gone round a ring ends later
 /// by the time that this took, and must stop there.
 const ECHO_TOLERANCE: Duration = Duration::from_secs(15);
+/// What a request loses on each link, so that it also ends in a ring that takes longer than the tolerance.
+const HOP_COST: Duration = Duration::from_secs(1);
 
 /// The requests for fresh progress in one tree, from this site and from others.
 #[doc(hidden)]
@@ -79,7 +81,7 @@ pub(crate) struct FreshnessLink {
 impl FreshnessLink {
     /// Takes a request of the peer.
     pub(crate) fn receive(&mut self, freshness: &Freshness, remaining: Duration, now: Instant) {
-        let until = now + remaining.min(LIFETIME);
+        let until = now + remaining.min(LIFETIME).saturating_sub(HOP_COST);
         self.peer_until = self.peer_until.max(Some(until));
         freshness.extend(until);
     }
@@ -123,7 +125,7 @@ mod tests {
         let (mut incoming, mut outgoing, now) = (freshness.link(), freshness.link(), Instant::now());
         incoming.receive(&freshness, 30 * SECOND, now);
         assert_eq!(incoming.take_unsent(now), None);
-        assert_eq!(outgoing.take_unsent(now + SECOND), Some(29 * SECOND));
+        assert_eq!(outgoing.take_unsent(now + SECOND), Some(28 * SECOND));
 
         incoming.receive(&freshness, 29 * SECOND, now + 5 * SECOND);
         assert_eq!(outgoing.take_unsent(now + 5 * SECOND), None, "it has gone round a ring");
@@ -131,5 +133,18 @@ mod tests {
 
         incoming.receive(&freshness, Duration::MAX, now);
         assert!(!freshness.is_requested(now + LIFETIME), "a peer cannot ask for longer");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_ends_in_a_ring_of_slow_lines() {
+        let freshness = Freshness::default();
+        let (mut incoming, mut outgoing) = (freshness.link(), freshness.link());
+        freshness.request();
+        for _ in 0..100 {
+            let Some(remaining) = outgoing.take_unsent(Instant::now()) else { return };
+            advance(20 * SECOND).await;
+            incoming.receive(&freshness, remaining, Instant::now());
+        }
+        panic!("the request is still going round");
     }
 }

@@ -393,13 +393,15 @@ impl Changes {
                         return Ok(mark);
                     }
                 }
+                () = self.marks.outdated(&self.tree), if self.marked => self.marked = false,
                 () = self.marks.due(cursor.lsn) => {}
             }
         }
     }
 
     /// Makes the reader emit [`Event::Resolved`] about once a second while the tree is busy, and every 5 s while it is
-    /// idle. Otherwise it emits one only when the writes pause, which is too seldom for closing time windows.
+    /// idle. Otherwise it emits one when the writes pause, and another when the other sites have passed the last of
+    /// them. That is too seldom for closing time windows.
     ///
     /// A site that is added or readmitted can bring writes that are older than a mark, so compare each version with it.
     #[must_use]

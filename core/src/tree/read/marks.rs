@@ -30,6 +30,10 @@ pub(super) struct ReaderMarks {
     promises: Box<ReaderPromises>,
     /// The oldest late write between the last two marks.
     late: Option<Hlc>,
+    /// The newest change since the last mark, unless marks are periodic.
+    newest: Hlc,
+    /// What the last mark lacked to cover the changes before it. The timestamps of idle sites come with their next pulse.
+    lacking: VersionVector,
 }
 
 impl ReaderMarks {
@@ -48,6 +52,21 @@ impl ReaderMarks {
         match self.due_at(position) {
             Some(at) => sleep_until(at).await,
             None => std::future::pending().await,
+        }
+    }
+
+    /// Completes when a mark would cover the changes that the last one did not, and never if it covered them all.
+    pub(super) async fn outdated(&self, tree: &Tree) {
+        if self.lacking.is_empty() {
+            return std::future::pending().await;
+        }
+        let mut moved = tree.0.applied.moved.follow();
+        loop {
+            moved.mark_seen();
+            if tree.covers(&self.lacking) {
+                return;
+            }
+            moved.changed().await;
         }
     }
 
@@ -72,14 +91,19 @@ impl ReaderMarks {
             let mark = self.named(tree);
             self.late = self.promises.note_mark(&mark, position, tree.0.seeds.joined());
         }
-        self.tracker.frontier()
+        let (frontier, newest) = (self.tracker.frontier(), std::mem::take(&mut self.newest));
+        let behind = frontier.iter().filter(|(_, hlc)| *hlc < newest);
+        self.lacking = behind.map(|(origin, _)| (origin, newest)).collect();
+        frontier
     }
 
     /// Notes for the next mark whether a change is late.
     pub(super) fn examine_change(&mut self, tree: &Tree, change: &Change) {
         let prefix = &self.checked_prefix;
         let spans_prefix = change.end_key.as_ref().is_some_and(|end| change.key < *prefix && prefix < end);
-        if self.last.is_some() && (spans_prefix || change.key.starts_with(prefix)) {
+        if self.last.is_none() {
+            self.newest = self.newest.max(change.version.hlc);
+        } else if spans_prefix || change.key.starts_with(prefix) {
             self.promises.pass_change(change, tree, tree.0.seeds.joined());
         }
     }

@@ -61,7 +61,7 @@ impl Tree {
         .caused_by_timeout())
     }
 
-    fn covers(&self, wanted: &VersionVector) -> bool {
+    pub(super) fn covers(&self, wanted: &VersionVector) -> bool {
         self.past_seals(self.seen_now()).covers(wanted)
     }
 

@@ -78,7 +78,9 @@ impl Tree {
             writes.mark_seen();
             // While memory stays nearly full, the site asks for further passes.
             let is_nearly_full = self.0.limits.memory.is_nearly_full();
-            if is_nearly_full || self.reaps_without_peers() {
+            if (is_nearly_full || self.reaps_without_peers())
+                && self.0.applied.read().graves(self.0.clock.wall_millis()).total() > 0
+            {
                 // A pass frees memory only up to the frontier of the other sites.
                 self.0.reports.freshness().request();
             }

@@ -116,6 +116,7 @@ impl HomeKeeper {
         let (wait, written) =
             (survey.begin_wait(&survey.other_sites()), self.tree.stability().last_local_version());
         self.state.lock().probe = Some(wait.inquiry);
+        self.tree.reports().freshness().request();
         self.publish(cluster)?;
         let by_mail = self.working_mailbox_peers(cluster);
         let obstacle = || {
