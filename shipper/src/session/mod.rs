@@ -263,7 +263,7 @@ impl Session {
         self.next_page = self.next_page.next();
         let mut parts = split(&page);
         out.sent += bytes.saturating_sub(self.compressor.compress(&mut parts, &self.line));
-        // The end of the log is news only if this page does not reach it.
+        // A page that reaches the end of the log need not say where that is.
         let log_end =
             self.flow.take_log_end(origin).filter(|(tails, _)| !self.origins.is_behind(origin, tails, None));
         if let Some((last, (tails, bytes))) = parts.last_mut().zip(log_end) {

@@ -25,7 +25,10 @@ const SETTLING: Duration = Duration::from_secs(70);
 
 /// The kind, size and time of each frame that has arrived at any site.
 #[derive(Clone, Default)]
-struct Traffic(Arc<Mutex<Vec<(&'static str, usize, Instant)>>>);
+struct Traffic(Arc<Mutex<Vec<SeenFrame>>>);
+
+/// The kind of a frame, its size, and when it was seen.
+type SeenFrame = (&'static str, usize, Instant);
 
 impl Traffic {
     fn record(world: &mut World) -> Self {

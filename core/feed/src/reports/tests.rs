@@ -270,7 +270,7 @@ async fn progress_is_sent_at_once_for_a_site_that_has_lost_a_link() {
     board.receive(&id("c"), vec![linked("d", 6, &[("b", true)])]);
     assert_eq!(sent(&mut link), ["a", "d"]);
     board.receive(&id("b"), vec![linked("b", 6, &[("a", true), ("c", false)])]);
-    assert_eq!(sent(&mut link), ["b", "c"]);
+    assert_eq!(sent(&mut link), ["c"]);
 }
 
 #[tokio::test(start_paused = true)]

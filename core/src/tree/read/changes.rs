@@ -372,6 +372,7 @@ impl Changes {
                 return Ok(mark);
             }
             let mark_at = *self.idle_since.get_or_insert_with(Instant::now) + MARK_PAUSE;
+            let periodic_mark = self.marks.due(cursor.lsn);
             tokio::select! {
                 biased;
                 batch = self.reader.next() => {
@@ -394,7 +395,7 @@ impl Changes {
                     }
                 }
                 () = self.marks.outdated(&self.tree), if self.marked => self.marked = false,
-                () = self.marks.due(cursor.lsn) => {}
+                () = periodic_mark => {}
             }
         }
     }

@@ -30,7 +30,7 @@ pub(super) struct ReaderMarks {
     promises: Box<ReaderPromises>,
     /// The oldest late write between the last two marks.
     late: Option<Hlc>,
-    /// The newest change since the last mark, unless marks are periodic.
+    /// The newest change that a mark has yet to cover, unless marks are periodic.
     newest: Hlc,
     /// What the last mark lacked to cover the changes before it. The timestamps of idle sites come with their next pulse.
     lacking: VersionVector,
@@ -48,15 +48,18 @@ impl ReaderMarks {
     }
 
     /// Completes when it is time to call [`periodic`](Self::periodic) for a reader that stays at `position`.
-    pub(super) async fn due(&self, position: Lsn) {
-        match self.due_at(position) {
-            Some(at) => sleep_until(at).await,
-            None => std::future::pending().await,
+    pub(super) fn due(&self, position: Lsn) -> impl Future<Output = ()> + use<> {
+        let due_at = self.due_at(position);
+        async move {
+            match due_at {
+                Some(at) => sleep_until(at).await,
+                None => std::future::pending().await,
+            }
         }
     }
 
     /// Completes when a mark would cover the changes that the last one did not, and never if it covered them all.
-    pub(super) async fn outdated(&self, tree: &Tree) {
+    pub(super) async fn outdated(&mut self, tree: &Tree) {
         if self.lacking.is_empty() {
             return std::future::pending().await;
         }
@@ -64,6 +67,8 @@ impl ReaderMarks {
         loop {
             moved.mark_seen();
             if tree.covers(&self.lacking) {
+                // One more mark is enough, even if it should still fall short.
+                self.newest = Hlc::ZERO;
                 return;
             }
             moved.changed().await;
@@ -91,7 +96,7 @@ impl ReaderMarks {
             let mark = self.named(tree);
             self.late = self.promises.note_mark(&mark, position, tree.0.seeds.joined());
         }
-        let (frontier, newest) = (self.tracker.frontier(), std::mem::take(&mut self.newest));
+        let (frontier, newest) = (self.tracker.frontier(), self.newest);
         let behind = frontier.iter().filter(|(_, hlc)| *hlc < newest);
         self.lacking = behind.map(|(origin, _)| (origin, newest)).collect();
         frontier
