@@ -70,6 +70,7 @@ pub use {
     apply::levelling::LevellingRequest,
     links::clients::{ClientHandler, ClientPermit, REDIS_CONNECTION},
     links::comparing::{ASK_INCARNATION, ReadableTree},
+    links::offers::OfferingPeer,
     observe::explanation::LongWait,
     partners::board::PartnerTrees,
     protocol::known_log::KnownLog,

@@ -8,6 +8,7 @@ use tidewire_core::id::{ClusterId, Incarnation, OriginTag, Version};
 use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::transport::fragments::counted_bytes;
 use tidewire_core::transport::marks::{encode_vector, encode_watermarks};
+use tidewire_core::transport::offers::is_offer;
 use tidewire_core::transport::pages::Page;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkReceiver, LinkSender, ReportLink, extend_timeout};
@@ -22,7 +23,7 @@ pub(super) use crate::links::farewell::farewell;
 use crate::links::port::{Ending, Port};
 use crate::links::server::ServerInner;
 use crate::links::slot::Slot;
-use crate::links::{appending, clients, comparing, home_check, reporting};
+use crate::links::{appending, clients, comparing, home_check, offers, reporting};
 use crate::observe::view::{Input, View};
 use crate::protocol::frontier_pace::FrontierPace;
 use crate::protocol::hello::Caller;
@@ -42,6 +43,14 @@ pub(crate) struct Admission {
     pub(crate) port: Arc<Port>,
 }
 
+/// The site whose transport has dialled a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Opener {
+    Peer,
+    /// This site has offered the link, so only it can tell when the connection is outdated.
+    ThisSite,
+}
+
 /// Why a session is over.
 pub(crate) enum End {
     /// This side ended the session and sends a final frame.
@@ -51,18 +60,25 @@ pub(crate) enum End {
 }
 
 /// Serves a link until it ends. `pending` is held until the caller has said who it is.
-pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: impl Sized) {
+pub(crate) async fn serve(mut link: Link, opener: Opener, server: Arc<ServerInner>, pending: impl Sized) {
     let hello_timeout = extend_timeout(HELLO_TIMEOUT, link.receiver.round_trip());
     let first = tokio::select! { biased;
         () = server.stop.cancelled() => return,
         first = timeout(hello_timeout, link.receiver.receive()) => first,
     };
     drop(pending);
+    let is_offered = matches!(&first, Ok(Ok(Some(frame))) if is_offer(frame));
+    if !is_offered && server.state.lock().accepts_only_offers {
+        return;
+    }
     let admitted = match first {
         Ok(Ok(Some(Frame { session: 0, body: Some(Body::Hello(hello)) }))) => {
             server.admit(&hello, link.receiver.identity(), &link.remote)
         }
         Ok(Ok(Some(Frame { session: 0, body: Some(Body::DigestRequest(request)) }))) => {
+            if is_offered {
+                return offers::park(link, request, &server).await;
+            }
             return comparing::answer(link, request, &server).await;
         }
         Ok(Ok(Some(Frame { session: 0, body: Some(Body::AppendRequest(request)) }))) => {
@@ -90,13 +106,13 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
     link.receiver.admitted();
     admission.port.set_round_trip(link.receiver.round_trip());
     let (applier, slot, port) = (admission.applier.clone(), admission.slot.clone(), admission.port.clone());
-    open(link, admission, &server).await;
+    open(link, opener, admission, &server).await;
     applier.gaps().disconnected(&port.peer, port.number, Instant::now());
     slot.leave(&port);
 }
 
 /// Registers the caller with the tree, sends the Welcome and runs the session.
-async fn open(link: Link, admission: Admission, server: &ServerInner) {
+async fn open(link: Link, opener: Opener, admission: Admission, server: &ServerInner) {
     let Admission { caller, applier, slot, port } = admission;
     let (tree, peer) = (&caller.tree, &caller.peer);
     applier.target().hear_clock(peer, caller.clock_ms);
@@ -144,6 +160,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let mut running = Running {
         sender,
         receiver,
+        opener,
         applier,
         slot,
         port,
@@ -244,6 +261,7 @@ fn begin(
 pub(crate) struct Running {
     sender: Box<dyn LinkSender>,
     pub(crate) receiver: Box<dyn LinkReceiver>,
+    opener: Opener,
     pub(crate) applier: Applier,
     pub(crate) slot: Arc<Slot>,
     pub(crate) port: Arc<Port>,
@@ -276,6 +294,7 @@ const NEW_EPOCH: &str =
     "the tree was seeded from a snapshot, or its home or the set of keys that it holds has changed";
 
 pub(crate) const SHUTTING_DOWN: End = End::Here(Ending::Goodbye("shutting down"));
+const RENEWING: End = End::Here(Ending::Goodbye("the connection is being replaced"));
 
 impl Running {
     async fn run(&mut self) -> End {
@@ -330,6 +349,7 @@ impl Running {
                     }
                 }
                 frame = self.receiver.receive(), if !waits => match frame {
+                    Ok(Some(_)) if self.needs_new_connection() => return RENEWING,
                     Ok(Some(frame)) => match self.take(frame) {
                         Ok(next) => pending = next,
                         Err(end) => return end,
@@ -339,6 +359,11 @@ impl Running {
                 },
             }
         }
+    }
+
+    /// A page that has partly arrived is finished first, or a large one might never cross a slow line.
+    fn needs_new_connection(&self) -> bool {
+        self.opener == Opener::ThisSite && !self.session.is_midway() && self.receiver.is_outdated()
     }
 
     /// Whether the peer waits for a seed, or something that it sent may not be acknowledged yet.

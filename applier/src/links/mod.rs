@@ -10,6 +10,7 @@ mod home_check;
 pub(crate) mod link;
 pub(crate) mod loop_guard;
 mod lost_parts;
+pub(crate) mod offers;
 mod orders;
 pub(crate) mod port;
 mod reporting;

@@ -46,7 +46,7 @@ impl Server {
 
     /// Sets a peer's rights. By default, a peer has all rights.
     ///
-    /// If the rights change, all sessions restart. Waiting records that the peer wrote to a tree that it may not write
+    /// If the rights change, the sessions of this peer and of all that may forward its writes restart. Waiting records that the peer wrote to a tree that it may not write
     /// to are dropped without an acknowledgement.
     pub async fn grant(&self, peer: &ClusterId, rights: PeerRights) {
         let barred = {
@@ -55,7 +55,9 @@ impl Server {
                 return;
             }
             state.update_gaps();
-            for slot in state.peers.values().flat_map(|peer| peer.slots.values()) {
+            let affected =
+                state.peers.iter().filter(|(name, _)| *name == peer || state.rights.forwards(name));
+            for slot in affected.flat_map(|(_, peer)| peer.slots.values()) {
                 slot.end(Ending::Goodbye("the rights of a peer have changed"));
             }
             let barred = state.trees.iter().filter(|(tree, _)| state.rights.barred(tree).contains(peer));

@@ -18,7 +18,8 @@ use tokio_util::task::TaskTracker;
 use crate::apply::applier::Applier;
 use crate::links::clients::ClientHandler;
 use crate::links::comparing::ReadableTree;
-use crate::links::link::{Admission, serve};
+use crate::links::link::{Admission, Opener, serve};
+use crate::links::offers::OfferingPeer;
 use crate::links::port::{Ending, Port};
 use crate::links::slot::Slot;
 use crate::observe::status::ReceiveStatus;
@@ -79,7 +80,10 @@ pub(crate) struct Enrolled {
     pub(crate) retired: SmallMap<ClusterId, String>,
     pub(crate) rights: Rights,
     certificates: Certificates,
-    refused: RefusedCallers,
+    /// The peers that may offer links.
+    pub(super) offering: SmallMap<ClusterId, OfferingPeer>,
+    pub(super) accepts_only_offers: bool,
+    pub(super) refused: RefusedCallers,
     unknown: UnknownCallers,
     sessions: u64,
 }
@@ -94,7 +98,8 @@ pub(crate) struct ServerInner {
     /// When each recent refusal last occurred, by its detail.
     refusals: Mutex<SmallMap<String, Instant>>,
     /// Whether every caller must present a certificate.
-    proves_identity: bool,
+    pub(super) proves_identity: bool,
+    tasks: Tasks,
     links: TaskTracker,
     accepting: TaskTracker,
 }
@@ -128,13 +133,14 @@ impl Server {
             clients: Mutex::default(),
             refusals: Mutex::default(),
             proves_identity: listener.proves_identity(),
+            tasks: tasks.clone(),
             links: TaskTracker::new(),
             accepting: TaskTracker::new(),
         });
         let token = inner.accepting.token();
-        let (server, own_tasks) = (inner.clone(), tasks.clone());
+        let server = inner.clone();
         tasks.spawn("accept links", async move {
-            accept(listener, server, &own_tasks).await;
+            accept(listener, server).await;
             drop(token);
         });
         inner.accepting.close();
@@ -450,7 +456,7 @@ fn wishes_from(applier: &Applier, peer: &ClusterId) -> bool {
     applier.target().seed_wish().is_some_and(|wish| wish.from.as_ref() == Some(peer))
 }
 
-async fn accept(mut listener: Box<dyn Listener>, server: Arc<ServerInner>, tasks: &Tasks) {
+async fn accept(mut listener: Box<dyn Listener>, server: Arc<ServerInner>) {
     let pending_links = Arc::new(Semaphore::new(MAX_STRANGERS));
     let next = async |listener: &mut Box<dyn Listener>| {
         let pending = pending_links.clone().acquire_owned().await.expect("the semaphore is never closed");
@@ -462,7 +468,7 @@ async fn accept(mut listener: Box<dyn Listener>, server: Arc<ServerInner>, tasks
             accepted = next(&mut listener) => accepted,
         };
         match accepted {
-            Ok((link, pending)) => start(link, pending, &server, tasks),
+            Ok((link, pending)) => start(link, pending, Opener::Peer, &server),
             Err(error) => {
                 tracing::error!(%error, "cannot accept replication links anymore; restart the node");
                 server.stop.cancelled().await;
@@ -476,10 +482,10 @@ async fn accept(mut listener: Box<dyn Listener>, server: Arc<ServerInner>, tasks
     listener.close().await;
 }
 
-fn start(link: Link, pending: impl Send + 'static, server: &Arc<ServerInner>, tasks: &Tasks) {
-    let (token, server) = (server.links.token(), server.clone());
+pub(super) fn start(link: Link, pending: impl Send + 'static, opener: Opener, server: &Arc<ServerInner>) {
+    let (token, tasks, server) = (server.links.token(), &server.tasks, server.clone());
     tasks.spawn(format!("link from {}", link.remote), async move {
-        serve(link, server, pending).await;
+        serve(link, opener, server, pending).await;
         drop(token);
     });
 }

@@ -42,32 +42,44 @@ impl Certificates {
         identity: Option<&PeerIdentity>,
         all: bool,
     ) -> Result<(), Refusal> {
-        let known = self.0.get(peer);
-        let refuse = |detail| Err(Refusal::new(RefusalKind::WrongCertificate, detail));
-        let Some(identity) = identity else {
-            if all || known.is_some_and(|(_, required)| *required) {
-                return refuse(format!(
-                    "{me} requires a certificate from {peer}; use an https url for {me} on that site"
-                ));
-            }
-            return Ok(());
-        };
-        let names = known.map_or_else(|| CertificateNames::of(peer, None, None), |(names, _)| names.clone());
-        if names.proven_by(identity) {
-            return Ok(());
+        match self.0.get(peer) {
+            Some((names, required)) => check_identity(me, peer, identity, names, all || *required),
+            None => check_identity(me, peer, identity, &CertificateNames::of(peer, None, None), all),
         }
-        if let Some(transport) = &identity.transport {
+    }
+}
+
+/// Checks that `identity` has one of the `names` of `peer`. A caller without an identity passes unless one is `required`.
+pub(crate) fn check_identity(
+    me: &ClusterId,
+    peer: &ClusterId,
+    identity: Option<&PeerIdentity>,
+    names: &CertificateNames,
+    required: bool,
+) -> Result<(), Refusal> {
+    let refuse = |detail| Err(Refusal::new(RefusalKind::WrongCertificate, detail));
+    let Some(identity) = identity else {
+        if required {
             return refuse(format!(
-                "the caller claims to be {peer}, but uses the transport {transport:?}, which does not \
-                 authenticate names, and {me} expects {names}; on {me}, set transport = {transport:?} for \
-                 {peer} and do not set certificate"
+                "{me} requires a certificate from {peer}; use an https url for {me} on that site"
             ));
         }
-        refuse(format!(
-            "the caller claims to be {peer}, but its certificate has {identity} and {me} expects {names}; \
-             give {peer} a certificate with that name, or set certificate for {peer} on {me}"
-        ))
+        return Ok(());
+    };
+    if names.proven_by(identity) {
+        return Ok(());
     }
+    if let Some(transport) = &identity.transport {
+        return refuse(format!(
+            "the caller claims to be {peer}, but uses the transport {transport:?}, which does not \
+             authenticate names, and {me} expects {names}; on {me}, set transport = {transport:?} for \
+             {peer} and do not set certificate"
+        ));
+    }
+    refuse(format!(
+        "the caller claims to be {peer}, but its certificate has {identity} and {me} expects {names}; \
+         give {peer} a certificate with that name, or set certificate for {peer} on {me}"
+    ))
 }
 
 /// A caller that was refused because its certificate did not match the name it claimed.

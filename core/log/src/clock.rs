@@ -246,6 +246,12 @@ impl HybridClock {
         self.watch.declare_peers(peers);
     }
 
+    /// Lets a site write after a downtime of up to `longest` without a peer's confirmation. Zero restores the usual rule.
+    #[doc(hidden)]
+    pub fn allow_downtime(&self, longest: Duration) {
+        self.watch.allow_downtime(longest, self.look());
+    }
+
     /// Records whether the clock of a standby agrees with the site's time. While one does, a jump of the wall clock is
     /// distrusted, even without peers.
     #[doc(hidden)]
@@ -296,6 +302,9 @@ impl HybridClock {
     /// Fails like [`ready`](Self::ready), and with `Unavailable` while the wall clock is distrusted.
     pub async fn ready_to_write(&self) -> Result<u64, Error> {
         self.activity.note_write();
+        if self.watch.is_doubted() {
+            Box::pin(self.await_objection()).await;
+        }
         let wall = self.wall_millis();
         self.release_readings(wall);
         let wall = self.reading_millis(wall);
@@ -304,6 +313,15 @@ impl HybridClock {
         }
         // Boxed, so that the future of every other write stays small.
         Box::pin(self.prepare_write()).await
+    }
+
+    /// Gives a peer the time to contradict the clock after an allowed downtime. No reading may follow the clock before that.
+    async fn await_objection(&self) {
+        let heard = self.watch.heard();
+        let wait = self.watch.peer_wait(self.look());
+        if !wait.is_zero() && self.watch.look(self.look()).1.is_none() {
+            let _silence = tokio::time::timeout(wait, heard).await;
+        }
     }
 
     /// Renews the ceiling for a local write, and checks a distrusted wall clock again.

@@ -6,6 +6,7 @@ mod closed_order;
 mod cross_tree;
 mod damaged_frames;
 mod dead_letters;
+mod edge_sites;
 mod flow;
 mod full_buffers;
 mod interest;

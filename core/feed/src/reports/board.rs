@@ -43,6 +43,8 @@ struct BoardState {
     suspected: BTreeSet<ClusterId>,
     /// The peers that may read only some keys.
     limited: BTreeSet<ClusterId>,
+    /// The edge sites that read the tree and cannot write it.
+    edge_readers: BTreeSet<ClusterId>,
     sessions: u64,
 }
 
@@ -89,6 +91,7 @@ impl ReportBoard {
             announcements: 0,
             suspected: BTreeSet::new(),
             limited: BTreeSet::new(),
+            edge_readers: BTreeSet::new(),
             sessions: 0,
         };
         Self {
@@ -195,6 +198,17 @@ impl ReportBoard {
     #[doc(hidden)]
     pub fn declare_limited(&self, peers: BTreeSet<ClusterId>) {
         self.state.lock().limited = peers;
+    }
+
+    /// Sets the edge sites that only read the tree. They get no reports, which would grow with the number of such sites,
+    /// and requests for fresh progress pass neither to them nor from them. This applies to links that open later.
+    #[doc(hidden)]
+    pub fn declare_edge_readers(&self, peers: BTreeSet<ClusterId>) {
+        self.state.lock().edge_readers = peers;
+    }
+
+    pub(crate) fn is_edge_reader(&self, peer: &ClusterId) -> bool {
+        self.state.lock().edge_readers.contains(peer)
     }
 
     /// Returns the peers that have no way to answer. See [`ReportPolicy::unheard`].
@@ -495,7 +509,7 @@ impl ReportBoard {
     /// Returns the reports that `peer` may get, beginning with this site's own.
     pub(crate) fn reports_for(&self, peer: &ClusterId) -> Vec<Arc<SiteReport>> {
         let state = self.state.lock();
-        if !state.table.admits(peer) {
+        if !state.table.admits(peer) || state.edge_readers.contains(peer) {
             return Vec::new();
         }
         let prepare = if state.limited.contains(peer) { without_deliveries } else { Arc::clone };

@@ -30,6 +30,8 @@ mod link;
 pub mod marks;
 mod memory;
 mod message;
+#[doc(hidden)]
+pub mod offers;
 mod packing;
 pub mod pages;
 #[cfg(any(test, feature = "test-util"))]

@@ -14,7 +14,7 @@ use crate::id::{ClusterId, Hlc, SessionNumber};
 use crate::latest::Follower;
 use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, MAX_KNOWN_CLUSTERS, MAX_NAME_BYTES};
 use crate::record::Interest;
-use crate::reports::{FreshnessLink, ProgressNeeds, Pulse, ReportBoard, SiteCopy, SiteReport};
+use crate::reports::{Freshness, FreshnessLink, ProgressNeeds, Pulse, ReportBoard, SiteCopy, SiteReport};
 use crate::small_map::SmallMap;
 
 /// The shortest time between two rounds of reports on a link.
@@ -58,6 +58,8 @@ pub struct ReportLink {
     exchanges: bool,
     pace: PeerPace,
     freshness: FreshnessLink,
+    /// The requests of an edge site that only reads the tree. They apply to this link alone, and the board's do not.
+    own_requests: Option<Freshness>,
     /// The board's number for this session, on the end that receives acknowledgements.
     welcomed: Option<u64>,
     /// For each site, the newest report that has crossed the link in either direction.
@@ -77,8 +79,10 @@ impl ReportLink {
         // Follow first, so that the handshake counts as a change and the peer gets all reports.
         let changes = board.follow_reports();
         board.meet(&peer, exchanges);
+        let own_requests = board.is_edge_reader(&peer).then(Freshness::default);
         Self {
-            freshness: board.freshness().link(),
+            freshness: own_requests.as_ref().unwrap_or(board.freshness()).link(),
+            own_requests,
             pace: PeerPace::default(),
             board,
             peer,
@@ -103,8 +107,12 @@ impl ReportLink {
 
     /// Returns the pulses that progress has to wait for, or `None` if it is to be sent at once.
     pub fn pulse(&self, now: Instant) -> Option<Pulse> {
-        let waits = self.pace == PeerPace::Pulse && !self.board.freshness().is_requested(now);
+        let waits = self.pace == PeerPace::Pulse && !self.requests().is_requested(now);
         waits.then(|| self.board.pulse())
+    }
+
+    fn requests(&self) -> &Freshness {
+        self.own_requests.as_ref().unwrap_or(self.board.freshness())
     }
 
     /// Records the peer's copy as its Welcome describes it. Until this link is dropped, the peer's acknowledgements take
@@ -123,12 +131,13 @@ impl ReportLink {
             return Ok(false);
         }
         if self.pace == PeerPace::OlderRelease {
-            self.board.freshness().request();
+            self.requests().request();
         }
         match (&frame.body, self.welcomed) {
             (Some(Body::Reports(reports)), _) if self.exchanges => {
                 if let Some(remaining) = decode_request(reports).filter(|_| self.pace == PeerPace::Pulse) {
-                    self.freshness.receive(self.board.freshness(), remaining, Instant::now());
+                    let requests = self.own_requests.as_ref().unwrap_or(self.board.freshness());
+                    self.freshness.receive(requests, remaining, Instant::now());
                     return Ok(true);
                 }
                 let reports = decode_reports(reports)?;

@@ -56,6 +56,8 @@ pub(super) struct Evidence {
     pub(super) peers: Vec<(ClusterId, Estimate)>,
     /// Whether there are peers, heard or not.
     pub(super) has_peers: bool,
+    /// Whether the site may have been off for as long as it seems, because its peers are not expected more often.
+    pub(super) is_downtime_allowed: bool,
     /// Whether the clock of a standby agrees with the site's time, which ignores a doubted jump.
     pub(super) standby_agrees: bool,
     /// For how long the clock has been doubted.
@@ -119,7 +121,7 @@ pub(super) fn judge(known: &Evidence) -> Option<Doubt> {
     }
     let is_open = known.stored > 0 && !known.supported && agreeing == 0;
     let by = wall.saturating_sub(known.stored);
-    let waits = has_peers && known.peers.is_empty();
+    let waits = has_peers && known.peers.is_empty() && !known.is_downtime_allowed;
     (is_open && by > FAR && (waits || by > ABSURD)).then_some(Doubt::Away { by })
 }
 

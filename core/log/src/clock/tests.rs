@@ -152,6 +152,52 @@ async fn readings_do_not_follow_a_clock_that_jumps_and_no_write_is_taken_meanwhi
     assert!(kept.0.lock().0.millis() < NOW + 110_000, "nothing of it is stored");
 }
 
+/// Opens the clock of an edge site that wrote at `NOW`, has been off for `downtime`, and expects its hub once a week.
+async fn edge_clock(downtime: u64) -> (Arc<Machine>, HybridClock) {
+    let (machine, kept) = (Arc::new(Machine::default()), Kept(Mutex::new((Hlc::from_millis(NOW), 0))));
+    machine.wall.store(NOW + downtime, Ordering::Relaxed);
+    let clock =
+        HybridClock::open(machine.clone(), Arc::new(kept), Duration::from_secs(30)).await.expect("opens");
+    clock.declare_peers(None);
+    assert!(clock.doubt().is_some(), "until its peers are known");
+    clock.guard_downtime();
+    clock.allow_downtime(Duration::from_hours(7 * 24));
+    clock.declare_peers(Some(&[ClusterId::new("hub").expect("a name")]));
+    (machine, clock)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edge_site_writes_after_an_allowed_downtime_however_long_it_then_stays_offline() {
+    let ((machine, clock), began) = (edge_clock(MONTH / 10).await, tokio::time::Instant::now());
+    assert!(clock.doubt().is_none(), "no alarm");
+    clock.ready_to_write().await.expect("takes writes");
+    assert_eq!(began.elapsed(), PEER_WAIT, "the hub had time to object");
+    for day in 0..30 {
+        machine.pass(MONTH / 30);
+        assert!(clock.ready_to_write().await.is_ok(), "day {day}");
+    }
+    assert_eq!(began.elapsed(), PEER_WAIT, "later writes do not wait");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edge_site_needs_its_hub_after_a_longer_downtime_and_obeys_it_after_any() {
+    let hub = ClusterId::new("hub").expect("a name");
+    let (_, clock) = edge_clock(MONTH).await;
+    clock.ready_to_write().await.expect_err("a month is too long");
+    clock.hear(&hub, NOW + MONTH);
+    clock.ready_to_write().await.expect("confirmed");
+
+    let (_, clock) = edge_clock(MONTH / 10).await;
+    let heartbeat_and_reply = async {
+        clock.ready().await.expect("ready");
+        clock.tick().expect("a heartbeat");
+        clock.hear(&hub, NOW + 1_000);
+    };
+    let (written, ()) = tokio::join!(clock.ready_to_write(), heartbeat_and_reply);
+    written.expect_err("the hub's clock says that the site was hardly off");
+    assert!(clock.ceiling().millis() < NOW + 60_000, "nothing has followed the wrong clock");
+}
+
 #[tokio::test]
 async fn small_steps_of_the_clock_never_add_up_to_a_jump() {
     let (machine, kept) = (Arc::new(Machine::default()), Arc::new(Kept::default()));

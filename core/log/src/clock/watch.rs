@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
+use super::PEER_WAIT;
 use super::judgement::{Doubt, Estimate, Evidence, FAR, judge};
 use crate::id::ClusterId;
 use crate::small_map::SmallMap;
@@ -34,11 +35,27 @@ struct Known {
     peers: SmallMap<ClusterId, (u64, u64)>,
     has_peers: bool,
     standby_agrees: bool,
+    /// The longest downtime that needs no confirmation by a peer, and the monotonic time at which it was first allowed.
+    allowed_downtime: Option<(u64, u64)>,
+    /// How far the wall clock was ahead of the last reading before startup, when it was first trusted.
+    downtime: u64,
     /// Not all peers are known yet.
     is_starting: bool,
     doubt: Option<Doubt>,
     /// The monotonic time at which the doubt began.
     doubted_since: Option<u64>,
+}
+
+impl Known {
+    /// Returns how much longer writes wait for a peer's time. After a long downtime, a peer that is reachable gets the
+    /// chance to contradict the clock before anything is written.
+    fn peer_wait(&self, steady: u64) -> Duration {
+        let is_unconfirmed =
+            self.downtime > FAR && !self.supported && !self.confirmed && self.peers.is_empty();
+        let since =
+            self.allowed_downtime.filter(|_| is_unconfirmed).map(|(_, since)| steady.saturating_sub(since));
+        since.map_or(Duration::ZERO, |since| PEER_WAIT.saturating_sub(Duration::from_millis(since)))
+    }
 }
 
 /// The evidence about the wall clock of a site.
@@ -128,6 +145,19 @@ impl ClockWatch {
         self.doubted.store(true, Ordering::Release);
     }
 
+    /// Sets the longest downtime after which the clock is trusted without a peer. Zero allows none.
+    pub(super) fn allow_downtime(&self, longest: Duration, now: Look) {
+        let mut known = self.known.lock();
+        let since = known.allowed_downtime.map_or(now.steady, |(_, since)| since);
+        known.allowed_downtime = (!longest.is_zero()).then(|| (whole_millis(longest), since));
+        self.doubted.store(true, Ordering::Release);
+    }
+
+    /// Returns how much longer writes wait for the time of a peer, although the clock is trusted.
+    pub(super) fn peer_wait(&self, now: Look) -> Duration {
+        self.known.lock().peer_wait(now.steady)
+    }
+
     /// Records whether the clock of a standby agrees with the site's time.
     pub(super) fn set_standby_agrees(&self, agrees: bool) {
         self.known.lock().standby_agrees = agrees;
@@ -150,6 +180,7 @@ impl ClockWatch {
         let opened = known.opened;
         if known.believed.is_none() && opened.last > 0 {
             known.supported |= now.wall.abs_diff(opened.last) <= FAR;
+            known.downtime = now.wall.saturating_sub(opened.last);
         }
         let evidence = Evidence {
             wall: now.wall,
@@ -168,6 +199,7 @@ impl ClockWatch {
                 })
                 .collect(),
             has_peers: known.has_peers,
+            is_downtime_allowed: known.allowed_downtime.is_some_and(|(longest, _)| known.downtime <= longest),
             standby_agrees: known.standby_agrees,
             doubted_for: known.doubted_since.map_or(0, |since| now.steady.saturating_sub(since)),
             max_skew: self.max_skew(),
@@ -184,7 +216,7 @@ impl ClockWatch {
             known.believed = Some(now);
             self.looked.store(now.wall, Ordering::Release);
         }
-        self.doubted.store(doubt.is_some(), Ordering::Release);
+        self.doubted.store(doubt.is_some() || !known.peer_wait(now.steady).is_zero(), Ordering::Release);
         let is_starting = known.is_starting;
         drop(known);
         match (&before, &doubt) {

@@ -205,6 +205,7 @@ impl Cluster {
             }
             self.restoration().rejoin().await?;
             self.restoration().find_lost_trees().await?;
+            self.0.links.end_early_offers().await;
             let config = self.0.config();
             self.catalog().open_trees(&config).await?;
             self.catalog().open_remembered_trees().await?;

@@ -58,7 +58,7 @@ pub use sections::log::{LogSettings, ProviderSettings};
 pub(crate) use sections::mailbox::MAILBOX_TRANSPORT;
 pub use sections::mailbox::MailboxConfig;
 pub use sections::paths::PathSettings;
-pub use sections::peer::Peer;
+pub use sections::peer::{Dial, Peer};
 pub use sections::peer_rights::TreeRight;
 pub use sections::redis::RedisSettings;
 pub(crate) use sections::sink::TRANSACTION_WINDOW_BYTES;

@@ -32,7 +32,7 @@ mod shared_packets;
 mod socket;
 mod zstd_stream;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -43,7 +43,7 @@ use tidewire_core::transport::{DialTarget, Link, Listener, PeerIdentity, Transpo
 use self::accepted_stream::TlsTerms;
 use self::compression::StreamBudget;
 use self::pending_connections::PendingConnections;
-use crate::tls::Credentials;
+use crate::tls::{Credentials, keep_current};
 
 pub use config::{
     CLOSE_GRACE, CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, GrpcConfig, HEADER_BYTES,
@@ -80,6 +80,26 @@ pub struct GrpcTransport {
     budget: StreamBudget,
     tls: Option<TlsTerms>,
     max_connection_age: Duration,
+    /// Set by the first call of `listen` or `dial`. It is `None` after `listen`, because a listener reads new certificates itself.
+    renewal: Arc<OnceLock<Option<CertificateRenewal>>>,
+}
+
+/// Reads new certificates for a transport that only dials, until it is dropped.
+#[derive(Debug)]
+struct CertificateRenewal(Tasks);
+
+impl CertificateRenewal {
+    fn start(terms: &TlsTerms) -> Self {
+        let tasks = Tasks::new(Threads::Spawn);
+        tasks.spawn("certificates", keep_current(terms.credentials.clone(), tasks.clone()));
+        Self(tasks)
+    }
+}
+
+impl Drop for CertificateRenewal {
+    fn drop(&mut self) {
+        self.0.stop();
+    }
 }
 
 impl GrpcTransport {
@@ -98,6 +118,7 @@ impl GrpcTransport {
             budget: StreamBudget::default(),
             tls: None,
             max_connection_age: MAX_CONNECTION_AGE,
+            renewal: Arc::default(),
         })
     }
 
@@ -130,12 +151,14 @@ impl GrpcTransport {
 #[async_trait]
 impl Transport for GrpcTransport {
     async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
+        self.renewal.get_or_init(|| self.tls.as_ref().map(CertificateRenewal::start));
         let bytes = self.config.message_bytes();
         client::dial(&target.url, bytes, &self.lingering, &self.connections, &self.budget, self.tls.as_ref())
             .await
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
+        self.renewal.get_or_init(|| None);
         let (bytes, pending) = (self.config.message_bytes(), self.pending.clone());
         let (tls, budget) = (self.tls.clone(), self.budget.clone());
         Ok(Box::new(server::GrpcListener::bind(&self.config.listen, bytes, tls, pending, budget).await?))

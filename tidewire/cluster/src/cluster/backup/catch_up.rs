@@ -271,6 +271,8 @@ impl<'a> Restoration<'a> {
             let givers = missing.ahead.iter().filter(|peer| self.links.seed_obstacle(&name, peer).is_none());
             let giver = givers.min_by_key(|peer| retries.asked_in_vain(&name, peer, writes));
             let promising = giver.filter(|peer| retries.asked_in_vain(&name, peer, writes).is_none());
+            // It may have become fit since its last Hello, unless this site's own settings are in the way.
+            let unfit_giver = missing.ahead.iter().find(|peer| !self.links.is_edge_reader(&name, peer));
             let dead_end = self.links.explain_dead_end(&name, &missing);
             if let Some(wish) = tree.seed_wish() {
                 let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
@@ -289,7 +291,7 @@ impl<'a> Restoration<'a> {
                 }
                 waits.push(format!("tree {name} is checking with its peers again"));
             } else if let Some(ahead) =
-                promising.or_else(|| giver.or(missing.ahead.first()).filter(|_| retries.try_attempt(&name)))
+                promising.or_else(|| giver.or(unfit_giver).filter(|_| retries.try_attempt(&name)))
             {
                 tracing::info!(tree = %name, peer = %ahead,
                     "a peer has writes from this site that are newer than the backup; requesting them");
@@ -372,7 +374,16 @@ impl Links {
         of_tree.for_each(|(_, shipper)| shipper.restart());
     }
 
+    fn is_edge_reader(&self, tree: &TreeName, peer: &ClusterId) -> bool {
+        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.is_edge_reader(tree))
+    }
+
     fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
+        if self.is_edge_reader(tree, peer) {
+            let reason = "it may only read that tree; give it the right to write the tree and accept_forwarded = true here, \
+                and remove read = false for the tree there, until this site has caught up";
+            return Some(reason.to_owned());
+        }
         self.server()?.seed_obstacle(tree, peer)
     }
 

@@ -70,6 +70,11 @@ impl Restoration<'_> {
             return Ok(());
         }
         let (config, peers) = (self.cluster.0.config(), self.read_peers(&[]).await?.show());
+        let stored = self.cluster.0.stored_trees();
+        if config.trees.iter().any(|tree| !stored.contains(&tree.name)) {
+            let peers: Vec<Peer> = peers.iter().filter_map(|member| member.peer.clone()).collect();
+            self.links.accept_early_offers(&self.cluster.0.tasks, &peers).await?;
+        }
         let calls: Vec<_> = config.trees.iter().map(|tree| self.prepare_opening(tree, &peers)).collect();
         join_all(calls).await.into_iter().collect()
     }

@@ -183,6 +183,9 @@ impl Restoration<'_> {
         let (peers, stored) = (self.active_peers(missing).await?, self.cluster.0.stored_trees());
         let added = missing.trees.iter().filter(|tree| !stored.contains(&tree.name));
         let trees: Vec<_> = listed.iter().cloned().chain(added.map(|tree| (tree.clone(), None))).collect();
+        if !trees.is_empty() {
+            self.links.accept_early_offers(&self.cluster.0.tasks, &peers).await?;
+        }
         let calls: Vec<_> =
             trees.iter().map(|(tree, refused)| self.ask_all(tree, &peers, *refused)).collect();
         let (answers, mut inquiry) = (join_all(calls).await, Inquiry::default());

@@ -1,5 +1,6 @@
 //! Builds the [`Status`] of a cluster. Collects the problems of its components, and derives health and readiness from them.
 
+mod absences;
 mod acceptance;
 #[cfg(feature = "server")]
 mod gaps;

@@ -6,6 +6,7 @@ use tidewire_core::logging::{RetryLog, WARN_AFTER};
 use tidewire_core::small_map::SmallMap;
 use tracing::Level;
 
+use super::absences::Absences;
 use crate::status::{Direction, PeerState, PeerStatus};
 
 /// How long a peer may be unreachable without a warning while no writes wait for it.
@@ -17,7 +18,8 @@ pub(super) struct PeerOutages(SmallMap<String, RetryLog>);
 
 impl PeerOutages {
     /// Takes a sample of all links. Each link has already logged its own first failure.
-    pub(super) fn observe(&mut self, links: &[PeerStatus]) {
+    pub(super) fn observe(&mut self, links: &[PeerStatus], absences: &Absences) {
+        let grace = |link: &PeerStatus| grace(link).filter(|_| !absences.explain(link));
         self.0.retain(|peer, _| links.iter().any(|link| link.id == *peer && grace(link).is_some()));
         for link in links {
             let Some(grace) = grace(link) else { continue };

@@ -11,6 +11,7 @@ use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
+use super::absences::Absences;
 use super::outages::PeerOutages;
 use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
@@ -40,7 +41,7 @@ const LOG_HELD_AFTER: Duration = Duration::from_secs(600);
 /// The lag from which a sink is reported if its destination slows it down.
 const SLOWED_AFTER: Duration = Duration::from_secs(15);
 
-/// A link, a sink or an origin whose writes a site lacks, by its tree and its name, or a partially seeded tree.
+/// A link, a sink or an origin whose writes a site lacks, by its tree and its name, a partially seeded tree, or an absent peer.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::cluster) enum Delivery {
     Send(String, String),
@@ -49,6 +50,7 @@ pub(in crate::cluster) enum Delivery {
     Origin(String, String),
     SealedOrigin(String, String),
     PartialSeed(String),
+    Absence(String),
 }
 
 impl Cluster {
@@ -62,7 +64,7 @@ impl Cluster {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let links = cluster.0.links.status();
-                outages.observe(&links);
+                outages.observe(&links, &Absences::among(&links, &cluster.0.links));
                 cluster.0.links.retry_created_trees(&links);
                 cluster.report_links(&links);
                 cluster.0.links.report_mailbox_delays();
@@ -120,7 +122,7 @@ impl Cluster {
         links: &[PeerStatus],
         sinks: &[SinkStatus],
     ) -> Vec<HealthProblem> {
-        let mut problems = Vec::new();
+        let (mut problems, absences) = (Vec::new(), Absences::among(links, &self.0.links));
         for tree in self.trees() {
             problems.extend(failing_consumers(&tree));
             problems.extend(self.stranded_consumers(&tree));
@@ -132,23 +134,33 @@ impl Cluster {
             problems.extend(key_stream_gap(&tree));
             problems.extend(failing_stream_rule(&tree));
             problems.extend(self.stalled_trim(&tree));
-            problems.extend(self.long_waits(&tree));
+            let waits = self.long_waits(&tree);
+            if !waits.is_empty() && !absences.cut_off(tree.identity().tree.as_str(), links) {
+                problems.extend(waits);
+            }
             problems.extend(with_stuck_consumers(&tree, stalled_consumers(&tree)));
         }
         problems.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
         problems.extend(sinks.iter().filter_map(|sink| self.slowed_sink(sink)));
         problems.extend(self.sinks_without_sites(links));
         problems.extend(self.0.links.silent_mailbox_peers(links));
-        problems.extend(self.stalled_deliveries(links, sinks));
+        problems.extend(self.stalled_deliveries(links, sinks, &absences));
         problems
     }
 
     /// Samples the position of each [`Delivery`], and describes those that have not moved for too long.
-    fn stalled_deliveries(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Vec<HealthProblem> {
+    fn stalled_deliveries(
+        &self,
+        links: &[PeerStatus],
+        sinks: &[SinkStatus],
+        absences: &Absences,
+    ) -> Vec<HealthProblem> {
         let mut problems = Vec::new();
         let is_blocked = |link: &PeerStatus| link.mailbox.as_ref().is_some_and(|it| it.problem.is_some());
-        let links: Vec<&PeerStatus> =
-            links.iter().filter(|link| link.lag.entries > 0 || is_blocked(link)).collect();
+        let links: Vec<&PeerStatus> = links
+            .iter()
+            .filter(|link| (link.lag.entries > 0 || is_blocked(link)) && !absences.explain(link))
+            .collect();
         let sinks: Vec<&SinkStatus> = sinks.iter().filter(|sink| sink.lag.entries > 0).collect();
         let link_positions = links.iter().map(|link| {
             let kind = if link.direction == Direction::Send { Delivery::Send } else { Delivery::Receive };
@@ -174,11 +186,14 @@ impl Cluster {
         positions.extend(
             gaps.iter().map(|gap| (Delivery::SealedOrigin(gap.tree.to_string(), gap.origin.to_string()), 0)),
         );
+        positions.extend(absences.peers().map(|peer| (Delivery::Absence(peer.clone()), 0)));
         let waited = self.0.health.stall_timers.lock().observe(positions, Instant::now());
         let (of_links, of_others) = waited.split_at(links.len());
         let (of_sinks, of_others) = of_others.split_at(sinks.len());
         let (of_held, of_others) = of_others.split_at(held.len());
-        let (of_ahead, of_gaps) = of_others.split_at(ahead.len());
+        let (of_ahead, of_others) = of_others.split_at(ahead.len());
+        let (of_gaps, of_absences) = of_others.split_at(gaps.len());
+        problems.extend(absences.overdue(of_absences, self.0.links.wall.now_millis()));
         let stalled_links = links
             .iter()
             .zip(of_links)
@@ -229,7 +244,7 @@ impl Cluster {
             (&tree.identity().tree, tree.stream_admin().oldest_waiting_trim()?);
         let waited = Duration::from_millis(self.0.clock.wall_millis().saturating_sub(since_ms));
         // A confirmation can take a mailbox there and back, even if the awaited site is behind that peer.
-        let slowest = self.0.links.longest_mailbox_delay(tree);
+        let slowest = self.0.links.longest_mailbox_delay(tree).max(self.0.links.longest_absence(tree));
         if waited < self.0.links.timeout_for_all(TRIM_STALLED_AFTER).max(slowest.saturating_mul(2)) {
             return None;
         }

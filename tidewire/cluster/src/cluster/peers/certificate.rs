@@ -9,7 +9,7 @@ use tidewire_core::latest::Latest;
 
 use super::links::Links;
 use crate::cluster::certificates::{expiry_phrase, seconds_left};
-use crate::config::{Peer, certificate_names, mistakable};
+use crate::config::{Dial, Peer, certificate_names, mistakable};
 use crate::status::causes::site as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -17,6 +17,7 @@ impl Links {
     /// Tells the receiving side and the shippers which certificate names identify each peer. The names of one peer
     /// depend on the other peers.
     pub(super) fn expect_certificates(&self, server: &Server) {
+        self.expect_offers(server);
         let (mut state, asks) = (self.state.lock(), self.certificate().is_some());
         let names = certificate_names(state.roll.peers().map(|(_, peer)| peer));
         for (id, names) in names {
@@ -54,14 +55,20 @@ impl Links {
     /// Whether this site presents its certificate as a client.
     #[cfg(any(feature = "grpc", feature = "server"))]
     pub(in crate::cluster) fn dials_with_tls(&self) -> bool {
-        self.state.lock().roll.peers().any(|(_, peer)| peer.send && peer.uses_tls())
+        self.state
+            .lock()
+            .roll
+            .peers()
+            .any(|(_, peer)| (peer.send || peer.dial == Dial::Out) && peer.uses_tls())
     }
 
     /// Whether this site expects to present its certificate as a server.
     #[cfg(any(feature = "grpc", feature = "server"))]
     pub(in crate::cluster) fn is_dialled_with_tls(&self) -> bool {
-        self.state.lock().roll.peers().any(|(_, peer)| {
-            peer.receive && (peer.uses_tls() || peer.url.is_none() && peer.mailbox.is_none())
+        self.state.lock().roll.peers().any(|(_, peer)| match peer.dial {
+            Dial::In => true,
+            Dial::Out => false,
+            Dial::Both => peer.receive && (peer.uses_tls() || peer.url.is_none() && peer.mailbox.is_none()),
         })
     }
 }

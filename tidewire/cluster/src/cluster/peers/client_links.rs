@@ -46,7 +46,7 @@ fn address_of(links: &Links, tree: &TreeName, home: &ClusterId) -> Result<PeerAd
             "it may read only some keys; see read_prefixes for {home} on {own}"
         )));
     }
-    let url = peer.url.clone().filter(|_| peer.mailbox.is_none()).ok_or_else(indirect)?;
+    let url = peer.link_url().filter(|_| peer.mailbox.is_none()).ok_or_else(indirect)?;
     let transport = links.transports.of(peer).ok_or_else(indirect)?;
     Ok(PeerAddress { transport, url, certificate: peer.certificate.clone() })
 }

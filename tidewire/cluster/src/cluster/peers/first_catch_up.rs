@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use super::links::Links;
 use crate::cluster::handle::Cluster;
+use crate::config::Dial;
 use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, causes};
 
 /// How long an unreachable peer keeps the site unready.
@@ -196,6 +197,10 @@ impl Cluster {
     pub(in crate::cluster) fn first_catch_up_problems(&self) -> Vec<HealthProblem> {
         let is_unready = self.is_new() && !self.0.links.incoming_trees().is_empty();
         let mut problems: Vec<HealthProblem> = self.awaited_peers().into_values().collect();
+        // Whatever an absent edge site has is its own, and health reports it once it is overdue.
+        problems.retain(|problem| {
+            problem.blocks_readiness || !self.0.links.is_expected_to_call(&problem.subject)
+        });
         if is_unready && !problems.iter().any(|problem| problem.blocks_readiness) {
             problems.push(causes::site::FINISHING_CATCH_UP.problem(ProblemSubject::site(), &[]));
         }
@@ -313,6 +318,12 @@ impl IncomingTree {
 }
 
 impl Links {
+    fn is_expected_to_call(&self, subject: &ProblemSubject) -> bool {
+        let (id, state) = (subject.peer.as_ref().and_then(|id| ClusterId::new(id).ok()), self.state.lock());
+        let peer = id.and_then(|id| state.roll.peer(&id).ok());
+        peer.is_some_and(|peer| peer.dial == Dial::In && peer.expect_every.is_some())
+    }
+
     /// Returns every pair of a tree and a peer that sends it here. A peer that does not have the tree is left out.
     fn incoming_trees(&self) -> Vec<IncomingTree> {
         let (state, mut incoming) = (self.state.lock(), Vec::new());

@@ -100,6 +100,7 @@ impl Links {
             all.extend(server.status().into_iter().map(|status| receive_status(status, now)));
         }
         self.add_mailbox_status(&mut all);
+        self.offers.add_status(&mut all);
         all.sort_by(|a, b| (&a.id, &a.tree, a.direction as u8).cmp(&(&b.id, &b.tree, b.direction as u8)));
         all
     }

@@ -20,17 +20,18 @@ use tidewire_core::sink::RetrySignal;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Transport};
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{LogView, Tree};
 use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
 use super::flow_control::FlowControl;
 use super::mailboxes::Mailboxes;
+use super::offers::Offers;
 use super::refused_logs::RefusedLogs;
 use super::registry::PeerRegistry;
 use super::reports;
 use super::transports::Transports;
 use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
-use crate::config::Peer;
+use crate::config::{Dial, Peer};
 use crate::metrics::SiteSeries;
 
 /// A tree that takes part in the exchange.
@@ -93,17 +94,22 @@ impl LinksState {
             let policy = reports::policy(&self.roll, name, self.complete);
             let has_peers = policy.peers.values().any(|role| role.writes || role.is_sent_to);
             enrolled.tree.declare_alone(self.complete && !has_peers);
-            enrolled.tree.reports().declare_limited(reports::limited_peers(&self.roll, name));
+            reports::declare_audience(&self.roll, &enrolled.tree);
             enrolled.tree.reports().declare(policy);
         }
         let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
         // Sealed, paused and mailbox peers have no connection, so they cannot report their time.
         let speaking = self.roll.active().filter(|(_, peer, paused)| !paused && peer.mailbox.is_none());
-        let speaking: Vec<ClusterId> = speaking.map(|(id, ..)| id.clone()).collect();
+        let (speaking, settings): (Vec<ClusterId>, Vec<&Peer>) =
+            speaking.map(|(id, peer, _)| (id.clone(), peer)).unzip();
+        // `None` sorts first, so one peer that should always be reachable allows no absence.
+        let absences = settings.iter().map(|peer| peer.expected_absence().filter(|_| peer.dial == Dial::Out));
+        let absence = absences.min().flatten();
         if let Some(clock) = self.clock.as_ref().filter(|_| self.complete) {
-            if self.roll.peers().any(|(_, peer)| peer.mailbox.is_some()) {
+            if absence.is_some() || self.roll.peers().any(|(_, peer)| peer.mailbox.is_some()) {
                 clock.guard_downtime();
             }
+            clock.allow_downtime(absence.unwrap_or_default());
             clock.declare_peers(Some(&speaking));
         }
         *self.names.lock() = names;
@@ -118,6 +124,7 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) meta: Arc<dyn MetaStore>,
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) mailboxes: Mailboxes,
+    pub(super) offers: Offers,
     pub(super) refused_logs: RefusedLogs,
     pub(in crate::cluster) wall: Arc<dyn WallClock>,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
@@ -126,7 +133,7 @@ pub(in crate::cluster) struct Links {
     /// Whether peers are dialled by the addresses that are in their urls.
     pub(super) dials_urls: bool,
     /// Signalled when a peer is reached, so that others retry at once.
-    news: RetrySignal,
+    pub(super) news: RetrySignal,
     /// Signalled when trees or peers were added, and when a peer says that it has sealed this site or refuses its log.
     pub(in crate::cluster) changes: Arc<Latest<()>>,
     server: Mutex<Option<Server>>,
@@ -152,6 +159,7 @@ impl Links {
             meta,
             transports,
             mailboxes: Mailboxes::default(),
+            offers: Offers::default(),
             refused_logs: RefusedLogs::default(),
             wall,
             shipper_metrics: ShipperMetrics::new(metrics),
@@ -194,6 +202,7 @@ impl Links {
         let (cluster, news) = (self.id.clone(), self.news.clone());
         let config = ServerConfig { cluster, boot: self.boot, news };
         *self.server.lock() = Some(Server::spawn(tasks, listener, config));
+        self.offers.run_with(tasks);
         Ok(())
     }
 
@@ -246,7 +255,7 @@ impl Links {
             return Err(Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted")));
         }
         keep_cursors(tasks, &name, cursors.clone());
-        tree.reports().declare_limited(reports::limited_peers(&state.roll, &name));
+        reports::declare_audience(&state.roll, tree);
         tree.reports().declare(reports::policy(&state.roll, &name, state.complete));
         let names_failure = reports::keep_reporting(self.meta.clone(), tree, learned);
         let settings = tidewire_applier::Settings {
@@ -303,6 +312,7 @@ impl Links {
     /// Each is registered as a consumer of the log, durably, before it reads.
     pub(in crate::cluster) async fn start_missing(&self, random: &Random) -> Result<(), Error> {
         self.changes.set(());
+        self.start_offers(random);
         let missing = self.missing()?;
         register(&missing).await?;
         for missing in missing {
@@ -314,14 +324,17 @@ impl Links {
             }
             let mut state = self.state.lock();
             let place = (missing.peer.clone(), name);
-            let (names, me) = (state.names.clone(), self.id.clone());
+            // An edge site's links depend on no other edge site, and its return concerns only them.
+            let is_edge = missing.settings.dial == Dial::In;
+            let known_clusters = self.known_clusters(&state, is_edge.then_some(&missing.enrolled.tree));
+            let news = is_edge.then(|| self.transports.offered_by(&missing.settings).returned);
             let certificate = state.proofs.get(&missing.peer).cloned();
             let config = ShipperConfig {
                 peer: DialTarget { peer: missing.peer, url: missing.url },
                 forward: missing.settings.forwarding(),
                 hold: hold(&missing.enrolled.cursors, &consumer),
                 boot: self.boot,
-                known_clusters: Arc::new(move || names.lock().iter().chain([&me]).cloned().collect()),
+                known_clusters,
                 transport: missing.transport,
                 settings: tidewire_shipper::Settings {
                     certificate,
@@ -331,7 +344,7 @@ impl Links {
                 },
                 wall: self.wall.clone(),
                 metrics: self.shipper_metrics.clone(),
-                news: self.news.clone(),
+                news: news.unwrap_or_else(|| self.news.clone()),
             };
             let (tree, cursors) = (missing.enrolled.tree, missing.enrolled.cursors);
             let (tasks, log) = (tree.tasks().clone(), Arc::new(tree));
@@ -350,13 +363,27 @@ impl Links {
         self.start_mailbox_receivers(random)
     }
 
+    /// Returns the source of the names in a Hello: this site and all its peers, or only the writers of one tree.
+    fn known_clusters(
+        &self,
+        state: &LinksState,
+        only_writers_of: Option<&Tree>,
+    ) -> Arc<dyn Fn() -> Vec<ClusterId> + Send + Sync> {
+        let (names, me) = (state.names.clone(), self.id.clone());
+        match only_writers_of.cloned() {
+            Some(tree) => Arc::new(move || {
+                tree.origins().into_iter().map(|(name, _)| name).chain([me.clone()]).collect()
+            }),
+            None => Arc::new(move || names.lock().iter().chain([&me]).cloned().collect()),
+        }
+    }
+
     fn missing(&self) -> Result<Vec<PendingShipper>, Error> {
         let state = self.state.lock();
         let mut missing = Vec::new();
         for (id, peer, paused) in state.roll.active().filter(|(_, peer, _)| peer.sends()) {
             let Some(transport) = self.transports.of(peer) else { continue };
-            let Some(url) = peer.url.as_ref().or(peer.mailbox.as_ref().and_then(|it| it.send.as_ref()))
-            else {
+            let Some(url) = peer.link_url().or_else(|| peer.mailbox.as_ref()?.send.clone()) else {
                 let said = format!("peer {id} has no url to send to; set url, or set send = false");
                 return Err(Error::new(ErrorKind::Invalid, said));
             };

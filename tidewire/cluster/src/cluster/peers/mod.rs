@@ -14,6 +14,7 @@ pub(super) mod link_status;
 pub(super) mod links;
 pub(super) mod mailboxes;
 mod named_transport;
+mod offers;
 mod other_urls;
 mod refused_logs;
 pub(super) mod registry;

@@ -14,6 +14,7 @@ use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::transport::offers::is_offer;
 use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::wire::frame::Body;
 use tidewire_core::transport::{
@@ -158,7 +159,7 @@ impl Transport for PeerUrls {
         let (index, link) = addresses.dial_any(&target.peer, first, addresses.urls.len()).await?;
         let unanswered = Unanswered::default();
         let moved = addresses.clone().peer_moved(target.peer.clone(), index, unanswered.clone());
-        let sender = WatchedSender { inner: link.sender, unanswered: unanswered.clone() };
+        let sender = WatchedSender { inner: link.sender, unanswered: unanswered.clone(), is_offered: false };
         let receiver = WatchedReceiver {
             inner: link.receiver,
             addresses,
@@ -191,14 +192,17 @@ impl Transport for PeerUrls {
 struct WatchedSender {
     inner: Box<dyn LinkSender>,
     unanswered: Unanswered,
+    /// Whether the link was offered to the peer. This site then only sends replies on it.
+    is_offered: bool,
 }
 
 #[async_trait]
 impl LinkSender for WatchedSender {
     async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
-        if !matches!(frame.body, Some(Body::Reports(_) | Body::Holdings(_))) {
+        if !self.is_offered && !matches!(frame.body, Some(Body::Reports(_) | Body::Holdings(_))) {
             self.unanswered.lock().get_or_insert_with(Instant::now);
         }
+        self.is_offered |= is_offer(&frame);
         self.inner.send(frame).await
     }
 

@@ -85,10 +85,13 @@ pub(super) fn policy(registry: &PeerRegistry, tree: &TreeName, complete: bool) -
     ReportPolicy { peers, sealed, unheard, starting: !complete }
 }
 
-/// Returns the peers that may read only some keys of a tree.
-pub(super) fn limited_peers(registry: &PeerRegistry, tree: &TreeName) -> BTreeSet<ClusterId> {
-    let limited = registry.peers().filter(|(_, peer)| !peer.readable_keys(tree).is_all());
-    limited.map(|(id, _)| id.clone()).collect()
+/// Tells a tree's board which peers get only some reports, or none.
+pub(super) fn declare_audience(registry: &PeerRegistry, tree: &Tree) {
+    let name = &tree.identity().tree;
+    let limited = registry.peers().filter(|(_, peer)| !peer.readable_keys(name).is_all());
+    tree.reports().declare_limited(limited.map(|(id, _)| id.clone()).collect());
+    let readers = registry.peers().filter(|(_, peer)| peer.may_read(name) && peer.is_edge_reader(name));
+    tree.reports().declare_edge_readers(readers.map(|(id, _)| id.clone()).collect());
 }
 
 fn prefix(tree: &Tree) -> String {

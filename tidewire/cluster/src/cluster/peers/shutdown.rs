@@ -18,6 +18,7 @@ const FAREWELL: Duration = Duration::from_secs(5);
 impl Links {
     /// Sends peers the writes that they have not acknowledged yet, within the budget, then says goodbye on every link.
     pub(in crate::cluster) async fn stop(&self, budget: Duration) {
+        self.offers.end_all();
         let shippers = self.state.lock().shippers.clone();
         let reachable = shippers.iter().map(|(link, shipper)| async move {
             let (state, has_mailbox) = (shipper.status().state, self.mailboxes.can_write(link));

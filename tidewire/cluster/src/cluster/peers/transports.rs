@@ -26,8 +26,9 @@ use self::transport_health::TransportSource;
 use super::joined_listener::JoinedListener;
 use super::links::Links;
 use super::named_transport::{NamedTransport, enforcing_identity};
+use super::offers::transport::PeerOffers;
 use super::other_urls::PeerUrls;
-use crate::config::{ClusterConfig, NO_GRPC, Peer, Types};
+use crate::config::{ClusterConfig, Dial, NO_GRPC, Peer, Types};
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -42,6 +43,8 @@ pub(in crate::cluster) struct Transports {
     named: Mutex<SmallMap<String, Arc<SupervisedTransport>>>,
     /// The dialers of the peers that have `other_urls`, by ID.
     peer_urls: Mutex<SmallMap<String, PeerUrls>>,
+    /// The links that the peers with `dial = "in"` offer, by ID.
+    offered: Mutex<SmallMap<String, PeerOffers>>,
     /// Whether the program has transports that could be named.
     can_join: bool,
     /// Whether the default transport only listens if a peer may need it.
@@ -70,6 +73,7 @@ impl Transports {
             own: own.map(|own| SupervisedTransport::new(own, TransportSource::Program)),
             named,
             peer_urls: Mutex::default(),
+            offered: Mutex::default(),
             can_join: types.has_transports(),
             is_on_demand: false,
             is_default_started: AtomicBool::new(false),
@@ -78,7 +82,7 @@ impl Transports {
     }
 
     /// Declares whether the default transport is the built-in one, which does not listen while all peers use other
-    /// transports. A transport that the embedding program supplies always listens.
+    /// transports. A transport that the embedding program supplies listens unless all peers have `dial = "out"`.
     pub(in crate::cluster) fn default_on_demand(self, is_built_in: bool) -> Self {
         let source = if is_built_in { TransportSource::BuiltIn } else { TransportSource::Program };
         let own = self.own.map(|own| SupervisedTransport::new(own.inner.clone(), source));
@@ -91,9 +95,10 @@ impl Transports {
         peers: &[&Peer],
     ) -> Result<Option<Box<dyn Listener>>, Error> {
         // A site without peers listens, so that it can be added to other sites.
-        let is_unused = !peers.is_empty() && !peers.iter().any(|peer| peer.uses_default_transport());
+        let is_unused = !peers.is_empty() && !peers.iter().any(|peer| may_call_default(peer));
+        let only_dials = is_unused && peers.iter().all(|peer| peer.dial == Dial::Out);
         let (joining, joins) = mpsc::channel(JOINING);
-        let mut joined = match self.own.as_ref().filter(|_| !(self.is_on_demand && is_unused)) {
+        let mut joined = match self.own.as_ref().filter(|_| !(self.is_on_demand && is_unused || only_dials)) {
             Some(own) if !self.can_join => return self.listen_default(&**own).await.map(Some),
             Some(own) => JoinedListener::new(self.listen_default(&**own).await?, joins),
             None if self.can_join || is_unused => JoinedListener::empty(joins),
@@ -118,7 +123,7 @@ impl Transports {
     /// # Errors
     /// Fails if the transport cannot listen, or if the site is stopping.
     pub(super) async fn listen_for(&self, peer: &Peer) -> Result<(), Error> {
-        let is_needed = peer.uses_default_transport() && !self.is_default_started.load(Ordering::Relaxed);
+        let is_needed = may_call_default(peer) && !self.is_default_started.load(Ordering::Relaxed);
         let joining = self.joining.lock().clone();
         let (Some(own), Some(joining), true) = (&self.own, joining, is_needed) else { return Ok(()) };
         let listener = enforcing_identity(self.listen_default(&**own).await?);
@@ -162,6 +167,9 @@ impl Transports {
             Some(name) => self.named.lock().get(name).cloned()?,
             None => self.own.clone()?,
         };
+        if peer.dial == Dial::In {
+            return Some(self.offered_by(peer).over(transport));
+        }
         if peer.other_urls.is_empty() {
             return Some(transport);
         }
@@ -171,6 +179,11 @@ impl Transports {
         let dialer = known.unwrap_or_else(|| PeerUrls::new(transport, urls));
         dialers.insert(peer.id.clone(), dialer.clone());
         Some(Arc::new(dialer))
+    }
+
+    /// Returns the links that a peer with `dial = "in"` offers.
+    pub(super) fn offered_by(&self, peer: &Peer) -> PeerOffers {
+        self.offered.lock().entry(peer.id.clone()).or_default().clone()
     }
 
     /// Why a peer cannot be dialled, if it names a transport that does not run.
@@ -258,6 +271,11 @@ impl Links {
         }
         Ok(())
     }
+}
+
+/// Whether a peer may dial the listener of the default transport.
+fn may_call_default(peer: &Peer) -> bool {
+    peer.uses_default_transport() && peer.dial != Dial::Out
 }
 
 fn named_transport(name: &str, transport: Arc<dyn Transport>) -> Arc<SupervisedTransport> {

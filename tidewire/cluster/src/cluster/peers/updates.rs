@@ -168,8 +168,11 @@ impl Links {
         self.state.lock().roll.list(id, None);
         self.state.lock().declare();
         self.end_shippers(id).await;
-        if let Some(server) = self.server().filter(|_| !note.sealed) {
-            server.remove(id).await;
+        self.offers.end(id);
+        if let Some(server) = self.server() {
+            if !note.sealed {
+                server.remove(id).await;
+            }
             self.expect_certificates(&server);
         }
         let freed = self.release_all(id).await?;
@@ -243,6 +246,7 @@ impl Links {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.end_shippers(id).await;
+        self.offers.end(id);
         self.dismiss_kept_bundles(id).await;
         if let Some(server) = self.server() {
             server.restart(id);

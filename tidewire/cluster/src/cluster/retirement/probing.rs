@@ -151,7 +151,7 @@ impl RetirementDriver<'_> {
 
     /// Prepares a call about the tree that `hello` describes. Returns `None` if the peer cannot be dialled.
     pub(in crate::cluster) fn probe_with(self, peer: &Peer, hello: wire::Hello) -> Option<Probe> {
-        let (site, url) = (ClusterId::new(&peer.id).ok()?, peer.url.clone()?);
+        let (site, url) = (ClusterId::new(&peer.id).ok()?, peer.link_url()?);
         let transport = self.links.transports.of(peer)?;
         let certificate = CertificateNames::of(&site, Some(url.as_str()), peer.certificate.as_deref());
         let hello = wire::Hello {

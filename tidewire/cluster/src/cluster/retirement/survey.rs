@@ -58,11 +58,12 @@ impl Inbox {
         self.member(site).is_some_and(|member| member.sealed)
     }
 
-    /// Returns whether `site` exchanges the tree with this site or has written to it.
+    /// Returns whether `site` exchanges the tree with this site or has written to it. An edge site that only reads it
+    /// leaves nothing to agree on, and the other edge sites would never answer.
     fn takes_part(&self, site: &ClusterId, tree: &Tree) -> bool {
         let name = &tree.identity().tree;
         let peer = self.member(site).and_then(|member| member.peer.as_ref());
-        peer.is_some_and(|peer| peer.brings(name) || peer.gets(name))
+        peer.is_some_and(|peer| peer.brings(name) || peer.gets(name) && !peer.is_edge_reader(name))
             || tree.origins().iter().any(|(origin, _)| origin == site)
     }
 

@@ -1,11 +1,33 @@
 //! `[[peers]]`: the settings for replication with one other site.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 use super::peer_rights::is_yes;
 use crate::config::bounds::{at_least, bytes, minutes, seconds};
 use crate::config::declaration::settings;
 use crate::config::{ByteSize, Compression, Forward, HumanDuration, MailboxConfig, TreeRight};
+
+/// Which of two sites opens the connections between them. Writes travel in both directions either way.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Dial {
+    /// Each site dials the other in order to send to it.
+    #[default]
+    Both,
+    /// Only the peer dials, for example because it is behind NAT. It has `Out` for this site.
+    In,
+    /// Only this site dials. The peer has `In` for this site.
+    Out,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands over a reference")]
+fn is_both(dial: &Dial) -> bool {
+    *dial == Dial::Both
+}
 
 settings! {
     /// A `[[peers]]` section: another site that this site replicates with. Sites that are not peers are refused.
@@ -24,14 +46,14 @@ settings! {
     /// assert!(peer.send && peer.receive);
     /// assert_ne!(peer.forward, Forward::Never);
     /// ```
-    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
     #[serde(deny_unknown_fields)]
     pub struct Peer {
         #[required]
         /// The cluster.id of the peer.
         pub id: String,
         /// The peer's listen.replication address, as https://HOST:PORT (http:// without TLS). Required unless send =
-        /// false or mailbox is set.
+        /// false, dial = "in" or mailbox is set.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub url: Option<String> = None,
         /// The addresses of the peer's other nodes, which are tried in turn if url does not answer.
@@ -39,6 +61,11 @@ settings! {
         /// They must have the same scheme as `url`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub other_urls: Vec<String> = Vec::new(),
+        /// Which site opens the connections: "both", "in" if only the peer can dial, or "out" if only this site can.
+        ///
+        /// Set "out" on a site behind NAT, and "in" on its peer. See docs/guides/shops.md.
+        #[serde(skip_serializing_if = "is_both")]
+        pub dial: Dial = Dial::Both,
         /// A transport in a custom server to use for this peer. The peer may then connect over it without a
         /// certificate.
         ///
@@ -97,7 +124,10 @@ settings! {
         #[bounds(at_least(minutes(1)))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub resend_window: Option<HumanDuration> = None,
-        /// For a mailbox with receive: how long the peer may be silent before health is degraded. Default: "1h".
+        /// How long the peer may be away before health is degraded. Default: "1h" for a mailbox, and no absence is
+        /// expected of other peers.
+        ///
+        /// See docs/operate/peers.md#peers-that-are-often-away.
         #[bounds(at_least(seconds(1)))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub expect_every: Option<HumanDuration> = None,
@@ -108,6 +138,21 @@ impl Peer {
     /// Creates a peer that replicates all trees in both directions, and is forwarded the writes that it requests.
     pub fn new(id: impl Into<String>, url: impl Into<String>) -> Self {
         Self { url: Some(url.into()), ..Self::with_defaults(id.into()) }
+    }
+
+    /// Creates a peer like [`new`](Self::new), but one that cannot be dialled. It must have [`Dial::Out`] for this site.
+    pub fn dialling_in(id: impl Into<String>) -> Self {
+        Self { dial: Dial::In, ..Self::with_defaults(id.into()) }
+    }
+
+    /// Returns what to pass to the peer's transport as its URL, or `None` if this site cannot open a link to it.
+    pub(crate) fn link_url(&self) -> Option<String> {
+        self.url.clone().or_else(|| (self.dial == Dial::In).then(|| format!("offered://{}", self.id)))
+    }
+
+    /// Returns the `expect_every` of a peer that is reached over connections.
+    pub(crate) fn expected_absence(&self) -> Option<Duration> {
+        self.expect_every.filter(|_| self.mailbox.is_none()).map(HumanDuration::get)
     }
 
     /// Whether the peer is reached over TLS. If so, it must also present a certificate when it connects.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::id::TreeName;
 use tidewire_core::record::Interest;
 
-use crate::config::{ClusterConfig, Consistency, OnStall, Peer};
+use crate::config::{ClusterConfig, Consistency, Dial, OnStall, Peer};
 
 /// A peer's permissions for one tree. This is an entry of [`Peer::rights`].
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -57,6 +57,11 @@ impl Peer {
     /// Whether the peer sends its own writes of the tree to this site.
     pub(crate) fn brings(&self, tree: &TreeName) -> bool {
         self.receives() && self.exchanges(tree.as_str()) && self.may_write(tree.as_str())
+    }
+
+    /// Whether the peer is an edge site that cannot write the tree. Its cost must not depend on the tree's other sites.
+    pub(crate) fn is_edge_reader(&self, tree: &TreeName) -> bool {
+        self.dial == Dial::In && !self.may_write(tree.as_str())
     }
 
     /// Returns the trees that the peer may send, or `None` if it may send all.

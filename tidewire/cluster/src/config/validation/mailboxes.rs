@@ -1,23 +1,22 @@
-//! The rules for the `mailbox`, `resend_window` and `expect_every` settings of peers.
+//! The rules for the `mailbox` and `resend_window` settings of peers.
 
 use std::path::Path;
 use std::time::Duration;
 
 use super::problems::Problems;
-use crate::config::{ClusterConfig, MailboxConfig, Peer, Problem, Types};
+use crate::config::{ClusterConfig, Dial, MailboxConfig, Peer, Problem, Types};
 
 impl Peer {
     /// Returns the settings that contradict the presence or absence of `mailbox`, as pairs of key and message.
     pub(super) fn mailbox_conflicts(&self) -> Vec<(&'static str, String)> {
         let Some(mailbox) = &self.mailbox else {
-            let unused = [("resend_window", self.resend_window), ("expect_every", self.expect_every)];
             let message = "applies only to a peer with a mailbox; remove it";
-            let given = unused.into_iter().filter(|(_, value)| value.is_some());
-            return given.map(|(key, _)| (key, message.to_owned())).collect();
+            return Vec::from_iter(self.resend_window.map(|_| ("resend_window", message.to_owned())));
         };
         let for_connections = [
             ("url", self.url.is_some()),
             ("other_urls", !self.other_urls.is_empty()),
+            ("dial", self.dial != Dial::Both),
             ("transport", self.transport.is_some()),
             ("certificate", self.certificate.is_some()),
         ];
@@ -145,7 +144,7 @@ mod tests {
                 format!("mailbox = {{ {DIR}, receive = 'in' }}\nresend_window = '1d'"),
                 "resend_window: applies",
             ),
-            ("send = false\nexpect_every = '1h'".to_owned(), "expect_every: applies only"),
+            ("send = false\nresend_window = '1h'".to_owned(), "resend_window: applies only"),
             ("mailbox = { type = 'dir', send = 'x' }".to_owned(), "mailbox.secret_file: is missing"),
             ("mailbox = { type = 'dirs', send = 'x', secret_file = 's' }".to_owned(), "did you mean \"dir\""),
             (format!("{store}, store = 'shard', send = 'x' }}"), "did you mean \"shared\""),

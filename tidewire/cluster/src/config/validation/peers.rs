@@ -10,7 +10,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::CertificateNames;
 
 use crate::config::declaration::DeclaredSettings;
-use crate::config::{Forward, MAILBOX_TRANSPORT, Peer};
+use crate::config::{Dial, Forward, MAILBOX_TRANSPORT, Peer};
 
 impl Peer {
     /// The settings that are out of bounds or contradict each other, as pairs of key and message.
@@ -18,12 +18,24 @@ impl Peer {
         let mut problems: Vec<_> =
             self.violations().into_iter().map(|violation| (violation.key, violation.message)).collect();
         problems.extend(self.mailbox_conflicts());
-        if self.url.is_none() && self.send && self.mailbox.is_none() {
-            let message = "is missing; give the address of";
-            problems.push((
-                "url",
-                format!("{message} {:?}, or write send = false to only receive from it", self.id),
-            ));
+        match (self.dial, &self.url) {
+            _ if self.mailbox.is_some() => {}
+            (Dial::In, Some(_)) => {
+                let message = "is never dialled with dial = \"in\"; remove one of the two settings";
+                problems.push(("url", message.to_owned()));
+            }
+            (Dial::Out, None) => {
+                let message = format!("is missing; dial = \"out\" needs the address of {:?}", self.id);
+                problems.push(("url", message));
+            }
+            (Dial::Both, None) if self.send => {
+                let message = format!(
+                    "is missing; give the address of {:?}, or write send = false to only receive from it",
+                    self.id
+                );
+                problems.push(("url", message));
+            }
+            _ => {}
         }
         if self.forward == Forward::Always && !self.send {
             let message = "nothing is sent to this peer, so nothing can be forwarded; write send = true, or forward = \
@@ -82,7 +94,9 @@ impl Peer {
         let is_elsewhere = self.transport.is_some();
         let is_named = self.certificate.is_some() && (has_certificate || is_elsewhere);
         // Otherwise anyone who can reach the gRPC port could pose as a mailbox peer without knowing its secret.
-        self.mailbox.is_some() || is_named || has_certificate && (self.uses_tls() || is_elsewhere)
+        // A peer that dials in has no URL that could ask for TLS, and anyone who poses as it is sent its trees.
+        let is_secured = self.uses_tls() || is_elsewhere || self.dial == Dial::In;
+        self.mailbox.is_some() || is_named || has_certificate && is_secured
     }
 
     /// Returns the peer's URL if it uses the built-in transport.
@@ -191,6 +205,7 @@ pub(super) fn is_loopback(host: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::MailboxConfig;
 
     #[test]
     fn a_peer_url_is_a_scheme_a_host_and_a_port() {
@@ -268,6 +283,23 @@ mod tests {
             [&plain, &tls, &moved, &named].map(|peer| peer.proves_its_name(has_certificate))
         };
         assert_eq!((proves(true), proves(false)), ([false, true, true, true], [false, false, false, true]));
+    }
+
+    #[test]
+    fn a_peer_that_dials_in_has_no_url_and_always_proves_its_name() {
+        let me = ClusterId::new("hub").expect("a name");
+        let shop = Peer::dialling_in("shop");
+        assert_eq!(shop.problems(&me, true), [""; 0]);
+        assert!(shop.proves_its_name(true) && !shop.proves_its_name(false));
+        let mailbox = Some(MailboxConfig { send: Some("out".to_owned()), ..MailboxConfig::new("dir") });
+        for (peer, problem) in [
+            (Peer { url: Some("http://shop:7400".to_owned()), ..shop.clone() }, "url: is never dialled"),
+            (Peer { dial: Dial::Out, send: false, ..shop.clone() }, "url: is missing"),
+            (Peer { mailbox, ..shop }, "dial: cannot be combined with mailbox"),
+        ] {
+            let problems = peer.problems(&me, true);
+            assert!(problems.len() == 1 && problems[0].starts_with(problem), "{problems:?}");
+        }
     }
 
     #[test]

@@ -48,6 +48,11 @@ causes! {
         message: STALLED.message,
         remedy: "check that {peer} is running and can reach this site",
     }
+    /// The peer has been away for longer than its `expect_every`. See `docs/operate/peers.md`.
+    OVERDUE = "link.overdue", LINK_STALLED {
+        message: "peer {peer} has not been connected for {seconds} s, and expect_every is {expected}",
+        remedy: "check that {peer} is running and that its line works, or run `tidewire peers retire {peer}` if it is lost",
+    }
     /// This site cannot apply what the peer sends.
     BLOCKED = "link.blocked", LINK_STALLED {
         message: STALLED.message,

@@ -1,4 +1,4 @@
-//! Tells the other sites of a tree how long its mailbox links may be silent, so that they wait as long as their ends do.
+//! Tells the other sites of a tree how long its mailbox links may be silent and its peers away, so that they wait as long as their ends do.
 
 use std::time::Duration;
 
@@ -8,8 +8,23 @@ use tidewire_core::tree::Tree;
 
 use crate::cluster::peers::links::Links;
 
-/// The name of the attachment. It holds the longest `expect_every` of the site, in milliseconds.
 const ATTACHMENT: &str = attachments::EXPECT_EVERY.name;
+
+/// The attachment, with the longest `expect_every` of each kind of peer in milliseconds.
+#[derive(Clone, PartialEq, prost::Message)]
+struct ExpectedDelays {
+    #[prost(uint64, tag = "1")]
+    mailbox_ms: u64,
+    #[prost(uint64, tag = "2")]
+    absence_ms: u64,
+}
+
+/// Returns the longest of one kind of delay that the other sites of a tree report.
+fn longest_reported(tree: &Tree, millis: fn(ExpectedDelays) -> u64) -> Duration {
+    let received = tree.reports().received();
+    let reported = received.iter().filter_map(|received| received.report.attachment(ATTACHMENT));
+    Duration::from_millis(reported.map(millis).max().unwrap_or(0))
+}
 
 impl Links {
     /// Returns the longest `expect_every` of the peers that exchange a tree with this site and can answer.
@@ -21,21 +36,32 @@ impl Links {
         of_tree.map(crate::config::Peer::expect_every_or_default).max().unwrap_or_default()
     }
 
-    /// Attaches that time to the reports of each tree.
+    /// Returns the longest `expect_every` of the peers that exchange a tree with this site over connections.
+    fn own_absence(&self, tree: &Tree) -> Duration {
+        let (name, state) = (&tree.identity().tree, self.state.lock());
+        let of_tree = state.roll.active().filter(|(_, peer, _)| peer.gets(name) || peer.brings(name));
+        of_tree.filter_map(|(_, peer, _)| peer.expected_absence()).max().unwrap_or_default()
+    }
+
+    /// Attaches those times to the reports of each tree.
     pub(in crate::cluster) fn report_mailbox_delays(&self) {
-        for enrolled in self.enrolled() {
-            let millis =
-                u64::try_from(self.own_mailbox_delay(&enrolled.tree).as_millis()).unwrap_or(u64::MAX);
+        let millis = |delay: Duration| u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
+        for tree in self.enrolled().iter().map(|enrolled| &enrolled.tree) {
+            let (mailbox_ms, absence_ms) =
+                (millis(self.own_mailbox_delay(tree)), millis(self.own_absence(tree)));
             // If the report has no room, the other sites only lose their patience sooner.
-            let _full = enrolled.tree.reports().attach(ATTACHMENT, &millis);
+            let _full = tree.reports().attach(ATTACHMENT, &ExpectedDelays { mailbox_ms, absence_ms });
         }
     }
 
-    /// Returns the longest `expect_every` that any site of a tree is known to have.
+    /// Returns the longest `expect_every` that any site of a tree is known to have for a mailbox peer.
     pub(in crate::cluster) fn longest_mailbox_delay(&self, tree: &Tree) -> Duration {
-        let received = tree.reports().received();
-        let reported = received.iter().filter_map(|received| received.report.attachment::<u64>(ATTACHMENT));
-        reported.map(Duration::from_millis).fold(self.own_mailbox_delay(tree), Duration::max)
+        self.own_mailbox_delay(tree).max(longest_reported(tree, |delays| delays.mailbox_ms))
+    }
+
+    /// Returns the longest `expect_every` that any site of a tree is known to have for any other peer.
+    pub(in crate::cluster) fn longest_absence(&self, tree: &Tree) -> Duration {
+        self.own_absence(tree).max(longest_reported(tree, |delays| delays.absence_ms))
     }
 
     /// Returns whether this site has a mailbox peer, or another site of the tree reports one.
@@ -44,15 +70,15 @@ impl Links {
         has_own || !self.longest_mailbox_delay(tree).is_zero()
     }
 
-    /// Returns how long mailboxes may hold up the exchange with a site. Without a link of its own, it may be behind any.
+    /// Returns how long mailboxes and absences may hold up the exchange with a site. Without a link of its own, it may be behind any.
     pub(in crate::cluster) fn mailbox_delay(&self, tree: &Tree, site: &str) -> Duration {
         let is_dialled = ClusterId::new(site).is_ok_and(|id| {
-            id == self.id || self.state.lock().roll.peer(&id).is_ok_and(|peer| peer.url.is_some())
+            id == self.id || self.state.lock().roll.peer(&id).is_ok_and(|peer| peer.link_url().is_some())
         });
         match self.expect_every(site) {
             Some(own) => own,
             None if is_dialled => Duration::ZERO,
-            None => self.longest_mailbox_delay(tree),
+            None => self.longest_mailbox_delay(tree).max(self.longest_absence(tree)),
         }
     }
 }

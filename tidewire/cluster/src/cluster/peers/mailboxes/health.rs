@@ -11,11 +11,11 @@ use crate::status::causes::links as causes;
 use crate::status::{Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject};
 
 impl Links {
-    /// Returns the `expect_every` of a site, if it is a mailbox peer.
+    /// Returns the `expect_every` of a site, if it is a peer that has one. A mailbox peer always does.
     pub(in crate::cluster) fn expect_every(&self, site: &str) -> Option<Duration> {
         let state = self.state.lock();
         let peer = state.roll.peer(&ClusterId::new(site).ok()?).ok()?;
-        peer.mailbox.is_some().then(|| peer.expect_every_or_default())
+        peer.mailbox.is_some().then(|| peer.expect_every_or_default()).or(peer.expected_absence())
     }
 
     /// Returns the `expect_every` of each mailbox peer.
@@ -32,14 +32,15 @@ impl Links {
             if state.roll.sealed().any(|site| site.as_str() == origin) {
                 return None;
             }
-            state
-                .roll
-                .peers()
-                .any(|(id, peer)| id.as_str() == origin && (peer.url.is_some() || peer.mailbox.is_some()))
+            state.roll.peers().any(|(id, peer)| {
+                id.as_str() == origin && (peer.link_url().is_some() || peer.mailbox.is_some())
+            })
         };
         // The writes of a site without a link of its own may come through any of the mailboxes.
         let carriers = self.mailbox_intervals().into_iter().filter(|(id, _)| !is_peer || id == origin);
-        Some(carriers.map(|(_, interval)| interval).max().unwrap_or_default())
+        Some(
+            carriers.map(|(_, interval)| interval).chain(self.expect_every(origin)).max().unwrap_or_default(),
+        )
     }
 
     /// Returns a health problem for each peer from which nothing has arrived for longer than its `expect_every`.

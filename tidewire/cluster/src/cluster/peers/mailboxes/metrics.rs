@@ -26,7 +26,7 @@ tidewire_core::metrics! {
 
     /// The series of one mailbox peer.
     struct PeerSeries by [peer] {
-        /// The expect_every of a mailbox peer.
+        /// The expect_every of a mailbox peer, or of any other peer that has one.
         expected: Gauge = "tidewire_mailbox_expect_every_seconds",
         /// 1 while a mailbox peer is silent or stalled for longer than its expect_every, or refused.
         overdue: Gauge = "tidewire_mailbox_overdue",
@@ -44,7 +44,13 @@ fn labels<'a>((peer, tree): &'a LinkKey, direction: &'a str) -> [&'a str; 3] {
 impl Links {
     /// Updates the gauges of each mailbox peer. `problems` are those of the whole site.
     pub(in crate::cluster) fn show_mailbox_peers(&self, metrics: &Metrics, problems: &[HealthProblem]) {
-        let (intervals, mut shown) = (self.mailbox_intervals(), Vec::new());
+        let (intervals, absences, mut shown) =
+            (self.mailbox_intervals(), self.expected_absences(), Vec::new());
+        // Alerts on lag make their exception with this gauge.
+        for (peer, interval) in &absences {
+            PeerSeries::new(metrics, [peer]).expected.set(interval.as_secs());
+            shown.push([peer.as_str()]);
+        }
         for (peer, interval) in &intervals {
             let is_overdue = problems.iter().any(|problem| {
                 problem.subject.peer.as_ref() == Some(peer)

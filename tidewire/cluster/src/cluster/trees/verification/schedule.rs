@@ -78,7 +78,12 @@ impl ScheduledComparisons {
     pub(super) fn record(&self, tree: &str, peer: &str, differences: usize, uncompared: u64) {
         if differences == 0 && uncompared > 0 {
             // The keys that differed last time may be among those that were left out or in flight.
-            return self.record_failure(tree, peer, format!("about {uncompared} keys could not be compared"));
+            return self.record_failure(
+                tree,
+                peer,
+                format!("about {uncompared} keys could not be compared"),
+                false,
+            );
         }
         if let Some(schedule) = self.schedules.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
             let now = Some(Instant::now());
@@ -87,10 +92,11 @@ impl ScheduledComparisons {
         }
     }
 
-    fn record_failure(&self, tree: &str, peer: &str, error: String) {
+    /// A failure does not count if it `is_expected`.
+    fn record_failure(&self, tree: &str, peer: &str, error: String, is_expected: bool) {
         if let Some(schedule) = self.schedules.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
             (schedule.attempted_at, schedule.error) = (Some(Instant::now()), Some(error));
-            schedule.failures = schedule.failures.saturating_add(1);
+            schedule.failures = schedule.failures.saturating_add((!is_expected).into());
         }
     }
 
@@ -239,7 +245,10 @@ impl Repairs<'_> {
                             }
                             comparisons.record(&name, &peer, differences, super::uncompared(&found));
                         }
-                        Err(error) => comparisons.record_failure(&name, &peer, error.to_string()),
+                        Err(error) => {
+                            let is_absent = inner.upgrade().is_some_and(|site| site.links.is_absent(&peer));
+                            comparisons.record_failure(&name, &peer, error.to_string(), is_absent);
+                        }
                     }
                 }
             }

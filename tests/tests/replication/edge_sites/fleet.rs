@@ -1,0 +1,227 @@
+//! Hubs with many shops, each of which has a tree of its own and reads the catalogue.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use prost::Message;
+use tidewire_cluster::Tree;
+use tidewire_cluster::config::{Forward, TreeRight};
+use tidewire_cluster::retirement::{RetireOptions, RetirementState};
+use tidewire_cluster::status::PeerState;
+use tidewire_core::error::LinkError;
+use tidewire_core::limits::Limits;
+use tidewire_core::transport::wire::Frame;
+use tidewire_core::transport::{Link, LinkReceiver, TappedTransport};
+use tidewire_tests::{SimClock, Site, World, virtual_time};
+use tokio::time::{Instant, sleep};
+
+use super::{MINUTE, SECOND, cluster, problems, reverse, tree};
+
+/// The tree that every simulated site has.
+const CATALOGUE: &str = "t";
+const WEEK: Duration = Duration::from_hours(7 * 24);
+
+/// Returns `hubs` sites in a mesh, followed by `shops` sites with the settings that `tidewire invite --edge` writes.
+fn fleet(hubs: usize, shops: usize) -> World {
+    let limits = Limits { reap_after: MINUTE, ..Limits::default() };
+    let mut world = World::with_default_peers(1, hubs, &limits);
+    world.network.set_default(SECOND / 10, SECOND / 10, 0.0);
+    for shop in hubs..hubs + shops {
+        let (name, clock) = (format!("shop-{shop:03}"), SimClock::new(Instant::now(), 0));
+        world.sites.push(Site::new(&name, &world.network, clock, world.random.fork(), limits.clone()));
+        for site in (0..hubs).chain([shop]) {
+            world.sites[site].add_tree(&name);
+        }
+        for hub in 0..hubs {
+            for (site, other) in [(hub, shop), (shop, hub)] {
+                let (id, is_hub) = (world.sites[other].id().clone(), site == hub);
+                let right = |tree: &str, read, write| TreeRight { tree: tree.to_owned(), read, write };
+                world.sites[site].link(&id, true, Forward::OnDemand);
+                world.sites[site].exchange(&id, |peer| {
+                    peer.rights = vec![right(&name, true, true), right(CATALOGUE, is_hub, !is_hub)];
+                    (peer.expect_every, peer.accept_forwarded) = (Some(WEEK.into()), !is_hub);
+                });
+            }
+            reverse(&mut world, hub, shop);
+        }
+    }
+    world
+}
+
+/// Returns the copy of a shop's tree on a site.
+fn tree_of(world: &World, shop: usize, at: usize) -> Tree {
+    cluster(world, at).find_tree(world.sites[shop].id().as_str()).expect("it has the tree")
+}
+
+struct CountingReceiver(Box<dyn LinkReceiver>, Arc<AtomicUsize>);
+
+#[async_trait]
+impl LinkReceiver for CountingReceiver {
+    async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
+        let frame = self.0.receive().await?;
+        self.1.fetch_add(frame.as_ref().map_or(0, Message::encoded_len), Ordering::Relaxed);
+        Ok(frame)
+    }
+}
+
+/// What a fleet costs one of its shops.
+#[derive(Debug)]
+struct ShopCost {
+    /// The bytes that it has received while it connected, and during the work that followed.
+    received_bytes: [usize; 2],
+    /// For its own tree and the catalogue.
+    tombstones: Vec<u64>,
+    has_pinned_log: bool,
+}
+
+/// Lets the first shop and the hub work, while half of the other shops are offline and one keeps asking for fresh progress.
+async fn cost_for_the_first_shop(world: &mut World) -> ShopCost {
+    let (received, last) = (Arc::new(AtomicUsize::new(0)), world.sites.len() - 1);
+    let counter = received.clone();
+    world.sites[1].wrap_transport(move |inner| {
+        let counter = counter.clone();
+        let tap = move |link: Link| Link {
+            receiver: Box::new(CountingReceiver(link.receiver, counter.clone())),
+            ..link
+        };
+        Arc::new(TappedTransport::new(inner).on_dial(tap))
+    });
+    world.start_all().await;
+    sleep(80 * SECOND).await;
+    let connecting = received.swap(0, Ordering::Relaxed);
+    (3..last).step_by(2).for_each(|shop| world.isolate(shop));
+    let (catalogue, own) = (tree(world, 0), tree_of(world, 1, 1));
+    for number in 0..5 {
+        tree(world, last).reports().freshness().request();
+        for tree in [&catalogue, &own] {
+            tree.put(format!("key-{number}"), "value").await.expect("written");
+            tree.delete(format!("key-{number}")).await.expect("written");
+        }
+        sleep(8 * SECOND).await;
+    }
+    sleep(2 * MINUTE).await;
+    let working = received.load(Ordering::Relaxed);
+    for name in [CATALOGUE, world.sites[1].id().as_str()] {
+        cluster(world, 1).gc(name, false).await.expect("collected");
+    }
+    let trees = cluster(world, 1).status().trees;
+    ShopCost {
+        received_bytes: [connecting, working],
+        tombstones: trees.iter().map(|tree| tree.dead.tombstones).collect(),
+        has_pinned_log: trees.iter().any(|tree| tree.log.pinned_by.as_ref().is_some_and(|pin| pin.bytes > 0)),
+    }
+}
+
+fn demand_calm(world: &World) {
+    for at in (0..world.sites.len()).filter(|at| world.sites[*at].is_up()) {
+        assert_eq!(problems(world, at), [""; 0], "on {}", world.sites[at].id());
+    }
+}
+
+/// Retires the last shop while others are absent, and checks that all remaining copies become equal.
+async fn retire_and_converge(world: &mut World, hubs: usize) {
+    let lost = world.sites.len() - 1;
+    for shop in hubs..=lost {
+        tree_of(world, shop, shop).put("sale", "paid").await.expect("written");
+        tree_of(world, shop, 0).put("refund", "due").await.expect("written");
+    }
+    tree(world, 0).put("price", "7").await.expect("written");
+    sleep(5 * SECOND).await;
+    world.sites[lost].crash().await;
+    let name = world.sites[lost].id().to_string();
+    let summary =
+        cluster(world, 0).retire_sites(&[&name], &RetireOptions::default()).await.expect("announced");
+    assert_eq!(summary.state, RetirementState::Complete, "{summary:?}");
+    assert_eq!(summary.warnings, [""; 0]);
+    sleep(40 * SECOND).await;
+    demand_calm(world);
+
+    world.network.heal_all();
+    sleep(20 * SECOND).await;
+    for hub in 0..hubs {
+        assert!(cluster(world, hub).status().peers.iter().all(|link| link.state == PeerState::CaughtUp));
+        for shop in hubs..lost {
+            assert_eq!(tree(world, shop).digest().digest, tree(world, hub).digest().digest);
+            assert_eq!(tree_of(world, shop, shop).digest().digest, tree_of(world, shop, hub).digest().digest);
+            assert!(["sale", "refund"].iter().all(|key| tree_of(world, shop, hub).get(key).is_some()));
+        }
+        assert!(tree(world, hub).get("price").is_some() && tree_of(world, lost, hub).get("sale").is_some());
+    }
+    demand_calm(world);
+}
+
+#[test]
+fn a_shop_costs_the_same_among_two_hundred_and_one_of_them_can_be_retired() {
+    let among_two = virtual_time(async { cost_for_the_first_shop(&mut fleet(1, 2)).await });
+    // Only the optimized build is fast enough for the whole fleet.
+    let shops = if std::env::var_os("TIDEWIRE_ALL_SEEDS").is_some() { 200 } else { 20 };
+    virtual_time(async {
+        let mut world = fleet(1, shops);
+        let among_many = cost_for_the_first_shop(&mut world).await;
+        println!("with 2 shops: {among_two:?}; with {shops}: {among_many:?}");
+        for (many, two) in among_many.received_bytes.into_iter().zip(among_two.received_bytes) {
+            // Timestamps and checksums vary in length, and a window may hold one pulse more.
+            assert!(many <= two + two / 10, "{among_many:?}, {among_two:?}");
+        }
+        for cost in [among_two, among_many] {
+            assert!(cost.tombstones == [0, 0] && !cost.has_pinned_log, "{cost:?}");
+        }
+        demand_calm(&world);
+        retire_and_converge(&mut world, 1).await;
+    });
+}
+
+#[test]
+fn a_shop_of_two_hubs_is_retired_while_another_is_absent() {
+    virtual_time(async {
+        let mut world = fleet(2, 3);
+        world.start_all().await;
+        sleep(20 * SECOND).await;
+        world.isolate(2);
+        retire_and_converge(&mut world, 2).await;
+    });
+}
+
+#[test]
+fn an_absent_shop_raises_no_alarm_on_a_new_hub_that_compares_or_on_a_site_behind_it() {
+    virtual_time(async {
+        let mut world = fleet(2, 2);
+        for shop in [2, 3] {
+            let ids = [1, shop].map(|site| world.sites[site].id().clone());
+            world.sites[1].forget(&ids[1]);
+            world.sites[shop].forget(&ids[0]);
+            world.sites[0].configure_tree(ids[1].as_str(), |tree| tree.verify_every = Some(MINUTE.into()));
+        }
+        for site in 0..3 {
+            world.start(site).await;
+        }
+        sleep(MINUTE).await;
+        tree_of(&world, 2, 0).put("first", "1").await.expect("written");
+        sleep(MINUTE).await;
+        world.sites[2].stop().await;
+        tree_of(&world, 2, 0).put("refund", "due").await.expect("written");
+        for _ in 0..15 {
+            sleep(MINUTE).await;
+            demand_calm(&world);
+        }
+    });
+}
+
+#[test]
+fn a_shop_that_waits_for_the_catalogue_is_answered_promptly() {
+    virtual_time(async {
+        let mut world = fleet(1, 1);
+        world.start_all().await;
+        sleep(80 * SECOND).await;
+        let (hub, catalogue) = (world.sites[0].id().tag(), tree(&world, 1));
+        catalogue.reports().freshness().request();
+        for _ in 0..10 {
+            let before = catalogue.frontier().get(hub);
+            sleep(2 * SECOND).await;
+            assert!(catalogue.frontier().get(hub) > before);
+        }
+        assert!(!tree(&world, 0).reports().freshness().is_requested(Instant::now()));
+    });
+}
