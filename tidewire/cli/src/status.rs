@@ -1,5 +1,6 @@
 //! The `status` command: prints a server's status as tables or as JSON.
 
+mod edge_sites;
 mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,11 +44,13 @@ pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     // A later release may send details that this one cannot read.
     let mut detailed =
         DetailedStatus::deserialize(&raw).unwrap_or_else(|_| DetailedStatus::new(status, Vec::new()));
+    let edges = if args.full { String::new() } else { edge_sites::summarize(&mut detailed) };
     let totals = (!args.full && detailed.status.trees.len() > summary::MANY_TREES)
         .then(|| summary::shorten(&mut detailed));
     write_health(&detailed, totals.is_some(), out)?;
     write_vitals(&detailed, out)?;
     write_notes(&detailed, out)?;
+    write!(out, "{edges}")?;
     write_tables(&detailed, args.full, totals.as_deref(), out)
 }
 

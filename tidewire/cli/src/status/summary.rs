@@ -72,12 +72,15 @@ pub(super) fn shorten_reasons(reasons: &mut Vec<String>, problems: &[HealthProbl
     }
 }
 
+/// Whether a link needs no row of its own.
+pub(super) fn keeps_up(link: &PeerStatus) -> bool {
+    let is_close = link.state == PeerState::Streaming && link.lag.seconds < NOTABLE_LAG_SECONDS as f64;
+    (is_close || link.state == PeerState::CaughtUp) && link.mailbox.is_none() && link.reason.is_none()
+}
+
 /// Returns a table of the links that are broken, lag or use a mailbox, and one line for all others.
 pub(super) fn links(links: &[PeerStatus], has_many_trees: bool) -> String {
-    let (healthy, notable): (Vec<_>, Vec<_>) = links.iter().partition(|link| {
-        let keeps_up = link.state == PeerState::Streaming && link.lag.seconds < NOTABLE_LAG_SECONDS as f64;
-        (keeps_up || link.state == PeerState::CaughtUp) && link.mailbox.is_none() && link.reason.is_none()
-    });
+    let (healthy, notable): (Vec<_>, Vec<_>) = links.iter().partition(|link| keeps_up(link));
     let table =
         (!notable.is_empty()).then(|| peers_table(&joined_links(&notable, has_many_trees)).to_string());
     let line = (!healthy.is_empty()).then(|| {

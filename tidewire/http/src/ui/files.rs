@@ -42,6 +42,7 @@ pub(crate) const FILES: &[PageFile] = page_files![
     "overview.js",
     "topology.js",
     "map.js",
+    "edges.js",
     "nodes.js",
     "trees.js",
     "records.js",

@@ -3,6 +3,7 @@
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
 import { badge, el, figures, part, table } from './dom.js';
+import { edgePart, withoutEdgeSites } from './edges.js';
 import { mapPart } from './map.js';
 import { nodesPart } from './nodes.js';
 import { restartPeer, resumePeer, retirePeer, sealPeer } from './orders.js';
@@ -64,15 +65,17 @@ export const isReady = ({ problems = [] }) => !problems.some((problem) => proble
 
 export function draw({ status, history, rates, again }) {
   const { alarms, notices } = problemGroups(status);
-  const down = status.peers.filter((link) => isDown(link, status.problems));
+  const others = withoutEdgeSites(status);
+  const down = others.peers.filter((link) => isDown(link, status.problems));
   return [
-    el('section', { class: 'part vitals', 'data-key': 'vitals', 'aria-label': 'Main figures' }, vitals(status, history, down)),
+    el('section', { class: 'part vitals', 'data-key': 'vitals', 'aria-label': 'Main figures' }, vitals(others, history, down)),
     problemsPart('causes', 'Needs attention', alarms, again),
     downLinksPart(status, down, again),
+    edgePart(status, again),
     problemsPart('notices', 'Notices', notices, again),
     mapPart(status),
     remoteLinkPart(remoteLinks(status).filter((link) => !isWorking(link)), REMOTE_LINKS),
-    history && lagPart(status, history),
+    history && lagPart(others, history),
     part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
       status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`))),
     nodesPart(status.node, status.problems ?? [], again),

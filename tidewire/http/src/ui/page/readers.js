@@ -7,6 +7,7 @@ import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
   pauseSource, replaySinkLetter, resumePeer, resumeSink, resumeSource, skipInStream, skipItem, takeOverSink, takeOverSource,
 } from './orders.js';
+import { edgePart, withoutEdgeSites } from './edges.js';
 import { brokenFirst, destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
 import { isDown, levelOf, shownState, sourceLag, tableSummary, worstFirst } from './topology.js';
@@ -69,9 +70,11 @@ export function draw({ status, again, redraw }) {
   if (Date.now() - askedConsumers >= CONSUMERS_EVERY) readConsumers(status, redraw);
   const isAside = status.trees.some(deadLettersOf) || status.sinks.some((sink) => sink.dead_letters);
   const named = status.trees.flatMap(namedReaders);
+  const others = withoutEdgeSites(status);
   const parts = [
     isAside && part('letters', 'Dead letters', letterLists(status, redraw, again)),
-    status.peers.length > 0 && part('links', 'Peers', linkTables(status, again)),
+    others.peers.length > 0 && part('links', 'Peers', linkTables(others, again)),
+    edgePart(status, again, true),
     remoteLinkPart(remoteLinks(status)),
     status.sinks.length > 0 && part('sinks', 'Sinks', sinkTable(status, again)),
     status.sources?.length > 0 && part('sources', 'Sources', sourceTable(status.sources, again), status.sources.map(copiedTables)),

@@ -7,7 +7,7 @@ const LEVELS = {
   caught_up: 'good', working: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
   backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet',
   standby: 'good', taking_over: 'warn', snapshot: 'busy', silent: 'bad', writing: 'busy', reading_bundles: 'busy',
-  current: 'good', copying: 'busy', comparing: 'busy', stale: 'bad', left_out: 'warn',
+  current: 'good', copying: 'busy', comparing: 'busy', stale: 'bad', left_out: 'warn', overdue: 'bad', away: 'quiet', connected: 'good',
 };
 const WORST_FIRST = ['bad', 'warn', 'quiet', 'busy', 'good'];
 
@@ -75,6 +75,52 @@ function peerPlace(status, name, links) {
   }, status, ({ peer, origin }) => (peer ?? origin) === name);
 }
 
+/**
+ * @typedef {{ name: string, state: string, reason?: string, heard: number, lag: { entries: number, bytes: number, seconds: number } }} EdgeSite
+ */
+
+/** The states of edge sites, with the most pressing first. */
+const EDGE_STATES = ['overdue', 'refused', 'fell_off', 'waiting', 'connecting', 'away', 'paused', 'connected'];
+/** More edge sites than this share one place on the map. */
+const SEPARATE_EDGES = 4;
+
+/**
+ * Returns the peers that dial in, with the most pressing first, and then those that have been silent longest.
+ * @returns {EdgeSite[]}
+ */
+export function edgeSites({ peers, members = [], problems = [] }) {
+  const linksOf = byPeer(peers);
+  const overdue = new Set(problems.filter(({ cause }) => cause === 'link.overdue').map(({ subject }) => subject.peer));
+  return members.filter(({ peer, sealed }) => peer?.dial === 'in' && !sealed).map(({ id: name, paused }) => {
+    const links = linksOf.get(name) ?? [];
+    const [{ state, reason, lag }, heard] = [together(links), Math.max(0, ...links.map((link) => link.last_ack ?? 0))];
+    if (paused) return { name, state: 'paused', heard, lag };
+    if (links.every((link) => link.state === 'connecting')) return { name, state: overdue.has(name) ? 'overdue' : 'away', heard, lag };
+    return EDGE_STATES.includes(state) ? { name, state, reason, heard, lag } : { name, state: 'connected', heard, lag };
+  }).sort((a, b) => EDGE_STATES.indexOf(a.state) - EDGE_STATES.indexOf(b.state) || a.heard - b.heard);
+}
+
+/**
+ * Counts edge sites by state: "2 overdue, 17 away, 181 connected".
+ * @param {EdgeSite[]} sites
+ */
+export const edgeSummary = (sites) => EDGE_STATES.map((state) => [sites.filter((site) => site.state === state).length, state])
+  .filter(([number]) => number > 0).map(([number, state]) => `${count(number)} ${wordOf(state)}`).join(', ');
+
+/** Returns the places of the edge sites, which is one for all if there are many. */
+function edgePlaces(status, edges, peers) {
+  if (edges.length <= SEPARATE_EDGES) {
+    return edges.filter(({ name }) => peers.has(name)).map(({ name, state }) => {
+      const place = peerPlace(status, name, peers.get(name));
+      return ['away', 'overdue'].includes(state) ? { ...place, state, level: levelOf(state) } : place;
+    });
+  }
+  const connected = edges.filter(({ state }) => state === 'connected').length;
+  const state = levelOf(edges[0].state) === 'quiet' && connected > 0 ? 'connected' : edges[0].state;
+  const detail = `${count(connected)} of ${count(edges.length)} connected`;
+  return [{ name: many(edges.length, 'edge site'), kind: '', state, level: levelOf(state), detail, outgoing: true, incoming: true, problems: [] }];
+}
+
 /** Returns the worst link of each pair of other sites. */
 function pairsOf(status) {
   const retired = new Set((status.retirements ?? []).map(({ id }) => id));
@@ -89,9 +135,9 @@ function pairsOf(status) {
 
 /** Returns this site, the other sites, the sources and the sinks, and the links between pairs of other sites. */
 export function topology(status) {
-  const [peers, pairs] = [byPeer(status.peers), pairsOf(status)];
+  const [peers, pairs, edges] = [byPeer(status.peers), pairsOf(status), edgeSites(status)];
   const names = new Set([...peers.keys(), ...pairs.flatMap(({ from, to }) => [from, to]), ...status.trees.flatMap(({ frontier }) => Object.keys(frontier))]);
-  names.delete(status.cluster);
+  [status.cluster, ...edges.map(({ name }) => name)].forEach((name) => names.delete(name));
   const isSealed = (name) => status.members?.some(({ id, sealed }) => id === name && sealed);
   const distant = (name) => judged({ name, kind: 'site', state: isSealed(name) ? 'sealed' : 'no_direct_link', detail: homesOf(status, name) },
     status, ({ origin }) => origin === name);
@@ -106,7 +152,8 @@ export function topology(status) {
       note: homesOf(status, status.cluster),
       problems: [],
     },
-    sites: [...names].sort().map((name) => (peers.has(name) ? peerPlace(status, name, peers.get(name)) : distant(name))),
+    sites: [...names].sort().map((name) => (peers.has(name) ? peerPlace(status, name, peers.get(name)) : distant(name)))
+      .concat(edgePlaces(status, edges, peers)),
     sources: (status.sources ?? []).map((source) => judged({
       ...source,
       incoming: true,
