@@ -11,7 +11,7 @@ use tidewire_cluster::admin::peers::{
     AddPeer, AffectedPeer, PausePeer, RemovePeer, ReseedPeer, RestartPeer, ResumePeer, SealPeer,
 };
 use tidewire_cluster::admin::{AdminRequest, JsonText};
-use tidewire_cluster::config::{Forward, Peer, TreeRight};
+use tidewire_cluster::config::{Dial, Forward, Peer, TreeRight};
 use tidewire_cluster::retirement::{RetirementStage, RetirementStatus};
 use tidewire_cluster::status::{Member, PeerSource, problem_kinds};
 use tidewire_cluster::terminal::CommandFailure;
@@ -60,16 +60,21 @@ pub enum PeersCommand {
 
 /// The arguments of `peers add`.
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("reached").args(["peer_url", "dial"]).multiple(true))]
 pub struct AddPeerArgs {
     /// The peer's cluster.id
     id: String,
-    /// The peer's replication address, as https://HOST:PORT; if omitted, this site only receives from the peer
+    /// The peer's replication address, as https://HOST:PORT; if omitted, this site only receives from the peer, unless
+    /// it has --dial in
     peer_url: Option<String>,
     /// The address of another node of the peer, which is tried if the first does not answer; may be repeated
     #[arg(long = "other-url", value_name = "URL", requires = "peer_url")]
     other_urls: Vec<String>,
+    /// Which site opens the connections: in if only the peer can dial, and out if only this site can [default: both]
+    #[arg(long, value_name = "WAY", value_parser = ["both", "in", "out"])]
+    dial: Option<String>,
     /// Only send to the peer. It never sends its own writes here, and this site does not wait for them
-    #[arg(long, requires = "peer_url")]
+    #[arg(long, requires = "reached")]
     send_only: bool,
     /// Reach the peer through this transport, which must be running in your custom server
     #[arg(long, value_name = "NAME")]
@@ -81,8 +86,8 @@ pub struct AddPeerArgs {
     /// For a mailbox without receive: how long the log is retained for resending bundles [default: 7d]
     #[arg(long, value_name = "DURATION", requires = "mailbox")]
     resend_window: Option<String>,
-    /// For a mailbox with receive: how long the peer may be silent before health is degraded [default: 1h]
-    #[arg(long, value_name = "DURATION", requires = "mailbox")]
+    /// How long the peer may be away before health is degraded [default: 1h for a mailbox]
+    #[arg(long, value_name = "DURATION")]
     expect_every: Option<String>,
     /// The URI or DNS name that the peer's certificate must contain
     #[arg(long, value_name = "NAME")]
@@ -258,6 +263,9 @@ fn members_table(members: &[Member], retirements: &[RetirementStatus]) -> Table 
 
 /// Returns the URLs or the mailboxes of a peer, for display.
 fn addresses(peer: &Peer) -> Option<String> {
+    if peer.dial == Dial::In {
+        return Some("(dials in)".to_owned());
+    }
     let Some(mailbox) = &peer.mailbox else {
         return Some([&[peer.url.clone()?][..], &peer.other_urls].concat().join(", "));
     };
@@ -285,7 +293,7 @@ fn parse_read_prefix(given: &str) -> Result<(String, String), String> {
 }
 
 fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let has_address = args.peer_url.is_some() || args.mailbox.is_some();
+    let has_address = args.peer_url.is_some() || args.mailbox.is_some() || args.dial.as_deref() == Some("in");
     let forward = match args.forward.as_deref() {
         Some("true") => json!(true),
         Some("false") => json!(false),
@@ -302,6 +310,7 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
         peer["other_urls"] = json!(args.other_urls);
     }
     let optional = [
+        ("dial", json!(args.dial)),
         ("transport", json!(args.transport)),
         ("certificate", json!(args.certificate)),
         ("mailbox", json!(args.mailbox)),

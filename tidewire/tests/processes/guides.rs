@@ -195,6 +195,13 @@ fn needs_kafka_the_guide_to_kafka_works() {
 
 #[test]
 #[cfg(feature = "kafka")]
+#[ignore = "needs Kafka: scripts/test services"]
+fn needs_kafka_the_guide_to_shops_works() {
+    follow("shops.md", 200);
+}
+
+#[test]
+#[cfg(feature = "kafka")]
 #[ignore = "starts a broker of its own: scripts/nightly guides"]
 fn the_guide_to_the_outbox_works() {
     follow("outbox.md", 200);

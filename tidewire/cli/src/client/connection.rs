@@ -76,7 +76,8 @@ impl Connection {
     pub(super) fn default_sites(&self) -> Result<Vec<String>, CommandFailure> {
         let is_default = self.at.is_none() && self.url.is_none() && variable("TIDEWIRE_URL").is_none();
         let profile = Profile::from_environment()?.filter(|_| is_default);
-        let sites = profile.into_iter().flat_map(|profile| profile.sites).filter(|site| !site.retired);
+        let sites =
+            profile.into_iter().flat_map(|profile| profile.sites).filter(|site| !site.retired && !site.edge);
         Ok(sites.map(|site| site.name).filter(|name| !self.avoided.contains(name)).collect())
     }
 

@@ -36,6 +36,9 @@ pub(crate) struct ProfileSite {
     /// A hint that spares commands the wait for a lost machine. The sites themselves know who is retired.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) retired: bool,
+    /// Whether it only dials out, and cannot be reached from here. Commands for all sites skip it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) edge: bool,
 }
 
 impl Profile {
@@ -115,10 +118,16 @@ impl Profile {
         })
     }
 
-    /// Returns the first site with this address, or with any address. Retired sites come last.
+    /// Whether the profile lists this name as an edge site.
+    pub(crate) fn is_edge(&self, name: &str) -> bool {
+        self.sites.iter().any(|site| site.edge && site.name == name)
+    }
+
+    /// Returns the first site with this address, or with any address. Retired sites come last. Edge sites are left out,
+    /// because they may share an address, and one would get the token of another.
     pub(super) fn site_at(&self, url: Option<&str>) -> Option<&ProfileSite> {
         let matches = |site: &&ProfileSite| {
-            url.is_none_or(|url| url.trim_end_matches('/') == site.url.trim_end_matches('/'))
+            !site.edge && url.is_none_or(|url| url.trim_end_matches('/') == site.url.trim_end_matches('/'))
         };
         self.sites.iter().filter(matches).min_by_key(|site| site.retired)
     }

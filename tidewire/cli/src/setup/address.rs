@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
+use tidewire_cluster::config::Peer;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::id::ClusterId;
 
@@ -61,7 +62,11 @@ impl FromStr for SiteAddress {
 impl SiteAddress {
     /// Returns the address of a site in a profile, unless it was written in another form.
     pub(super) fn of(site: &ProfileSite) -> Option<Self> {
-        format!("{}={}", site.name, site.replication.split_once("://")?.1.trim_end_matches('/')).parse().ok()
+        Self::at_url(&site.name, &site.replication)
+    }
+
+    fn at_url(name: &str, url: &str) -> Option<Self> {
+        format!("{name}={}", url.split_once("://")?.1.trim_end_matches('/')).parse().ok()
     }
 
     pub(super) fn profile_entry(&self, is_secured: bool) -> ProfileSite {
@@ -73,6 +78,7 @@ impl SiteAddress {
             replication: url(SitePort::Replication),
             token_file: is_secured.then(|| format!("{TOKENS}/{}.token", self.name).into()),
             retired: false,
+            edge: false,
         }
     }
 
@@ -93,6 +99,21 @@ impl SiteAddress {
 
     pub(super) fn is_local(&self) -> bool {
         self.listen(SitePort::Http).ip().is_loopback()
+    }
+
+    /// Checks that an edge site at this address can dial `hub`, and cannot pose as it with its certificate.
+    pub(super) fn check_edge_of(&self, hub: &Peer) -> Result<(), CommandFailure> {
+        let nodes = hub.url.iter().chain(&hub.other_urls).filter_map(|url| Self::at_url(&hub.id, url));
+        let nodes: Vec<Self> = nodes.collect();
+        let mut names = nodes.iter().map(|node| &node.host).chain(&hub.certificate);
+        if !self.is_local() && names.any(|name| name.eq_ignore_ascii_case(&self.host)) {
+            return Err(CommandFailure::usage(format!(
+                "{} and {} have the same host, so the edge site's certificate could pose as the hub; give the edge \
+                 site the name that its own clients use, such as till.local",
+                hub.id, self.name
+            )));
+        }
+        nodes.iter().filter(|node| node.is_local()).try_for_each(|node| self.check_against(node))
     }
 
     /// Checks that the two sites can both run, and can reach each other.

@@ -18,7 +18,11 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     if connection.json {
         let reports =
             survey.reports.iter().map(|report| json!({"site": report.site.name, "status": report.json}));
-        writeln!(out, "{}", Value::from_iter(reports.chain(absent_sites(&survey))))?;
+        writeln!(
+            out,
+            "{}",
+            Value::from_iter(reports.chain(absent_sites(&survey)).chain(edge_sites(&survey)))
+        )?;
         return verdict(&survey, "cannot read the status of");
     }
     let mut table = Table::new(["SITE", "HEALTH", "VERSION", "TREES", "ENTRIES", "PEERS", "UNSENT"]);
@@ -45,6 +49,9 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     }
     for (site, failure) in &survey.failures {
         writeln!(out, "! {}: {failure}", site.name)?;
+    }
+    if let Some(skipped) = survey.skipped_edge_sites() {
+        writeln!(out, "note: {skipped}; `tidewire status` shows their links")?;
     }
     for notice in super::findings::notices(&survey) {
         writeln!(out, "note: {}", on_one_line(&notice))?;
@@ -87,12 +94,14 @@ pub(super) fn print_lines(
     }
     lines.extend(absent_sites(survey));
     if connection.json {
+        lines.extend(edge_sites(survey));
         return writeln!(out, "{}", Value::from(lines));
     }
-    lines.iter().try_for_each(|line| {
+    for line in &lines {
         let text = line["result"].as_str().or(line["error"].as_str()).unwrap_or("retired");
-        writeln!(out, "{}: {text}", line["site"].as_str().unwrap_or_default())
-    })
+        writeln!(out, "{}: {text}", line["site"].as_str().unwrap_or_default())?;
+    }
+    survey.skipped_edge_sites().map_or(Ok(()), |skipped| writeln!(out, "{skipped}"))
 }
 
 fn absent_sites(survey: &Survey) -> impl Iterator<Item = Value> {
@@ -101,6 +110,10 @@ fn absent_sites(survey: &Survey) -> impl Iterator<Item = Value> {
         .iter()
         .map(|(site, failure)| json!({"site": site.name, "error": failure.to_string()}));
     failures.chain(survey.retired.iter().map(|name| json!({"site": name, "retired": true})))
+}
+
+fn edge_sites(survey: &Survey) -> impl Iterator<Item = Value> {
+    survey.edge.iter().map(|name| json!({"site": name, "edge": true}))
 }
 
 pub(super) fn verdict(survey: &Survey, problem: &str) -> Result<(), CommandFailure> {

@@ -99,7 +99,7 @@ pub(super) fn rejoin_or_create(report: &SiteReport, tree: &TreeConfig) -> SiteRe
         .or_else(|failure| if failure.is_missing() { create_or_adopt(report, tree) } else { Err(failure) })
 }
 
-fn create_or_adopt(report: &SiteReport, tree: &TreeConfig) -> SiteResult {
+pub(super) fn create_or_adopt(report: &SiteReport, tree: &TreeConfig) -> SiteResult {
     let reply = report.client.call(&CreateTree { settings: settings_of(tree) })?;
     Ok(if reply.json["entries"] == 0 { "created" } else { "adopted" }.to_owned())
 }
@@ -155,7 +155,7 @@ pub(crate) fn delete(
     check_deletion(&plan, request)?;
     let reaches_all_peers = plan.unlisted_site().is_none();
     // The files come first, so that no recovery brings back a tree that some sites have already deleted.
-    for (site, SiteFiles { members, .. }) in &mut files.sites {
+    for (site, SiteFiles { members, .. }) in files.named_hubs_mut() {
         members.trees.set_named(name, None);
         if survey.report(site).is_none() && !members.missed_deletions.contains(name) {
             members.missed_deletions.push(name.clone());

@@ -56,6 +56,7 @@ pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     let obstacle = plan.obstacle().filter(|_| args.fix && !findings.is_empty());
     notices.extend(obstacle.map(|obstacle| format!("--fix changes no site while {obstacle}")));
     notices.extend(member_findings::notes(&plan).into_iter().chain(findings::notices(&survey)));
+    notices.extend(survey.skipped_edge_sites());
     let checked: Vec<&str> = survey.reports.iter().map(|report| report.site.name.as_str()).collect();
     if args.json {
         writeln!(

@@ -18,9 +18,9 @@ use super::address::SiteAddress;
 use super::member_files::{EntryList, MemberFiles, members_file};
 use super::repair_plan::RepairPlan;
 use super::site_config::SiteTemplate;
-use super::site_folder::{self, APP_TOKEN, RESERVED_NAMES};
+use super::site_folder::{self, RESERVED_NAMES};
 use super::survey::{SiteReport, Survey, SurveyDepth, restriction};
-use super::{findings, refusal};
+use super::{edge_site, findings, refusal};
 use crate::client::{Connection, Profile, ProfileSite, wait};
 use crate::whole_file;
 
@@ -33,6 +33,13 @@ pub struct InviteArgs {
     /// The new site and its machine, as for `init`
     #[arg(value_name = "NAME=HOST[:PORT]", required_unless_present = "cancel")]
     site: Option<SiteAddress>,
+    /// Invite a site that only dials out, such as a shop behind NAT. It writes only a tree of its own name, and HOST is the
+    /// name that its own clients use
+    #[arg(long, conflicts_with = "cancel")]
+    edge: bool,
+    /// A shared tree that the edge site reads; may be repeated
+    #[arg(long = "read", value_name = "TREE", requires = "edge")]
+    reads: Vec<String>,
     /// Remove an invited site that has never connected
     #[arg(long, value_name = "NAME", conflicts_with = "site")]
     cancel: Option<String>,
@@ -66,6 +73,7 @@ pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     }
     let files = RepairPlan::new(files, &survey).files;
     match &args.site {
+        Some(site) if args.edge => edge_site::add(files, &survey, (site, &args.reads), out),
         Some(site) => add(files, &survey, site, out),
         None => cancel(files, &survey, name, out),
     }
@@ -80,13 +88,16 @@ fn add(
     let (name, entry) = (&site.name, site.profile_entry(files.profile.ca.is_some()));
     check_name(&files.profile, survey, &entry)?;
     check_mesh(&files.profile, survey)?;
+    for edge in files.profile.sites.iter().filter(|site| site.edge).filter_map(SiteAddress::of) {
+        edge.check_edge_of(&Peer::new(name, &entry.replication))?;
+    }
     let is_running = survey.report(name).is_some();
     if !is_running {
         prepare_folder(&mut files, survey, site)?;
         writeln!(out, "wrote {}", files.profile.path(name).display())?;
     }
     // Retired sites get the entry too, for the day on which they rejoin.
-    for (other, own) in files.sites.iter_mut().filter(|(other, _)| *other != name) {
+    for (other, own) in files.named_hubs_mut().filter(|(other, _)| *other != name) {
         if survey.report(other).map_or(own.listed.peers.named(name), |report| report.peer(name)).is_none() {
             own.members.peers.set_named(name, Some(&Peer::new(name, &entry.replication)));
         }
@@ -99,6 +110,9 @@ fn add(
             report.client.call(&request).map_err(|failure| unfinished(&report.site, &failure))?;
         }
         writeln!(out, "{} has {name} as a peer", report.site.name)?;
+    }
+    if let Some(skipped) = survey.skipped_edge_sites() {
+        writeln!(out, "{skipped}; {name} gets their trees through the other sites")?;
     }
     if is_running {
         writeln!(out, "{name} is already running")?;
@@ -123,7 +137,11 @@ fn add(
 }
 
 /// Accepts a new name, or the repetition of an invitation.
-fn check_name(profile: &Profile, survey: &Survey, entry: &ProfileSite) -> Result<(), CommandFailure> {
+pub(super) fn check_name(
+    profile: &Profile,
+    survey: &Survey,
+    entry: &ProfileSite,
+) -> Result<(), CommandFailure> {
     let (name, reports) = (&entry.name, || survey.reports.iter());
     if survey.is_retired(name)
         || survey.is_sealed(name)
@@ -133,7 +151,7 @@ fn check_name(profile: &Profile, survey: &Survey, entry: &ProfileSite) -> Result
     }
     let has_connected = reports().any(|report| report.has_heard_from(name));
     let is_taken = match profile.site(name) {
-        Ok(known) if known.replication != entry.replication => true,
+        Ok(known) if known.replication != entry.replication || known.edge != entry.edge => true,
         Ok(_) => survey.report(name).is_none() && (has_connected || survey.listing_site(name).is_some()),
         Err(_) => has_connected || reports().any(|report| report.peer(name).is_some()),
     };
@@ -155,7 +173,7 @@ fn check_mesh(profile: &Profile, survey: &Survey) -> Result<(), CommandFailure> 
                 "{site} is retired, but running; stop it, or run `tidewire peers resume {site} --complete`"
             )));
         }
-        for peer in report.active_peers() {
+        for peer in report.active_peers().filter(|peer| !profile.is_edge(&peer.id)) {
             if let Some(setting) = restriction(peer) {
                 return Err(refusal(&format!(
                     "{site} has `{setting}` for its peer {}, and a site that replicates with all others could bypass \
@@ -173,6 +191,11 @@ fn check_mesh(profile: &Profile, survey: &Survey) -> Result<(), CommandFailure> 
             }
         }
     }
+    check_settled(survey)
+}
+
+/// Checks that the sites agree on what a new one is to copy.
+pub(super) fn check_settled(survey: &Survey) -> Result<(), CommandFailure> {
     if let Some(reason) = change_in_progress(survey) {
         return Err(refusal(&reason));
     }
@@ -227,17 +250,7 @@ fn prepare_folder(
     trees.retain(|tree| is_listed(tree) || survey.deleting_site(&tree.name).is_none());
     template.trees.retain(is_listed);
     let config = template.render(site, &peers)?;
-    for file in
-        profile.authority().iter().flat_map(|authority| [authority.join("ca.key"), profile.path(APP_TOKEN)])
-    {
-        whole_file::read(&file)
-            .map_err(|failure| failure.with("run the command where `tidewire init` wrote its files"))?;
-    }
-    if profile.site(&site.name).is_err() {
-        site_folder::check_empty(&profile.path(&site.name))?;
-        profile.sites.push(site.profile_entry(template.is_secured));
-    }
-    profile.save()?;
+    site_folder::reserve(profile, site.profile_entry(template.is_secured))?;
     // The operator may have edited the configuration since the first run, so it is written only once.
     let is_new = !site_folder::config_file(profile, &site.name).exists();
     let own = files.sites.entry(site.name.clone()).or_default();
@@ -248,7 +261,7 @@ fn prepare_folder(
     if is_new { site_folder::write(&files.profile, site, &config) } else { Ok(()) }
 }
 
-fn template_of(survey: &Survey) -> SiteTemplate {
+pub(super) fn template_of(survey: &Survey) -> SiteTemplate {
     let mut template = SiteTemplate::new(Vec::new());
     template.trees = survey.tree_names().into_iter().filter_map(|name| survey.tree_to_copy(name)).collect();
     let statuses = || survey.reports.iter().map(|report| &report.detailed);
@@ -296,6 +309,9 @@ fn cancel(
         whole_file::remove(&members_file(profile, name))?;
         site_folder::remove(profile, entry)?;
     }
+    if entry.edge {
+        edge_site::remove_tree(&mut files, survey, name, out)?;
+    }
     files.profile.sites.retain(|site| site.name != name);
     files.sites.remove(name);
     files.sites.values_mut().for_each(|site| site.members.peers.set_named(name, None));
@@ -304,7 +320,7 @@ fn cancel(
     Ok(())
 }
 
-fn unfinished(site: &ProfileSite, failure: &CommandFailure) -> CommandFailure {
+pub(super) fn unfinished(site: &ProfileSite, failure: &CommandFailure) -> CommandFailure {
     CommandFailure::negative(format!(
         "cannot change the peers of {} ({failure}); repeat the command to finish",
         site.name

@@ -8,7 +8,7 @@ use tidewire_cluster::config::{Peer, TreeConfig};
 use tidewire_cluster::internal::Members;
 use tidewire_cluster::terminal::CommandFailure;
 
-use super::site_config::{changed_settings, tree_section};
+use super::site_config::{peer_section, tree_section};
 use super::site_folder::{check_empty, config_file};
 use crate::client::Profile;
 use crate::warning::warn;
@@ -127,6 +127,16 @@ impl MemberFiles {
         &mut self.sites.entry(site.to_owned()).or_default().members
     }
 
+    /// Returns the files of the sites that are not edge sites.
+    pub(super) fn hubs_mut(&mut self) -> impl Iterator<Item = &mut SiteFiles> {
+        self.named_hubs_mut().map(|(_, files)| files)
+    }
+
+    /// Like [`hubs_mut`](Self::hubs_mut), with their names.
+    pub(super) fn named_hubs_mut(&mut self) -> impl Iterator<Item = (&String, &mut SiteFiles)> {
+        self.sites.iter_mut().filter(|(name, _)| !self.profile.is_edge(name))
+    }
+
     /// Returns the sites that the profile or any file marks as retired.
     pub(super) fn retired(&self) -> BTreeSet<String> {
         let marked = self.profile.sites.iter().filter(|site| site.retired).map(|site| &site.name);
@@ -140,7 +150,9 @@ impl MemberFiles {
             .iter_mut()
             .filter(|site| site.name == name)
             .for_each(|site| site.retired = is_retired);
-        for (site, SiteFiles { members, .. }) in &mut self.sites {
+        // An edge site knows no other.
+        let is_told = |site: &str| !(self.profile.is_edge(site) && self.profile.is_edge(name));
+        for (site, SiteFiles { members, .. }) in self.sites.iter_mut().filter(|(site, _)| is_told(site)) {
             members.retired.retain(|retired| retired != name);
             members.retired.extend((is_retired && site != name).then(|| name.to_owned()));
             members.retired.sort();
@@ -189,12 +201,7 @@ pub(super) fn write(profile: &Profile, site: &str, members: &Members) -> Result<
     if !members.missed_deletions.is_empty() {
         text += &format!("missed_deletions = {}\n", toml::Value::from(members.missed_deletions.clone()));
     }
-    for peer in &members.peers {
-        text += "\n[[peers]]\n";
-        // Each value is printed by itself, so that tables such as `mailbox` stay inline.
-        let settings = changed_settings(peer, &Peer::new("", ""));
-        text.extend(settings.iter().map(|(key, value)| format!("{key} = {value}\n")));
-    }
+    text.extend(members.peers.iter().map(peer_section));
     text.extend(members.trees.iter().map(tree_section));
     // The settings of a mailbox or the address of a custom transport may contain credentials.
     let is_secret = members.peers.iter().any(|peer| peer.mailbox.is_some() || peer.transport.is_some());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_cluster::config::{Peer, TreeConfig};
+use tidewire_cluster::config::{Dial, Peer, TreeConfig};
 use tidewire_cluster::status::Direction;
 
 use super::findings::{Finding, arguments};
@@ -61,9 +61,13 @@ fn missing_peers(plan: &RepairPlan<'_>, steps: &[RepairStep<'_>], report: &SiteR
             let fix = format!("tidewire peers resume {id} --at {name}");
             findings.push(Finding::new("missing_peer", &report.site, &problem, fix));
         }
-        let is_expected = plan.is_mesh() || answer.is_some_and(|other| other.peer(name).is_some());
+        let is_expected = if other.edge {
+            plan.files.sites[name].members.peers.named(id).is_some()
+        } else {
+            plan.is_mesh() || answer.is_some_and(|other| other.peer(name).is_some())
+        };
         // A silent site that has never connected may be a cancelled invitation in an old profile.
-        let exists = answer.is_some() || survey.has_linked(id) && !plan.is_retired(id);
+        let exists = answer.is_some() || (other.edge || survey.has_linked(id)) && !plan.is_retired(id);
         if !is_expected || !exists || report.peer(id).is_some() {
             continue;
         }
@@ -98,8 +102,8 @@ fn add_peer_command(peer: &Peer, site: &str) -> String {
     let id = &peer.id;
     let rights = peer.rights.iter().filter(|right| right.read || right.write);
     // A mailbox may contain credentials, and the options cannot express the other cases.
-    if peer.mailbox.is_some() || peer.send != peer.url.is_some() || rights.clone().count() < peer.rights.len()
-    {
+    let is_reached = peer.url.is_some() || peer.dial == Dial::In;
+    if peer.mailbox.is_some() || peer.send != is_reached || rights.clone().count() < peer.rights.len() {
         return format!("run `tidewire peers add {id} --at {site}` with the settings in {site}/members.toml");
     }
     let mut command = format!("tidewire peers add {id}");
@@ -118,6 +122,9 @@ fn add_peer_command(peer: &Peer, site: &str) -> String {
     }
     let mut others = changed_settings(peer, &Peer::new("", ""));
     others.get("forward").iter().for_each(|forward| option("--forward=", &forward.to_string()));
+    for (key, name) in [("dial", "--dial "), ("expect_every", "--expect-every ")] {
+        others.get(key).and_then(toml::Value::as_str).iter().for_each(|value| option(name, value));
+    }
     command.extend((!peer.receive).then_some(" --send-only"));
     command.extend((!peer.accept_forwarded).then_some(" --own-writes-only"));
     others.retain(|key, _| matches!(key, "rate_limit" | "compression"));
@@ -154,6 +161,16 @@ fn missing_trees(plan: &RepairPlan<'_>, steps: &[RepairStep<'_>], report: &SiteR
             format!("{create}    # or, to delete its data: {delete}")
         };
         findings.push(Finding::new("missing_tree", site, &problem, fix));
+    }
+    for step in steps {
+        if let RepairStep::AddTree(to, TreeConfig { name, .. }) = step
+            && to.site.name == site.name
+            && survey.holders(name).next().is_none()
+        {
+            let (problem, fix) =
+                (format!("lacks the tree {name}"), format!("{FIX}    # while {name} is online"));
+            findings.push(Finding::new("missing_tree", site, &problem, fix));
+        }
     }
     findings
 }
@@ -195,7 +212,10 @@ pub(super) fn notes(plan: &RepairPlan<'_>) -> Vec<String> {
             if let Some(own) = created_trees(&report.trees).find(|own| own.name == tree.name && *own != tree)
             {
                 note(differs("tree", &tree.name, changed_settings(tree, own), changed_settings(own, tree)));
-            } else if plan.silent_site().is_none() && plan.survey.holders(&tree.name).next().is_none() {
+            } else if plan.silent_site().is_none()
+                && !plan.survey.edge.contains(&tree.name)
+                && plan.survey.holders(&tree.name).next().is_none()
+            {
                 let (create, delete) = tree_commands(tree);
                 note(format!("has the tree {}, which no site has; run `{create}` or `{delete}`", tree.name));
             }

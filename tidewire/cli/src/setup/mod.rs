@@ -5,6 +5,7 @@ pub(crate) mod all_backups;
 pub(crate) mod all_sites;
 pub(crate) mod all_trees;
 mod doctor;
+mod edge_site;
 mod findings;
 mod init;
 mod invite;

@@ -79,9 +79,9 @@ impl<'a> RepairPlan<'a> {
 
     /// Also completes the files of silent sites, because a site that waits to rejoin needs its file in order to start.
     fn record_profile_sites(&mut self) {
-        let sites = self.files.profile.sites.iter().filter(|site| self.may_link(&site.name));
+        let sites = self.files.profile.sites.iter().filter(|site| !site.edge && self.may_link(&site.name));
         let peers: Vec<Peer> = sites.map(|site| self.survey.peer_to_copy(site)).collect();
-        for (name, site) in &mut self.files.sites {
+        for (name, site) in self.files.named_hubs_mut() {
             for peer in peers.iter().filter(|peer| peer.id != *name) {
                 let listed = site.listed.peers.named(&peer.id);
                 if self.survey.report(name).map_or(listed, |report| report.peer(&peer.id)).is_none() {
@@ -114,13 +114,17 @@ impl<'a> RepairPlan<'a> {
     }
 
     /// With relays or limits, sites are unconnected on purpose, and connecting them could bypass a limit. The files count
-    /// too, because a site may have lost the only limit with its disk.
+    /// too, because a site may have lost the only limit with its disk. Edge sites are outside the mesh, and no step copies
+    /// their entries to another site.
     pub(super) fn is_mesh(&self) -> bool {
-        let sites = self.files.sites.iter().filter(|(name, _)| !self.is_retired(name));
+        let is_edge = |name: &str| self.files.profile.is_edge(name);
+        let sites = self.files.sites.iter().filter(|(name, _)| !is_edge(name) && !self.is_retired(name));
         let recorded = sites.flat_map(|(_, site)| site.members.peers.iter().chain(&site.listed.peers));
-        let recorded = recorded.filter(|peer| !self.is_excluded(&peer.id));
+        let recorded = recorded.filter(|peer| !is_edge(&peer.id) && !self.is_excluded(&peer.id));
         let mut peers = self.survey.reports.iter().flat_map(SiteReport::active_peers).chain(recorded);
-        peers.all(|peer| restriction(peer).is_none() && peer.forward != Forward::from(true))
+        peers.all(|peer| {
+            is_edge(&peer.id) || restriction(peer).is_none() && peer.forward != Forward::from(true)
+        })
     }
 
     /// Names an active site of the profile that was not heard.
@@ -150,7 +154,9 @@ impl<'a> RepairPlan<'a> {
     pub(super) fn steps_despite_obstacle(&self) -> Vec<RepairStep<'_>> {
         let (survey, mut steps) = (self.survey, Vec::new());
         let active = || survey.reports.iter().filter(|report| !self.is_retired(&report.site.name));
-        let gets_peer = |name: &str| self.is_mesh() && self.may_link(name);
+        // An edge site has nobody else who could remember a link with it.
+        let is_edge = |name: &str| self.files.profile.is_edge(name) && !self.is_excluded(name);
+        let gets_peer = |name: &str| is_edge(name) || self.is_mesh() && self.may_link(name);
         for report in active() {
             let peers = self.files.sites[&report.site.name].members.peers.iter();
             let missing = peers.filter(|peer| report.member(&peer.id).is_none() && gets_peer(&peer.id));
@@ -165,7 +171,8 @@ impl<'a> RepairPlan<'a> {
                 // The whole site would refuse writes until a receipt arrives, which can take days.
                 let is_mailed =
                     report.active_peers().any(|peer| peer.mailbox.is_some() && report.shares(name, &peer.id));
-                if exists
+                // The other copy of an edge site's tree is on that site.
+                if (exists || is_edge(name))
                     && !is_mailed
                     && report.tree(name).is_none()
                     && survey.deleting_site(name).is_none()

@@ -7,12 +7,14 @@ use tidewire_cluster::terminal::CommandFailure;
 use toml::{Table, Value};
 
 use super::address::{SiteAddress, SitePort};
-use super::site_folder::{ADMIN_TOKEN, APP_TOKEN};
+use super::site_folder::{ADMIN_TOKEN, APP_TOKEN, READ_TOKEN};
 
 /// What all generated sites have in common.
 pub(super) struct SiteTemplate {
     /// Whether the sites use TLS and tokens.
     pub(super) is_secured: bool,
+    /// Whether the site only dials out. Its first tree is then its own, and it only reads the others.
+    pub(super) is_edge: bool,
     pub(super) has_redis: bool,
     pub(super) trees: Vec<TreeConfig>,
     pub(super) settings: SharedSettings,
@@ -25,7 +27,7 @@ impl SiteTemplate {
         settings.redis_databases = trees.iter().map(|tree| tree.name.clone()).collect();
         settings.streams_tree = settings.redis_databases.first().cloned();
         settings.oldest_release = Some("0.5".to_owned());
-        Self { is_secured: true, has_redis: false, trees, settings }
+        Self { is_secured: true, is_edge: false, has_redis: false, trees, settings }
     }
 
     /// Returns the file of one site. Fails if a server would refuse it.
@@ -35,10 +37,12 @@ impl SiteTemplate {
             "# `tidewire config example` describes every setting.\n\
              [cluster]\nid = \"{name}\"\ndata_dir = \"data\"\n\n\
              [paths]\nrelative_to_file = true\n\n\
-             [listen]\nreplication = \"{}\"\nhttp = \"{}\"\n",
-            site.listen(SitePort::Replication),
-            site.listen(SitePort::Http),
+             [listen]\n"
         );
+        if !self.is_edge {
+            text += &format!("replication = \"{}\"\n", site.listen(SitePort::Replication));
+        }
+        text += &format!("http = \"{}\"\n", site.listen(SitePort::Http));
         if self.has_redis {
             text +=
                 &format!("redis = \"{}\"\nredis_tls = {}\n", site.listen(SitePort::Redis), self.is_secured);
@@ -50,11 +54,17 @@ impl SiteTemplate {
                  [[tokens]]\nname = \"app\"\nfile = \"{APP_TOKEN}\"\nrole = \"write\"\n"
             );
         }
+        if self.is_secured && self.is_edge {
+            // A write to a shared tree would be accepted, and would never leave the site.
+            text += &format!(
+                "trees = [\"{name}\"]\n\n[[tokens]]\nname = \"read\"\nfile = \"{READ_TOKEN}\"\nrole = \"read\"\n"
+            );
+        }
         text += "\n[backup]\ndir = \"backups\"\n";
         text += &self.shared_sections();
         text.extend(self.trees.iter().map(tree_section));
         for peer in peers.iter().filter(|peer| peer.id != *name) {
-            text += &format!("\n[[peers]]\n{}", changed_settings(peer, &Peer::new("", "")));
+            text += &peer_section(peer);
         }
         let config = toml::from_str::<ClusterConfig>(&text);
         config.map_err(|error| CommandFailure::usage(error.message()))?.validate()?;
@@ -87,6 +97,12 @@ impl SiteTemplate {
         }
         text
     }
+}
+
+pub(super) fn peer_section(peer: &Peer) -> String {
+    // Each value is printed by itself, so that tables such as `mailbox` stay inline.
+    let settings = changed_settings(peer, &Peer::new("", ""));
+    settings.iter().fold("\n[[peers]]\n".to_owned(), |text, (key, value)| format!("{text}{key} = {value}\n"))
 }
 
 pub(super) fn tree_section(tree: &TreeConfig) -> String {

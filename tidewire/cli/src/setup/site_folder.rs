@@ -18,6 +18,7 @@ pub(super) const PROFILE: &str = "profile.toml";
 pub(super) const AUTHORITY: &str = "authority";
 pub(super) const TOKENS: &str = "tokens";
 pub(super) const APP_TOKEN: &str = "app.token";
+pub(super) const READ_TOKEN: &str = "read.token";
 pub(super) const ADMIN_TOKEN: &str = "admin.token";
 const UNIT: &str = "tidewire.service";
 /// A site with one of these names would overwrite another file.
@@ -25,6 +26,30 @@ pub(super) const RESERVED_NAMES: [&str; 5] = [PROFILE, AUTHORITY, TOKENS, APP_TO
 
 pub(super) fn config_file(profile: &Profile, site: &str) -> PathBuf {
     profile.path(site).join("tidewire.toml")
+}
+
+/// Adds a new site to the profile, once it is certain that its folder can be written.
+pub(super) fn reserve(profile: &mut Profile, site: ProfileSite) -> Result<(), CommandFailure> {
+    for file in
+        profile.authority().iter().flat_map(|authority| [authority.join("ca.key"), profile.path(APP_TOKEN)])
+    {
+        whole_file::read(&file)
+            .map_err(|failure| failure.with("run the command where `tidewire init` wrote its files"))?;
+    }
+    if profile.site(&site.name).is_err() {
+        check_empty(&profile.path(&site.name))?;
+        profile.sites.push(site);
+    }
+    profile.save()
+}
+
+/// Returns the originals of the tokens for a site's applications, each with its name in the site's folder. An edge site has
+/// its own, so that a stolen machine opens no other site.
+fn application_tokens(profile: &Profile, site: &str) -> Vec<(PathBuf, &'static str)> {
+    if !profile.is_edge(site) {
+        return vec![(profile.path(APP_TOKEN), APP_TOKEN)];
+    }
+    [APP_TOKEN, READ_TOKEN].map(|file| (profile.path(TOKENS).join(site).join(file), file)).into()
 }
 
 /// Writes the folder of a site that the profile lists. The configuration comes last, so it marks a complete folder.
@@ -38,9 +63,12 @@ pub(super) fn write(profile: &Profile, site: &SiteAddress, config: &str) -> Resu
             (issued.key, format!("{name}.key").as_str(), SECRET),
             (issued.ca, "ca.crt", PUBLIC),
             (profile.path(token), ADMIN_TOKEN, SECRET),
-            (profile.path(APP_TOKEN), APP_TOKEN, SECRET),
         ] {
             whole_file::write(&profile.path(name).join(copy), &whole_file::read(&original)?, mode)?;
+        }
+        for (original, copy) in application_tokens(profile, name) {
+            create_token(&original)?;
+            whole_file::write(&profile.path(name).join(copy), &whole_file::read(&original)?, SECRET)?;
         }
     }
     whole_file::write(&profile.path(name).join(UNIT), include_str!("../../tidewire.service"), PUBLIC)?;
@@ -51,12 +79,17 @@ pub(super) fn write(profile: &Profile, site: &SiteAddress, config: &str) -> Resu
 pub(super) fn remove(profile: &Profile, site: &ProfileSite) -> Result<(), CommandFailure> {
     let (name, folder) = (&site.name, profile.path(&site.name));
     let mut files = vec![config_file(profile, name), profile.path(format!("{TOKENS}/{name}.token"))];
-    files.extend(["ca.crt", ADMIN_TOKEN, APP_TOKEN, UNIT].map(|file| folder.join(file)));
+    files.extend(["ca.crt", ADMIN_TOKEN, APP_TOKEN, READ_TOKEN, UNIT].map(|file| folder.join(file)));
+    files.extend(
+        application_tokens(profile, name).into_iter().filter(|_| site.edge).map(|(original, _)| original),
+    );
     for directory in profile.authority().iter().chain([&folder]) {
         files.extend(["crt", "key"].map(|extension| directory.join(format!("{name}.{extension}"))));
     }
     files.iter().try_for_each(|file| whole_file::remove(file))?;
-    let _not_empty = std::fs::remove_dir(folder);
+    for folder in [folder, profile.path(TOKENS).join(name)] {
+        let _missing_or_not_empty = std::fs::remove_dir(folder);
+    }
     Ok(())
 }
 

@@ -5,13 +5,14 @@ use std::ops::RangeInclusive;
 
 use serde::Deserialize;
 use tidewire_cluster::admin::trees::{ListTrees, TreeList};
-use tidewire_cluster::config::{Peer, TreeConfig};
+use tidewire_cluster::config::{Dial, Peer, TreeConfig};
 use tidewire_cluster::status::{DetailedStatus, Member, PeerSource, PeerState, TreeMember, TreeSource};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
 
 use crate::client::{Client, Connection, Profile, ProfileSite};
 use crate::replicas::ReplicaArgs;
+use crate::table::counted;
 
 /// What to ask the sites for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,12 +22,14 @@ pub(super) enum SurveyDepth {
     Trees,
 }
 
-/// Each site of the profile is in one of the three lists.
+/// Each site of the profile is in one of the four lists.
 #[derive(Default)]
 pub(super) struct Survey {
     pub(super) reports: Vec<SiteReport>,
     pub(super) failures: Vec<(ProfileSite, CommandFailure)>,
     pub(super) retired: Vec<String>,
+    /// The edge sites, which are never asked.
+    pub(super) edge: Vec<String>,
 }
 
 pub(super) struct SiteReport {
@@ -47,13 +50,14 @@ impl Survey {
     }
 
     pub(super) fn ask(profile: &Profile, connection: &Connection, depth: SurveyDepth) -> Self {
-        let mut survey = Self::default();
+        let edge = profile.sites.iter().filter(|site| site.edge).map(|site| site.name.clone()).collect();
+        let mut survey = Self { edge, ..Self::default() };
         // A site that is marked as retired is contacted only if the others do not confirm that. It may have returned.
         for is_marked in [false, true] {
             let sites = profile
                 .sites
                 .iter()
-                .filter(|site| site.retired == is_marked && !survey.is_retired(&site.name));
+                .filter(|site| !site.edge && site.retired == is_marked && !survey.is_retired(&site.name));
             let sites: Vec<&ProfileSite> = sites.collect();
             std::thread::scope(|scope| {
                 let ask =
@@ -81,11 +85,22 @@ impl Survey {
                     && self.reports.iter().all(|report| report.member(name).is_none())
             }
         };
-        let retired: Vec<String> =
-            profile.sites.iter().filter(is_gone).map(|site| site.name.clone()).collect();
+        let retired: Vec<String> = profile
+            .sites
+            .iter()
+            .filter(is_gone)
+            .filter(|site| !site.edge)
+            .map(|site| site.name.clone())
+            .collect();
         self.reports.retain(|report| !retired.contains(&report.site.name));
         self.failures.retain(|(site, _)| !retired.contains(&site.name));
-        Self { retired, ..self }
+        let edge = self.edge.iter().filter(|name| !self.is_retired(name)).cloned().collect();
+        Self { retired, edge, ..self }
+    }
+
+    /// Says that edge sites were left out, if there are any.
+    pub(super) fn skipped_edge_sites(&self) -> Option<String> {
+        (!self.edge.is_empty()).then(|| format!("skipped {}", counted(self.edge.len() as u64, "edge site")))
     }
 
     /// Makes the reports look as they will once a readmission has reached every site.
@@ -330,6 +345,7 @@ pub(super) fn restriction(peer: &Peer) -> Option<&'static str> {
         (!peer.read_prefixes.is_empty(), "read_prefixes"),
         (peer.mailbox.is_some(), "mailbox"),
         (peer.transport.is_some(), "transport"),
+        (peer.dial != Dial::Both, "dial"),
         (!peer.trees.is_empty(), "trees"),
         (!peer.send, "send = false"),
         (!peer.receive, "receive = false"),

@@ -3,6 +3,7 @@
 
 mod backups;
 mod doctor;
+mod edge;
 mod init;
 mod invite;
 mod playground;

@@ -92,8 +92,14 @@ fn check(cases: &[(&str, &str)], describe: impl Fn(&RepairPlan<'_>) -> Vec<Strin
             let own =
                 SiteFiles { members: members(file), saved: Some(members(file)), ..SiteFiles::default() };
             files.sites.insert(name.clone(), own);
-            let site =
-                ProfileSite { name, url: URL.into(), replication: URL.into(), token_file: None, retired };
+            let site = ProfileSite {
+                name,
+                url: URL.into(),
+                replication: URL.into(),
+                token_file: None,
+                retired,
+                edge: false,
+            };
             files.profile.sites.push(site.clone());
             match state.trim() {
                 "silent" => survey.failures.push((site, CommandFailure::server("no answer"))),

@@ -1,0 +1,205 @@
+//! `invite --edge`: writes the folder of a site that only dials out, and gives every hub its tree and its peer entry.
+//!
+//! The hubs are the sites of the profile that are not edge sites. A second run skips the steps that are done.
+
+use std::io::Write;
+use std::time::Duration;
+
+use serde_json::json;
+use tidewire_cluster::admin::JsonText;
+use tidewire_cluster::admin::peers::AddPeer;
+use tidewire_cluster::admin::trees::DeleteTree;
+use tidewire_cluster::config::{Dial, Peer, TreeConfig, TreeRight};
+use tidewire_cluster::terminal::CommandFailure;
+use tidewire_core::id::TreeName;
+
+use super::address::SiteAddress;
+use super::all_trees::create_or_adopt;
+use super::invite::{check_name, check_settled, template_of, unfinished};
+use super::member_files::{EntryList, MemberFiles};
+use super::site_config::SiteTemplate;
+use super::site_folder::{self, APP_TOKEN, READ_TOKEN};
+use super::survey::Survey;
+use super::{refusal, shell_word};
+use crate::client::ProfileSite;
+
+/// How long an edge site and its hubs may be out of touch. It covers a long weekend or a week's holiday.
+const EXPECT_EVERY: Duration = Duration::from_hours(7 * 24);
+
+/// An edge site that is being invited.
+struct Invitation<'a> {
+    site: &'a SiteAddress,
+    /// Its own tree, which has its name.
+    tree: TreeConfig,
+    /// The shared trees that it reads.
+    shared: Vec<TreeConfig>,
+}
+
+pub(super) fn add(
+    mut files: MemberFiles,
+    survey: &Survey,
+    (site, reads): (&SiteAddress, &[String]),
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
+    let (name, is_secured) = (&site.name, files.profile.ca.is_some());
+    let entry = ProfileSite { edge: true, ..site.profile_entry(is_secured) };
+    check_name(&files.profile, survey, &entry)?;
+    check_settled(survey)?;
+    let invitation = Invitation::new(&files, survey, site, reads)?;
+    let hubs: Vec<Peer> = survey.reports.iter().map(|hub| survey.peer_to_copy(&hub.site)).collect();
+    hubs.iter().try_for_each(|hub| site.check_edge_of(hub))?;
+    let config = invitation.template(survey, is_secured).render(site, &invitation.hub_entries(hubs))?;
+
+    site_folder::reserve(&mut files.profile, entry)?;
+    let peer = invitation.entry_on_hubs();
+    files.sites.entry(name.clone()).or_default().has_folder = true;
+    // Retired hubs get the entries too, for the day on which they rejoin.
+    for hub in files.hubs_mut() {
+        hub.members.trees.add_missing(&invitation.tree);
+        hub.members.peers.add_missing(&peer);
+    }
+    files.save()?;
+    // The operator may have edited the configuration since the first run, so it is written only once.
+    if !site_folder::config_file(&files.profile, name).exists() {
+        site_folder::write(&files.profile, site, &config)?;
+    }
+    writeln!(out, "wrote {}", files.profile.path(name).display())?;
+
+    for hub in survey.reports.iter().filter(|hub| hub.tree(name).is_none()) {
+        create_or_adopt(hub, &invitation.tree).map_err(|failure| unfinished(&hub.site, &failure))?;
+    }
+    let request = AddPeer { peer: JsonText(json!(peer).to_string().into()) };
+    for hub in &survey.reports {
+        if hub.peer(name).is_none() {
+            hub.client.call(&request).map_err(|failure| unfinished(&hub.site, &failure))?;
+        }
+        writeln!(out, "{} has the tree {name}, and waits for {name} to call", hub.site.name)?;
+    }
+    Ok(print_next_steps(&files, site, out)?)
+}
+
+impl<'a> Invitation<'a> {
+    fn new(
+        files: &MemberFiles,
+        survey: &Survey,
+        site: &'a SiteAddress,
+        reads: &[String],
+    ) -> Result<Self, CommandFailure> {
+        let name = &site.name;
+        TreeName::new(name)?;
+        let earlier = files.sites.get(name);
+        if earlier.is_none() && survey.tree_names().contains(name.as_str()) {
+            return Err(refusal(&format!(
+                "the tree {name} exists, and the edge site could read and change it; choose another name"
+            )));
+        }
+        let mut shared = Vec::new();
+        for read in reads {
+            shared.add_missing(&shared_tree(files, survey, read)?);
+        }
+        let listed = earlier.map(|files| &files.listed.trees).filter(|trees| !trees.is_empty());
+        if listed.is_some_and(|trees| {
+            trees.len() != shared.len() + 1 || shared.iter().any(|tree| trees.named(&tree.name).is_none())
+        }) {
+            return Err(refusal(&format!(
+                "{name} was invited with other trees; repeat that command, or run `tidewire invite --cancel {name}`"
+            )));
+        }
+        Ok(Self { site, tree: TreeConfig::new(name), shared })
+    }
+
+    /// Returns the rights to the own tree and the shared ones, of which only one direction is allowed.
+    fn rights(&self, are_shared_sent: bool) -> Vec<TreeRight> {
+        let right = |tree: &TreeConfig, read, write| TreeRight { tree: tree.name.clone(), read, write };
+        let shared = self.shared.iter().map(|tree| right(tree, are_shared_sent, !are_shared_sent));
+        [right(&self.tree, true, true)].into_iter().chain(shared).collect()
+    }
+
+    fn entry_on_hubs(&self) -> Peer {
+        Peer {
+            expect_every: Some(EXPECT_EVERY.into()),
+            accept_forwarded: false,
+            rights: self.rights(true),
+            ..Peer::dialling_in(&self.site.name)
+        }
+    }
+
+    fn hub_entries(&self, hubs: Vec<Peer>) -> Vec<Peer> {
+        let expect_every = Some(EXPECT_EVERY.into());
+        hubs.into_iter()
+            .map(|hub| Peer { dial: Dial::Out, expect_every, rights: self.rights(false), ..hub })
+            .collect()
+    }
+
+    fn template(&self, survey: &Survey, is_secured: bool) -> SiteTemplate {
+        let of_hubs = template_of(survey);
+        let mut template = SiteTemplate::new([&[self.tree.clone()], &self.shared[..]].concat());
+        template.settings.max_record_bytes = of_hubs.settings.max_record_bytes;
+        template.settings.oldest_release = of_hubs.settings.oldest_release;
+        SiteTemplate { is_secured, is_edge: true, has_redis: of_hubs.has_redis, ..template }
+    }
+}
+
+/// Returns the settings of a tree that an edge site is to read.
+fn shared_tree(files: &MemberFiles, survey: &Survey, name: &str) -> Result<TreeConfig, CommandFailure> {
+    let refuse = |reason: String| Err(refusal(&format!("--read {name}: {reason}")));
+    let lacking = survey.reports.iter().find(|hub| hub.tree(name).is_none());
+    match (survey.tree_to_copy(name), lacking) {
+        _ if files.profile.is_edge(name) => refuse("it is the tree of an edge site".to_owned()),
+        (None, _) => refuse(format!(
+            "there is no such tree; correct the name, or run `tidewire trees create {name} --all`"
+        )),
+        (_, Some(hub)) => refuse(format!("{} lacks that tree; run `tidewire doctor`", hub.site.name)),
+        (Some(TreeConfig { home: Some(home), .. }), _) => refuse(format!(
+            "it has the home {home}, which would wait for every edge site; share a tree without a home"
+        )),
+        (Some(tree), None) => Ok(tree),
+    }
+}
+
+fn print_next_steps(files: &MemberFiles, site: &SiteAddress, out: &mut dyn Write) -> std::io::Result<()> {
+    let (name, profile) = (&site.name, &files.profile);
+    if site.is_local() {
+        writeln!(out, "\nStart the site:")?;
+        site_folder::print_start(profile, site, out)?;
+    } else {
+        writeln!(
+            out,
+            "\nCopy {} to the site's machine, and run this there:",
+            shell_word(&profile.path(name))
+        )?;
+        writeln!(out, "  tidewire serve -c {name}/tidewire.toml")?;
+    }
+    site_folder::print_service(out)?;
+    if profile.ca.is_some() {
+        writeln!(
+            out,
+            "\nIts applications need ca.crt from that folder, {APP_TOKEN} for the tree {name}, and {READ_TOKEN} to read the \
+             shared trees.\nNo other site accepts these tokens."
+        )?;
+    }
+    Ok(())
+}
+
+/// Deletes the tree of a cancelled invitation from the hubs, unless they have written to it.
+pub(super) fn remove_tree(
+    files: &mut MemberFiles,
+    survey: &Survey,
+    name: &str,
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
+    let mut copies = survey.reports.iter().flat_map(|hub| &hub.detailed.status.trees);
+    if copies.any(|tree| tree.name == name && tree.entries > 0) {
+        writeln!(
+            out,
+            "the tree {name} is not empty, and stays; `tidewire trees delete {name} --all` deletes it"
+        )?;
+        return Ok(());
+    }
+    for hub in survey.holders(name) {
+        let request = DeleteTree { tree: name.to_owned(), force: true };
+        hub.client.call(&request).map_err(|failure| unfinished(&hub.site, &failure))?;
+    }
+    files.hubs_mut().for_each(|hub| hub.members.trees.set_named(name, None));
+    Ok(())
+}
