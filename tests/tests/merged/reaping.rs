@@ -15,6 +15,8 @@ async fn remove_without_telling_b(seed: u64, addition: Edit, removal: Edit) -> W
     write(&world, 1, "k", addition).await;
     world.recover().await;
     world.network.cut(world.sites[1].id(), world.sites[2].id());
+    // A relay tells `b` before the next pulse, for which reaping would wait.
+    world.tree(0).reports().freshness().request();
     write(&world, 2, "k", removal).await;
     sleep(4 * SECOND).await;
     assert_eq!([0, 1].map(|at| text(&world.tree(at), "k").is_some()), [false, true], "seed {seed}");

@@ -327,7 +327,8 @@ fn f18_f35_what_a_relay_brings_too_late_is_parked_and_everything_else_goes_on() 
         assert!(replayed.to_string().contains("write the key again"), "{replayed}");
         a.drop_letter(letter.dot()).await.expect("dropped");
         a.delete("of c").await.expect("deleted");
-        sleep(Duration::from_secs(5)).await;
+        // The timestamps of `c` take a pulse on each of two links.
+        sleep(Duration::from_secs(21)).await;
         assert_eq!((a.get("k"), held_by(&world, 0)), (None, None), "it is settled");
         demand_forgotten(&world, 0).await;
     });
