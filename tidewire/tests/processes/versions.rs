@@ -1,5 +1,6 @@
 //! Servers are upgraded one at a time, in any order, under load, and set back. A peer of either version counts as a
 //! replica.
+#![expect(clippy::disallowed_methods, reason = "real servers have real files and the real clock")]
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -133,7 +133,7 @@ impl<'a> Invitation<'a> {
 
     fn template(&self, survey: &Survey, is_secured: bool) -> SiteTemplate {
         let of_hubs = template_of(survey);
-        let mut template = SiteTemplate::new([&[self.tree.clone()], &self.shared[..]].concat());
+        let mut template = SiteTemplate::new([std::slice::from_ref(&self.tree), &self.shared].concat());
         template.settings.max_record_bytes = of_hubs.settings.max_record_bytes;
         template.settings.oldest_release = of_hubs.settings.oldest_release;
         SiteTemplate { is_secured, is_edge: true, has_redis: of_hubs.has_redis, ..template }
