@@ -19,8 +19,8 @@ use crate::small_map::SmallMap;
 
 /// The shortest time between two rounds of reports on a link.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The size at which a frame is full. One more report still fits within the limit for a message.
-const FRAME_BYTES: usize = 256 * 1024;
+/// The size at which a frame is full. With one more ordinary report, it is still small enough for a transport to compress.
+const FRAME_BYTES: usize = 32 * 1024;
 
 /// How the other end of a link expects to learn of progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
