@@ -154,7 +154,7 @@ impl<'a> RepairPlan<'a> {
     pub(super) fn steps_despite_obstacle(&self) -> Vec<RepairStep<'_>> {
         let (survey, mut steps) = (self.survey, Vec::new());
         let active = || survey.reports.iter().filter(|report| !self.is_retired(&report.site.name));
-        // An edge site has nobody else who could remember a link with it.
+        // No other site could remember a link with an edge site.
         let is_edge = |name: &str| self.files.profile.is_edge(name) && !self.is_excluded(name);
         let gets_peer = |name: &str| is_edge(name) || self.is_mesh() && self.may_link(name);
         for report in active() {

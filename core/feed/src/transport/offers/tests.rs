@@ -147,5 +147,5 @@ async fn a_caller_gives_up_after_five_seconds_and_the_next_offer_is_signalled() 
     assert_eq!(pair.call().await.expect_err("no offer").kind(), LinkErrorKind::Unreachable);
     assert_eq!(began.elapsed().as_secs(), 5);
     let _offers = [pair.offer().await, pair.offer().await];
-    assert_eq!(pair.returns.load(Ordering::Relaxed), 1, "nobody has given up since the first");
+    assert_eq!(pair.returns.load(Ordering::Relaxed), 1, "no caller has given up since the first");
 }
