@@ -22,7 +22,7 @@ tidewire_core::metrics! {
         /// Bytes of the imported snapshots.
         seed_bytes: Counter = "tidewire_reseed_bytes",
         /// Bytes received of a snapshot that is being transferred or is waiting to resume. See
-        /// docs/operate/seeds.md#interrupted-seeds.
+        /// docs/operate/peers.md#interrupted-seeds.
         staged_bytes: Gauge = "tidewire_seed_staged_bytes",
         /// Time in milliseconds up to which all writes of an origin are applied.
         frontier: Gauge = "tidewire_frontier_hlc_ms" by origin,
@@ -66,7 +66,7 @@ tidewire_core::metrics! {
         /// docs/data/transactions.md#on-other-sites.
         gave_up: Counter = "tidewire_applied_without_dependencies",
         /// Records that can never be applied, parked as dead letters. With the label `sink`, these are the records that
-        /// its destination refuses. See docs/operate/dead-letters.md.
+        /// its destination refuses. See docs/operate/runbook.md#dead-letters.
         dead_letters: Gauge = "tidewire_dead_letters",
         /// Time in milliseconds up to which all writes of an origin are applied.
         frontier: Gauge = "tidewire_frontier_hlc_ms",

@@ -13,7 +13,7 @@ crate::metrics! {
     /// The metrics of one tree. The gauges are updated by each call to `Tree::size`.
     pub(super) struct TreeGauges by [tree] {
         /// Writes that conflicted with a concurrent write to the same key; one of the two lost. `watch --conflicts`
-        /// shows the loser. See docs/operate/tracing.md#conflicts.
+        /// shows the loser. See docs/operate/runbook.md#conflicts.
         conflicts: Counter = "tidewire_conflicts",
         /// Time that a tree's observers take for one group. This is part of applying the group. Only a program that
         /// embeds Tidewire has observers.
@@ -43,7 +43,7 @@ crate::metrics! {
         reaped: Counter = "tidewire_reaped" by kind,
         /// Keys removed because they are outside this site's interest, at startup or later.
         dropped: Counter = "tidewire_interest_dropped_keys",
-        /// Keys that a repair has changed on this site. See docs/operate/repair.md.
+        /// Keys that a repair has changed on this site. See docs/operate/runbook.md#sites-have-different-data.
         repaired: Counter = "tidewire_repaired_keys",
         /// Log records ignored because their keys are outside this site's interest, at startup or later.
         passed_over: Counter = "tidewire_interest_passed_over_records",

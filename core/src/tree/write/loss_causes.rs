@@ -4,14 +4,14 @@ use crate::health::Ending::OnAccept;
 
 crate::health::causes! {
     /// A seed's sender had lost values, which this site has kept. See
-    /// `docs/operate/seeds.md#values-that-the-sender-has-lost`.
+    /// `docs/operate/peers.md#values-that-the-sender-has-lost`.
     KEPT_DESPITE_SEED = "seed.kept_values", SEED_LACKED_KEYS {
         ends: OnAccept,
         protects_backup: true,
         message: "tree {tree}: a seed lacked values that no delete explains, so this site has kept them: {example}",
         remedy: "find its sender with `tidewire verify {tree} --peer PEER`, and repair that site",
     }
-    /// A reseed has deleted values that its sender had lost. See `docs/operate/seeds.md#values-that-the-sender-has-lost`.
+    /// A reseed has deleted values that its sender had lost. See `docs/operate/peers.md#values-that-the-sender-has-lost`.
     DELETED_BY_SEED = "seed.deleted_values", SEED_LACKED_KEYS {
         ends: OnAccept,
         protects_backup: true,
@@ -19,7 +19,7 @@ crate::health::causes! {
         remedy: "if you need them, get them from a third site or a backup",
     }
     /// A seed's sender had dropped writes, which this site lacks too. See
-    /// `docs/operate/dead-letters.md#dropped-records-and-seeding`.
+    /// `docs/operate/runbook.md#dropped-records`.
     INHERITED_DROP = "seed.dropped_writes", SEED_LACKED_KEYS {
         ends: OnAccept,
         protects_backup: true,

@@ -102,7 +102,7 @@ settings! {
         /// The space for dead letters, which are records that cannot be applied. With "0B", their link is refused
         /// instead.
         ///
-        /// They are also held in memory. See docs/operate/dead-letters.md.
+        /// They are also held in memory. See docs/operate/runbook.md#dead-letters.
         #[bounds(between(bytes(0), gib(1)))]
         pub dead_letter_bytes: ByteSize = mib(16),
         /// The prefixes of the keys that this site stores (empty: all). Removing one drops its keys; adding one fetches
@@ -126,7 +126,7 @@ settings! {
         /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
         ///
         /// Without it, the tree is compared only after a recovery, and with "0s" never. See
-        /// docs/operate/repair.md#scheduled-comparisons.
+        /// docs/operate/peers.md#scheduled-comparisons.
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]

@@ -4,7 +4,7 @@ use crate::status::Ending::OnAccept;
 
 tidewire_core::health::causes! {
     /// The log lost its last writes while the site was stopped. A program's feed must then follow without a position, or its
-    /// copy can keep them and miss their replacements. See `docs/operate/damaged-files.md#a-damaged-log`.
+    /// copy can keep them and miss their replacements. See `docs/operate/runbook.md#a-damaged-log`.
     LOG_SHORTENED = "log.shortened", LOG_SHORTENED {
         ends: OnAccept,
         protects_backup: true,
@@ -12,7 +12,7 @@ tidewire_core::health::causes! {
         remedy: "this ends when peers have returned those writes, so follow any advice about its links; otherwise restore a \
             backup, or continue without them",
     }
-    /// The site has started without its metadata. See `docs/operate/damaged-files.md#damaged-or-missing-metadata`.
+    /// The site has started without its metadata. See `docs/operate/runbook.md#damaged-or-missing-metadata`.
     METADATA_LOST = "metadata.lost", METADATA_LOST {
         ends: OnAccept,
         protects_backup: true,
@@ -22,7 +22,7 @@ tidewire_core::health::causes! {
             reset the sinks with start = \"now\" to the beginning",
     }
     /// Dead letters were dropped. This site counts as their replica, but may differ from its peers. See
-    /// `docs/operate/dead-letters.md#dropped-records-and-seeding`.
+    /// `docs/operate/runbook.md#dropped-records`.
     WRITES_DROPPED = "tree.dropped_writes", WRITES_DROPPED {
         ends: OnAccept,
         message: "tree {tree}: this site counts as a replica of writes that were dropped, and may differ from its peers{example}",

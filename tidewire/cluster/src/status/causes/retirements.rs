@@ -3,7 +3,7 @@
 use tidewire_core::health::{causes, problem_kinds as kinds};
 
 causes! {
-    /// The other sites have retired this one. See `docs/operate/when-a-site-fails.md`.
+    /// The other sites have retired this one. See `docs/operate/runbook.md#readmitting-a-site`.
     RETIRED = "retirement.own", RETIRED {
         explains: &[kinds::LINK_STALLED, kinds::LOG_HELD, kinds::COMPARISONS_FAILING, kinds::STREAM_TRIM_STALLED],
         message: "retired: {peer} has retired this site, so it accepts no writes",
