@@ -5,7 +5,6 @@ Each check passes 700,000 jobs in 96 MiB, which takes an optimized binary.
 
 import argparse
 import json
-import os
 import time
 from collections.abc import Callable
 
@@ -97,7 +96,5 @@ def a_stopped_site_returns_by_seed(new_node: NewNode) -> None:
 
 
 def run(options: argparse.Namespace) -> bool:
-    # The manual advises this for such a small limit, of which huge pages would take a third.
-    os.environ["MIMALLOC_ALLOW_THP"] = "0"
     # One at a time, because each keeps two cores busy.
     return all(run_checks(options, [check]) for check in (a_stopped_site_returns_by_log, a_stopped_site_returns_by_seed))

@@ -29,6 +29,22 @@ const LATE_PASSES: usize = 60;
 const MAX_WAIT: Duration = Duration::from_millis(20);
 /// How often the memory usage is compared with its limit.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// The smallest memory limit that leaves room for huge pages, which speed up large trees.
+const HUGE_PAGES_MIN_LIMIT: u64 = 1 << 30;
+
+/// Turns transparent huge pages off for the rest of the process if its memory `limit` is small.
+///
+/// A huge page is resident as a whole, so each thread costs megabytes that it does not use. The kernel also keeps merging
+/// small pages into huge ones, which makes memory resident again that the allocator has returned. Both count against the
+/// limit, and no delete frees them: an empty site would refuse writes.
+pub(super) fn avoid_huge_pages(limit: u64) {
+    if (1..HUGE_PAGES_MIN_LIMIT).contains(&limit) {
+        #[cfg(target_os = "linux")]
+        if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+            tracing::debug!(%error, "cannot turn huge pages off");
+        }
+    }
+}
 
 /// Tidies the heaps whenever the process is at its memory limit, until the cluster stops. Above half of the limit, it also
 /// does so when the trees have shrunk by a tenth of it, because other threads cannot reuse that memory.
@@ -39,6 +55,8 @@ pub(super) fn tidy_while_full(cluster: &Cluster, redis_thread: Option<EventLoop>
         loop {
             sleep(CHECK_INTERVAL).await;
             let Some(limit) = site.memory_limit().filter(|limit| *limit > 0) else { continue };
+            // A reload may have lowered the limit.
+            avoid_huge_pages(limit);
             let Some(used) = used_bytes().filter(|used| *used > limit / 2) else { continue };
             let stored: u64 = site.trees().iter().map(|tree| tree.size().state_bytes).sum();
             peak = peak.max(stored);

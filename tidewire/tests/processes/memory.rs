@@ -95,6 +95,28 @@ fn values_are_refused_before_the_system_ends_the_process() {
     eventually("there is room again", 20, || api.wrote("k", "v").then_some(()));
 }
 
+/// Huge pages keep freed memory resident, so that a site without data would refuse writes.
+#[test]
+fn a_small_memory_limit_turns_huge_pages_off() {
+    let allows_huge_pages = |process: &str| {
+        #[expect(clippy::disallowed_methods, reason = "reads the state of a real process")]
+        let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("it runs");
+        status.lines().any(|line| line.split_whitespace().eq(["THP_enabled:", "1"]))
+    };
+    let mut server = Server::new("a");
+    for (limit, expected) in [("96MiB", false), ("0B", true), ("1GiB", true)] {
+        server.kill();
+        server.configure(&[], &format!("max_memory_bytes = \"{limit}\""));
+        server.start();
+        // A server inherits the state of this process.
+        let expected = expected && allows_huge_pages("self");
+        assert_eq!(allows_huge_pages(&server.pid().to_string()), expected, "{limit}");
+    }
+    server.configure(&[], "max_memory_bytes = \"128MiB\"");
+    server.reload();
+    eventually("they are off", 60, || (!allows_huge_pages(&server.pid().to_string())).then_some(()));
+}
+
 #[test]
 fn a_long_log_of_few_keys_takes_little_memory_on_both_sides() {
     let rounds = sized(300, 8_000);
