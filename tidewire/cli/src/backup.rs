@@ -18,6 +18,7 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tokio_util::sync::CancellationToken;
 
 use super::client::{Client, Connection};
+use super::file_owners::OwnerHandover;
 use super::hyphens::is_before_marker;
 use super::setup::all_backups;
 use super::symlinks::link_target;
@@ -163,6 +164,7 @@ pub fn restore(args: &RestoreArgs, types: &Types, out: &mut dyn Write) -> Result
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let data_dir = link_target(&args.data_dir)
         .map_err(|error| CommandFailure::usage(format!("--data-dir {}: {error}", args.data_dir.display())))?;
+    let handover = OwnerHandover::begin(&data_dir);
     let restored = runtime.block_on(async {
         let source = args.source.open(types)?;
         let list = restore_backup(&RealDisk, source.as_ref(), &data_dir, args.alone).await?;
@@ -187,6 +189,9 @@ pub fn restore(args: &RestoreArgs, types: &Types, out: &mut dyn Write) -> Result
             "A normal start contacts the stored and configured peers, sinks, sources and webhooks. For a drill, use \
              `tidewire serve --isolated`."
         )?;
+    }
+    if let Some(advice) = handover.advice().filter(|_| !args.json) {
+        writeln!(out, "{advice}")?;
     }
     Ok(())
 }

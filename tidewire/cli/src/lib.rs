@@ -22,6 +22,7 @@ mod dump_marks;
 mod encoding;
 mod file_checks;
 mod file_form;
+pub mod file_owners;
 pub mod file_size_limit;
 mod from_debezium;
 pub mod generate;

@@ -15,6 +15,7 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::error::Error;
 
 use super::client::{Client, Connection};
+use super::file_owners::OwnerHandover;
 use super::symlinks::link_target;
 use super::table::{bytes_for_people, counted};
 
@@ -112,6 +113,7 @@ pub fn run(command: &SiteCommand, types: &Types, out: &mut dyn Write) -> Result<
 }
 
 fn init(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let _handover = OwnerHandover::begin(&load_with(&args.config, types)?.cluster.data_dir);
     if args.from_copy || args.from_node {
         return recover(args, types, out);
     }
@@ -181,6 +183,7 @@ fn export(args: &ExportArgs, types: &Types, out: &mut dyn Write) -> Result<(), C
     let shown = args.data_dir.display();
     let data_dir = link_target(&args.data_dir)
         .map_err(|error| CommandFailure::usage(format!("--data-dir {shown}: {error}")))?;
+    let handover = OwnerHandover::begin(&data_dir);
     let transfer = with_builder(&args.config, types, async |builder| builder.export_site(&data_dir).await)?;
     if args.json {
         writeln!(out, "{}", json!(transfer))?;
@@ -194,6 +197,9 @@ fn export(args: &ExportArgs, types: &Types, out: &mut dyn Write) -> Result<(), C
             out,
             "`tidewire stores reclaim NAME -c FILE`, with the present file, deletes the data in the store"
         )?;
+        if let Some(advice) = handover.advice() {
+            writeln!(out, "{advice}")?;
+        }
     }
     Ok(())
 }

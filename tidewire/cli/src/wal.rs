@@ -21,6 +21,7 @@ use tidewire_core::wal::file::{Checkup, Damage, LogFiles, SegmentReport};
 use tidewire_site::node::NODE_LAYOUT;
 
 use super::closed_pipe::IgnoreClosedPipe;
+use super::file_owners::OwnerHandover;
 use super::table::{Table, bytes_for_people, counted};
 
 /// The number of directory levels to search for the data directory's lock file.
@@ -68,6 +69,8 @@ struct Logs {
     without_log: Vec<String>,
     /// The trees whose logs are not stored in files, each with its provider.
     elsewhere: Vec<(String, String)>,
+    /// This is dropped before the lock, so that no server starts in between.
+    _handover: OwnerHandover,
     _lock: Option<DirLock>,
 }
 
@@ -173,7 +176,7 @@ pub fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, Comman
         writeln!(
             out,
             "{tree}: MISSING: {INTENTS_FILE} has batches for this tree, so the server does not start without it; move \
-             its directory back, or see \"An interrupted batch\" in docs/operate/damaged-files.md if it is lost"
+             its directory back, or see \"An interrupted batch\" in docs/operate/runbook.md if it is lost"
         )?;
     }
     for tree in &found.without_log {
@@ -262,6 +265,7 @@ impl Logs {
                 data_dir.display()
             )));
         }
+        let handover = OwnerHandover::begin(data_dir);
         // An unreadable file or a read-only disk must not keep an operator from examining a log.
         if let Err(error) = redo_intents(disk.as_ref(), data_dir) {
             let warning =
@@ -280,6 +284,7 @@ impl Logs {
             missing,
             without_log,
             elsewhere,
+            _handover: handover,
             _lock: lock,
         })
     }
@@ -436,7 +441,7 @@ fn explain(
             }
             writeln!(
                 out,
-                "  acknowledged writes were removed from this log: peers that have them will report LogWentBack; \
+                "  acknowledged writes were removed from this log: peers that have them will report log_went_back; \
                  if the tree has a newer snapshot, the server reports that when it starts"
             )?;
         }

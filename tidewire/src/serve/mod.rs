@@ -14,6 +14,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Args;
+use tidewire_cli::file_owners::{OwnerHandover, describe_foreign_file};
 use tidewire_cluster::cluster::Cluster;
 use tidewire_cluster::config::ClusterConfig;
 use tidewire_cluster::internal::{Types, load_with};
@@ -65,10 +66,20 @@ pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFa
     }
     log_lines::init();
     raise_open_files();
+    allocator::avoid_huge_pages(settings::server_limits(&config).memory.most());
+    let _handover = OwnerHandover::begin(&config.cluster.data_dir);
+    // The site may still start, without the tree that has this file.
+    let foreign_file = describe_foreign_file(&config.cluster.data_dir);
+    if let Some(problem) = &foreign_file {
+        tracing::warn!(problem, "a file in the data directory has the wrong owner");
+    }
     let runtime = runtime()?;
     let stopped = runtime.block_on(serve(config, args, types));
     runtime.shutdown_background();
-    Ok(stopped?)
+    stopped.map_err(|error| match foreign_file {
+        Some(problem) => CommandFailure::from(error).with(&problem),
+        None => error.into(),
+    })
 }
 
 /// Starts the HTTP API through which `dump --backup` reads its copy, on a free loopback port.

@@ -152,3 +152,126 @@ fn a_link_to_a_running_log_is_not_repaired_and_a_linked_tree_is_deleted() {
     assert_eq!(fs::read_dir(&disk).expect("listed").count(), 0);
     assert!(server.data_dir().join("trees/volume/lost+found").is_dir());
 }
+
+/// Returns the files and directories of root, from `path` down.
+fn files_of_root(path: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(path).into_iter().flatten().map(|entry| entry.expect("listed").path());
+    let mut found: Vec<PathBuf> = entries.flat_map(|entry| files_of_root(&entry)).collect();
+    found.extend((fs::symlink_metadata(path).expect("there").uid() == 0).then(|| path.to_owned()));
+    found
+}
+
+/// Runs the `chown` command in a message, for the user of the tests.
+fn follow_advice(message: &str) {
+    let advice = message.split('`').find_map(|part| part.strip_prefix("sudo chown"));
+    let advice = advice.expect(message);
+    let script = format!("chown{}", advice.replace("tidewire:", &format!("{NOBODY}:{NOBODY}")));
+    assert_eq!(run(Command::new("sh").args(["-c", &script])), (Some(0), String::new()));
+}
+
+fn assert_serves_unprivileged(server: &mut Server, binary: &Command) {
+    let mut command = Command::new(binary.get_program());
+    command.uid(NOBODY).gid(NOBODY).args(["serve", "-c"]).arg(server.config());
+    server.start_with(command);
+    assert_eq!(server.api().value("k").as_deref(), Some("v"));
+    assert!(server.api().wrote("k", "v"));
+    server.kill();
+}
+
+#[test]
+fn the_files_that_root_writes_go_to_the_user_of_the_service() {
+    if !is_root() {
+        return println!("skipped: only root can change owners");
+    }
+    let (mut server, backup) = backed_up();
+    server.kill();
+    let (data_dir, nothing) = (server.data_dir(), Vec::<PathBuf>::new());
+    fs::remove_dir_all(&data_dir).expect("removed");
+    let binary = unprivileged(&server, server.dir());
+    for (target, created) in [("new/disk/data", "new"), ("data", "data")] {
+        assert_eq!(restore(Command::new(BINARY), &backup, &server.dir().join(target)).0, Some(0));
+        assert_eq!(files_of_root(&server.dir().join(created)), nothing);
+    }
+    assert_serves_unprivileged(&mut server, &binary);
+
+    // Neither root's earlier files nor those behind a link change hands.
+    let (notes, link) = (data_dir.join("notes"), data_dir.join("link"));
+    fs::write(&notes, "").expect("written");
+    symlink(server.dir().join("share"), &link).expect("a link");
+    server.start();
+    assert_eq!(server.tidewire(&["trees", "create", "other"]).0, Some(0));
+    assert_eq!(server.tidewire(&["backup", "daily"]).0, Some(0));
+    server.terminate();
+    assert!(server.ended(30).success());
+    let mut found = files_of_root(&data_dir);
+    found.retain(|path| !path.starts_with(&link));
+    assert_eq!(found, [notes]);
+    assert_eq!(fs::metadata(backup.join("BACKUP")).expect("there").uid(), 0);
+    assert_serves_unprivileged(&mut server, &binary);
+}
+
+#[test]
+fn a_repair_and_a_move_into_and_out_of_a_store_leave_no_files_of_root() {
+    if !is_root() {
+        return println!("skipped: only root can change owners");
+    }
+    let (mut server, backup) = backed_up();
+    assert!(["damaged-value", "later-value"].iter().all(|value| server.api().wrote("late", value)));
+    server.kill();
+    let (data_dir, nothing) = (server.data_dir(), Vec::<PathBuf>::new());
+    assert_eq!(run(Command::new("chown").args(["-R", &NOBODY.to_string()]).arg(server.dir())).0, Some(0));
+    let log = data_dir.join("trees/t/wal");
+    for path in fs::read_dir(&log).expect("listed").map(|entry| entry.expect("listed").path()) {
+        let mut bytes = fs::read(&path).expect("read");
+        if let Some(at) = bytes.windows(13).position(|window| window == b"damaged-value") {
+            bytes[at] = 0;
+            fs::write(&path, bytes).expect("written");
+        }
+    }
+    assert_eq!(run(Command::new(BINARY).args(["wal", "repair", "--cut", text(&log)])).0, Some(0));
+    assert!(fs::read_dir(&log).expect("listed").flatten().any(|file| text(&file.path()).ends_with(".cut")));
+    assert_eq!(files_of_root(&log), nothing);
+
+    let store = format!(
+        "[stores.s]\ntype = \"dir\"\npath = {:?}\n[site]\nstore = \"s\"\nnode = \"n\"\nurl = \"http://127.0.0.1:{}\"",
+        server.dir().join("store"),
+        server.http_port()
+    );
+    server.configure(&[], &store);
+    fs::remove_dir_all(&data_dir).expect("removed");
+    let (config, exported) = (server.config(), server.dir().join("exported"));
+    assert_eq!(restore(Command::new(BINARY), &backup, &data_dir).0, Some(0));
+    for command in [&["init"][..], &["export", "--data-dir", text(&exported)]] {
+        let (code, said) = run(Command::new(BINARY).arg("site").args(command).args(["-c", text(&config)]));
+        assert_eq!(code, Some(0), "{said}");
+    }
+    assert_eq!([files_of_root(&data_dir), files_of_root(&exported)].concat(), nothing);
+}
+
+#[test]
+fn a_restore_and_a_server_say_what_to_run_for_files_of_root() {
+    if !is_root() {
+        return println!("skipped: only root can change owners");
+    }
+    let (mut server, backup) = backed_up();
+    server.kill();
+    let data_dir = server.data_dir();
+    fs::remove_dir_all(&data_dir).expect("removed");
+    let mut binary = unprivileged(&server, &server.dir().join("share"));
+    let target = server.dir().join("it's new");
+    let arguments = ["restore", text(&backup), "--alone", "--data-dir", text(&target)];
+    let restored = Command::new(BINARY).args(arguments).output().expect("it runs");
+    symlink(&target, &data_dir).expect("a link");
+    follow_advice(&String::from_utf8_lossy(&restored.stdout));
+    assert_serves_unprivileged(&mut server, &binary);
+
+    binary.args(["serve", "-c"]).arg(server.config());
+    for name in ["", "LOCK", "meta.redb", "trees"] {
+        chown(target.join(name), Some(0), Some(0)).expect("changed");
+        fs::set_permissions(target.join(name), Permissions::from_mode(0o700)).expect("changed");
+        let (code, said) = run(&mut binary);
+        assert_ne!(code, Some(0), "{name}");
+        follow_advice(said.lines().last().expect("a message"));
+        assert_serves_unprivileged(&mut server, &binary);
+    }
+}

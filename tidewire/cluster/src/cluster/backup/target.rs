@@ -7,7 +7,6 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
 
 use tidewire_core::disk::{DirLock, Disk, OpenMode};
@@ -69,13 +68,6 @@ impl<'a> RestoreTarget<'a> {
 
     /// Turns the directory into a data directory that a node accepts.
     pub(super) fn commit(&self) -> io::Result<()> {
-        let owner = fs::metadata(&self.dir)?;
-        if rustix::process::geteuid().is_root() && owner.uid() != 0 {
-            // The node runs as the user that owns the directory, and could not open files of root.
-            for name in RESTORED_ENTRIES.into_iter().chain(["LOCK"]) {
-                change_owner(&self.dir.join(name), &owner)?;
-            }
-        }
         self.disk.sync_dir(&self.dir)?;
         self.disk.remove(&self.dir.join(RESTORING))?;
         self.disk.sync_dir(&self.dir)?;
@@ -124,7 +116,7 @@ fn demand_unused(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
     let was_interrupted = names.iter().any(|name| name == RESTORING);
     let is_harmless = |name: &str| {
         name.starts_with('.')
-            || ["lost+found", "LOCK", RESTORING].contains(&name)
+            || ["lost+found", "LOCK", crate::cluster::reserve_file::RESERVE_FILE, RESTORING].contains(&name)
             || was_interrupted && RESTORED_ENTRIES.contains(&name)
     };
     let Some(name) = names.iter().find(|name| !is_harmless(name)) else { return Ok(()) };
@@ -133,15 +125,4 @@ fn demand_unused(disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         dir.display()
     );
     Err(Error::new(ErrorKind::Conflict, message))
-}
-
-/// Gives `path`, if it exists, and everything below it to the owner of another file.
-fn change_owner(path: &Path, like: &fs::Metadata) -> io::Result<()> {
-    let Ok(entry) = fs::symlink_metadata(path) else { return Ok(()) };
-    if entry.is_dir() {
-        for below in fs::read_dir(path)? {
-            change_owner(&below?.path(), like)?;
-        }
-    }
-    lchown(path, Some(like.uid()), Some(like.gid()))
 }
