@@ -5,6 +5,7 @@
 mod drills;
 mod dumps;
 mod replacing;
+mod timer;
 
 use std::path::Path;
 use std::process::{Command, Stdio};

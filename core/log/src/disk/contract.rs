@@ -100,6 +100,15 @@ pub trait Disk: Send + Sync + 'static {
     /// Returns `NotFound` if the file does not exist, and `InvalidInput` if the directories differ.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
+    /// Gives the file `from` the further name `to`, which may be in another directory. The name becomes durable with
+    /// [`sync_dir`](Self::sync_dir).
+    ///
+    /// # Errors
+    /// Fails if `to` exists or is on another file system. The default, for disks without links, returns `Unsupported`.
+    fn hard_link(&self, _from: &Path, _to: &Path) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Removes a file. A crash before [`sync_dir`](Self::sync_dir) may undo the removal.
     ///
     /// # Errors
@@ -132,6 +141,11 @@ pub trait Disk: Send + Sync + 'static {
     /// # Errors
     /// Fails if the disk cannot be queried.
     fn available(&self, dir: &Path) -> io::Result<Option<u64>>;
+
+    /// Returns the size in bytes of the file system that holds `dir`. The default, `None`, means that it is unknown.
+    fn capacity(&self, _dir: &Path) -> Option<u64> {
+        None
+    }
 }
 
 /// An open file. Offsets count bytes from the start of the file, and concurrent calls do not interfere with each other.

@@ -103,6 +103,10 @@ impl Disk for RealDisk {
         fs::rename(from, to).map_err(|error| DiskFailure::wrap("rename", from, error))
     }
 
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::hard_link(from, to).map_err(|error| DiskFailure::wrap("link", from, error))
+    }
+
     fn remove(&self, path: &Path) -> io::Result<()> {
         fs::remove_file(path).map_err(|error| DiskFailure::wrap("remove", path, error))
     }
@@ -133,7 +137,12 @@ impl Disk for RealDisk {
     fn available(&self, dir: &Path) -> io::Result<Option<u64>> {
         let stat = rustix::fs::statvfs(spell(dir))
             .map_err(|error| DiskFailure::wrap("query the free space of", dir, error))?;
-        Ok(Some(stat.f_bavail.saturating_mul(stat.f_frsize)))
+        // Some network file systems report no size at all, and zero free bytes.
+        Ok((stat.f_blocks > 0).then(|| stat.f_bavail.saturating_mul(stat.f_frsize)))
+    }
+
+    fn capacity(&self, dir: &Path) -> Option<u64> {
+        rustix::fs::statvfs(spell(dir)).ok().map(|stat| stat.f_blocks.saturating_mul(stat.f_frsize))
     }
 }
 

@@ -88,6 +88,10 @@ impl Disk for RevocableDisk {
         self.gate.pass(|| self.inner.rename(from, to))
     }
 
+    fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.gate.pass(|| self.inner.hard_link(from, to))
+    }
+
     fn remove(&self, path: &Path) -> io::Result<()> {
         self.gate.pass(|| self.inner.remove(path))
     }
@@ -107,6 +111,10 @@ impl Disk for RevocableDisk {
 
     fn available(&self, dir: &Path) -> io::Result<Option<u64>> {
         self.inner.available(dir)
+    }
+
+    fn capacity(&self, dir: &Path) -> Option<u64> {
+        self.inner.capacity(dir)
     }
 }
 

@@ -1,4 +1,6 @@
 //! [`DirectoryBackup`]: a backup in a directory. A file lock keeps other writers out.
+//!
+//! A finished file never changes, so neighbouring backups share it through a hard link. Each can still be deleted alone.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -11,7 +13,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::wal::file::ReadBuffers;
 
-use super::list::{BackupList, FileNumber, LIST};
+use super::list::{BackupFile, BackupList, FileNumber, LIST};
 use super::storage::{BackupDestination, BackupSource, Piece};
 
 /// The directory of one backup.
@@ -25,6 +27,10 @@ pub struct DirectoryBackup {
     /// The file that is being written.
     current: Option<Arc<dyn DiskFile>>,
     buffers: ReadBuffers,
+    /// The backup whose files this one shares.
+    neighbour: Option<PathBuf>,
+    /// The site's data directory, and the bytes that must stay free there.
+    spared: Option<(PathBuf, u64)>,
 }
 
 pub(super) fn io_error(what: &str, path: &Path, error: io::Error) -> Error {
@@ -39,10 +45,47 @@ fn file_numbers(disk: &dyn Disk, backup: &Path) -> io::Result<Vec<FileNumber>> {
     Ok(disk.list(&backup.join("files"))?.iter().filter_map(|name| name.parse().ok()).collect())
 }
 
+/// Refuses to write `bytes` if that would leave less than `spared` for the site. On another volume, only one of the two
+/// directories is that full, and the backup of a full site is as welcome as any.
+fn check_room(
+    disk: &dyn Disk,
+    backup: &Path,
+    bytes: u64,
+    (data_dir, spared): &(PathBuf, u64),
+) -> Result<(), Error> {
+    let is_short = |dir| disk.available(dir).is_ok_and(|free| free.is_some_and(|free| free < spared + bytes));
+    if is_short(backup) && is_short(data_dir) {
+        let message = format!(
+            "{}: the disk is nearly full, and the site needs its last {} MiB; delete old backups, or set \
+             backup.dir to another disk",
+            backup.display(),
+            spared.div_ceil(1 << 20)
+        );
+        return Err(Error::new(ErrorKind::Unavailable, message));
+    }
+    Ok(())
+}
+
 impl DirectoryBackup {
     /// Refers to the backup in the directory `path`, without accessing it yet.
     pub fn new(disk: Arc<dyn Disk>, tasks: Tasks, path: PathBuf) -> Self {
-        Self { disk, tasks, path, lock: None, new: 1..1, current: None, buffers: ReadBuffers::default() }
+        let buffers = ReadBuffers::default();
+        Self {
+            disk,
+            tasks,
+            path,
+            lock: None,
+            new: 1..1,
+            current: None,
+            buffers,
+            neighbour: None,
+            spared: None,
+        }
+    }
+
+    /// Makes the backup fail before it leaves less than `bytes` free on the volume of `data_dir`.
+    pub(super) fn sparing(self, data_dir: PathBuf, bytes: u64) -> Self {
+        Self { spared: Some((data_dir, bytes)), ..self }
     }
 
     /// Runs blocking work on the disk and the backup's path.
@@ -137,6 +180,30 @@ impl BackupDestination for DirectoryBackup {
         self.read_list().await
     }
 
+    async fn shareable_files(&mut self, site: &str) -> Vec<BackupFile> {
+        let site = site.to_owned();
+        let newest = self.blocking(move |disk, backup| {
+            let root = backup.parent().unwrap_or(backup);
+            let others = disk.list(root).unwrap_or_default().into_iter().map(|name| root.join(name));
+            let lists = others.filter(|other| other != backup).filter_map(|other| {
+                let text = read_whole(disk, &other.join(LIST)).ok()?;
+                let list = BackupList::decode(&String::from_utf8_lossy(&text)).ok()?;
+                (list.cluster == site).then_some((other, list))
+            });
+            // A file that the site still has, and that is in an older backup, is also in the newest.
+            Ok(lists.max_by_key(|(_, list)| list.written_ms))
+        });
+        let Ok(Some((neighbour, list))) = newest.await else { return Vec::new() };
+        self.neighbour = Some(neighbour);
+        list.files
+    }
+
+    async fn share_file(&mut self, number: FileNumber) -> Option<FileNumber> {
+        let (from, own) = (file_path(self.neighbour.as_ref()?, number), self.new_number());
+        let linked = self.blocking(move |disk, backup| Ok(disk.hard_link(&from, &file_path(backup, own))));
+        matches!(linked.await, Ok(Ok(()))).then_some(own)
+    }
+
     fn new_number(&mut self) -> FileNumber {
         self.new.end += 1;
         self.new.end - 1
@@ -144,7 +211,9 @@ impl BackupDestination for DirectoryBackup {
 
     async fn write_piece(&mut self, number: FileNumber, piece: Piece, bytes: Bytes) -> Result<(), Error> {
         let current = self.current.take().filter(|_| piece.offset > 0);
+        let spared = self.spared.clone();
         let written = self.blocking(move |disk, backup| {
+            spared.iter().try_for_each(|spared| check_room(disk, backup, bytes.len() as u64, spared))?;
             let path = file_path(backup, number);
             let write = || {
                 let file = current.map_or_else(|| disk.open(&path, OpenMode::CreateNew), Ok)?;

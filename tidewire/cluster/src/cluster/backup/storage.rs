@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_core::error::Error;
 
-use super::list::{BackupList, FileNumber};
+use super::list::{BackupFile, BackupList, FileNumber};
 
 /// The most bytes of a file that are in memory at once. It is also the size of the objects in a store, so changing it
 /// changes the format.
@@ -49,6 +49,16 @@ pub trait BackupSource: Send + Sync {
 pub(super) trait BackupDestination: BackupSource {
     /// Prepares the place, and returns the text of the list that the new backup will replace.
     async fn begin(&mut self) -> Result<Option<String>, Error>;
+
+    /// Returns the files of another backup of `site` that this one can share. A store has none.
+    async fn shareable_files(&mut self, _site: &str) -> Vec<BackupFile> {
+        Vec::new()
+    }
+
+    /// Adds one of those files without copying it, and returns its number in this backup. Does not verify it.
+    async fn share_file(&mut self, _number: FileNumber) -> Option<FileNumber> {
+        None
+    }
 
     /// Returns a number that no other file has.
     fn new_number(&mut self) -> FileNumber;

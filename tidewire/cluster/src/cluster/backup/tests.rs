@@ -283,3 +283,37 @@ async fn only_the_same_site_or_its_restored_copy_replaces_a_backup() {
     restore(&RealDisk, &backup, &folder.path().join("restored"), true).await.expect("restored");
     assert_eq!(try_backup("a", "restored").await, Ok(()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn backups_leave_room_for_the_site_on_its_disk() {
+    let (disk, id) = (MemDisk::new(), ClusterId::new("a").expect("a name"));
+    disk.set_quota(100 << 20);
+    let mut config = ClusterConfig::new("a", "/data");
+    config.backup.dir = Some("/backups".into());
+    let cluster = Cluster::builder(config)
+        .disk(Arc::new(disk.clone()))
+        .meta(Arc::new(MemMeta::new()))
+        .transport(Arc::new(MemNetwork::new(&Random::from_seed(1)).endpoint(&id)))
+        .simulated(Duration::from_millis(3))
+        .open()
+        .await
+        .expect("opens");
+    let (tree, random) =
+        (cluster.create_tree(TreeConfig::new("t")).await.expect("created"), Random::from_seed(2));
+    let value: Vec<u8> = (0..100_000).flat_map(|_| random.next_u64().to_le_bytes()).collect();
+    tree.put("large", value).await.expect("written");
+    // This disk has no links, so each backup is a full copy.
+    let mut count = 0;
+    let error = loop {
+        match cluster.backup(&format!("daily-{count}")).await {
+            Ok(_) => count += 1,
+            Err(error) => break error,
+        }
+    };
+    assert!(count > 7 && error.to_string().contains("delete old backups"), "{count}: {error}");
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!(cluster.problems(), []);
+    tree.put("later", "v").await.expect("the site accepts writes");
+    check(&directory(Arc::new(disk.clone()), Path::new("/backups/daily-1"))).await.expect("intact");
+    cluster.shutdown().await.expect("a clean stop");
+}

@@ -94,7 +94,10 @@ impl Cluster {
                 "backup.dir is not set; set it, or backup.store, in the configuration and restart the node";
             return Err(Error::new(ErrorKind::Invalid, message));
         };
-        Ok(Box::new(DirectoryBackup::new(self.0.disk.clone(), self.0.tasks.clone(), root.join(name))))
+        let backup = DirectoryBackup::new(self.0.disk.clone(), self.0.tasks.clone(), root.join(name));
+        // The backup stops before the site is low on space, and so well before it refuses writes.
+        let space = &self.0.limits.disk;
+        Ok(Box::new(backup.sparing(self.0.directory.root.clone(), space.reserved() + space.margin())))
     }
 
     async fn write_backup(
@@ -126,6 +129,7 @@ impl Cluster {
         let check_losses = || if is_replacing { self.check_nothing_is_lost(&path) } else { Ok(()) };
         check_losses()?;
         let mut writing = BackupWriter::new(destination, previous.as_deref(), self.0.tasks.clone());
+        writing.find_shareable_files(self.id().as_str()).await;
         // A peer may reveal a loss while the files are being copied.
         let finished = match self.copy_all(&mut writing).await.and_then(|()| check_losses()) {
             Ok(()) => writing.finish(self.id().to_string(), self.0.clock.wall_millis()).await,
@@ -202,8 +206,10 @@ pub(super) struct BackupWriter {
     tasks: Tasks,
     /// The list that this backup replaces, unless it is missing or damaged.
     previous: Option<BackupList>,
-    /// The files of that list, by their place.
+    /// The files of that list, and those that have been shared since, by their place.
     reusable: BTreeMap<String, BackupFile>,
+    /// The files of another backup that this one can share, by their place.
+    shareable: BTreeMap<String, BackupFile>,
     pub(super) files: Vec<BackupFile>,
     copied: u64,
     /// Pieces are read on one thread and dropped on another. The allocator would keep them all, so they are reused.
@@ -221,22 +227,34 @@ impl BackupWriter {
             tasks,
             previous,
             reusable,
+            shareable: BTreeMap::new(),
             files: Vec::new(),
             copied: 0,
             buffers: ReadBuffers::default(),
         }
     }
 
-    /// Adds a file, reusing the previous backup's copy if it is identical and intact. Path and length are not enough to
-    /// tell, because the tree may have been restored or created again.
+    /// Looks for another backup of `site`, so that its files need not be stored again.
+    async fn find_shareable_files(&mut self, site: &str) {
+        let files = self.destination.shareable_files(site).await;
+        self.shareable = files.into_iter().map(|file| (file.place.clone(), file)).collect();
+    }
+
+    /// Adds a file, reusing the copy of the previous or another backup if it is identical and intact. Path and length are
+    /// not enough to tell, because the tree may have been restored or created again.
     pub(super) async fn copy(&mut self, place: String, from: &CopiedFile) -> Result<(), Error> {
-        let same =
-            self.reusable.get(&place).filter(|before| from.is_fixed && before.bytes == from.bytes).cloned();
-        if let Some(same) = same
-            && self.checksum(from).await.is_ok_and(|sum| sum == same.sum)
-        {
+        let [own, other] = [&self.reusable, &self.shareable]
+            .map(|files| files.get(&place).filter(|file| from.is_fixed && file.bytes == from.bytes).cloned());
+        let sum = if own.is_some() || other.is_some() { self.checksum(from).await.ok() } else { None };
+        let [mut same, other] = [own, other].map(|file| file.filter(|file| Some(file.sum) == sum));
+        if let (None, Some(other)) = (&same, other) {
+            same =
+                self.destination.share_file(other.number).await.map(|number| BackupFile { number, ..other });
+        }
+        if let Some(same) = same {
             match check_file(self.destination.as_ref(), &same).await {
                 Ok(()) => {
+                    self.reusable.insert(place, same.clone());
                     self.files.push(same);
                     return Ok(());
                 }
