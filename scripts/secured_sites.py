@@ -82,10 +82,10 @@ class Site:
     def configure(self, section: str) -> None:
         self.config.write_text(f"{self.config.read_text()}\n{section}\n")
 
-    def request(self, method: str, path: str, body: str | None = None) -> bytes | None:
-        """Returns the body of the response, or None if the request fails."""
+    def request(self, method: str, path: str, body: str | None = None, token: str | None = None) -> bytes | None:
+        """Returns the body of the response, or None if the request fails. It uses the admin token by default."""
         tls = ssl.create_default_context(cafile=self.folder / "ca.crt")
-        token = (self.folder / "admin.token").read_text().strip()
+        token = token or (self.folder / "admin.token").read_text().strip()
         connection = http.client.HTTPSConnection(HOST, self.port + 1, timeout=10, context=tls)
         try:
             connection.request(method, path, body, {"Authorization": f"Bearer {token}"})

@@ -37,7 +37,7 @@ use tidewire_cli::peers::PeersCommand;
 use tidewire_cli::readers::ReadersCommand;
 use tidewire_cli::sagas::SagasCommand;
 use tidewire_cli::scan::ScanArgs;
-use tidewire_cli::setup::{self, DoctorArgs, InitArgs, InviteArgs, PlaygroundArgs};
+use tidewire_cli::setup::{self, DoctorArgs, InitArgs, InviteArgs, PlaygroundArgs, TokensCommand};
 use tidewire_cli::sinks::SinksCommand;
 use tidewire_cli::site::SiteCommand;
 use tidewire_cli::sources::SourcesCommand;
@@ -93,6 +93,9 @@ enum Command {
     /// Create a certificate authority and issue certificates for links between sites
     #[command(subcommand)]
     Certificates(CertificatesCommand),
+    /// Rotate the access tokens that `init` and `invite` have written
+    #[command(subcommand)]
+    Tokens(TokensCommand),
     /// Write a key
     Put(PutArgs),
     /// Print the value of a key
@@ -257,6 +260,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Playground(args) => setup::playground(&args, out)?,
         Command::Init(args) => setup::init(&args, out)?,
         Command::Invite(args) => setup::invite(&args, out)?,
+        Command::Tokens(command) => setup::tokens(&command, out)?,
         Command::Doctor(args) => setup::doctor(&args, out)?,
         Command::Wal(command) => return wal::run(&command, out),
         Command::Stores(command) => return tidewire_cli::stores::run(&command, types, out),

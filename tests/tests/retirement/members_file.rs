@@ -124,7 +124,7 @@ fn a_waiting_rejoin_names_its_silent_peers_and_reads_the_file_again() {
             write_file(&folder, &[], &[], "[[half cop");
             sleep(20 * SECOND).await;
             let wait = file.rejoin_wait().expect("it waits");
-            assert!(wait.contains("replaced does not answer") && wait.contains("cannot read"), "{wait}");
+            assert!(wait.contains("replaced does not answer") && wait.contains("not valid TOML"), "{wait}");
             write_file(&folder, &["replaced"], &["b", "c"], "");
         };
         tokio::join!(world.start(0), operator);

@@ -219,6 +219,17 @@ impl Client {
         serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
     }
 
+    /// Returns the status as the holder of another secret gets it, or `None` if the server refuses that secret.
+    pub(crate) fn status_with(&self, secret: &str) -> Result<Option<serde_json::Value>, CommandFailure> {
+        let request = self.agent.get(self.query_url("/v1/status", &[]));
+        let response = request.header("Authorization", format!("Bearer {secret}")).call();
+        if response.as_ref().is_ok_and(|response| response.status() == 401) {
+            return Ok(None);
+        }
+        let body = self.body(&mut self.answer(response)?)?;
+        serde_json::from_slice(&body).map(Some).map_err(|error| self.not_understood(&error))
+    }
+
     /// Posts a JSON body and returns the JSON response.
     pub(crate) fn post_json(&self, path: &str, body: &[u8]) -> Result<serde_json::Value, CommandFailure> {
         let request = self.agent.post(format!("{}{path}", self.base));

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use tidewire_cluster::config::ConfigError;
-use tidewire_cluster::internal::{Types, example_with, load_with, show_with};
+use tidewire_cluster::internal::{Members, Types, example_with, load_with, show_with};
 use tidewire_cluster::terminal::CommandFailure;
 
 use super::file_checks::check_files;
@@ -54,6 +54,8 @@ pub fn run(command: &ConfigCommand, types: &Types, out: &mut dyn Write) -> Resul
             let unread = secrets.filter_map(|peer| types.mailbox_secret(peer).err());
             findings.warnings.extend(unread.map(|error| error.to_string()));
             findings.warnings.extend(config.event_warnings(&config.sinks, types));
+            let damage = Members::read(&file.with_file_name(Members::FILE)).err();
+            findings.warnings.extend(damage.map(|error| error.to_string()));
             ConfigError::unless_empty(findings.errors)
                 .map_err(|error| error.in_file(file.display().to_string()))?;
             for warning in config.warnings().into_iter().chain(findings.warnings) {

@@ -11,6 +11,7 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
 use super::client::Connection;
+use super::setup::recording::SinkChange;
 use super::sinks::SinkArgs;
 use super::trees::{parse_setting, text_settings};
 use super::warning::warn;
@@ -20,6 +21,9 @@ use super::warning::warn;
 pub struct AddSinkArgs {
     /// A TOML file with the settings of one [[sinks]] section
     file: PathBuf,
+    /// Take this sink from a file that has several, such as members.toml
+    #[arg(long, value_name = "TREE/NAME")]
+    only: Option<String>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -35,24 +39,41 @@ pub struct ChangeSinkArgs {
 }
 
 pub(super) fn add(args: &AddSinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let settings = read(&args.file)
+    let settings = read(&args.file, args.only.as_deref())
         .map_err(|why| CommandFailure::usage(format!("{}: {}", args.file.display(), on_one_line(&why))))?;
-    args.connection.run(&AddSink { settings }, out, |added| {
-        added.warnings.iter().for_each(|warning| warn(warning));
-        format!("added {} (kept across restarts)", added.sink)
+    let [name, tree] = ["name", "tree"].map(|key| settings.get(key).and_then(Value::as_str));
+    SinkChange::Add.record((name.unwrap_or_default(), tree), &args.connection, out, |out| {
+        args.connection.run(&AddSink { settings: settings.clone() }, out, |added| {
+            added.warnings.iter().for_each(|warning| warn(warning));
+            format!("added {} (kept across restarts)", added.sink)
+        })
     })
 }
 
 pub(super) fn change(args: &ChangeSinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let settings = text_settings(&args.settings)?;
-    args.sink.run(|name, tree| ChangeSink { name, tree, settings }, "changed", out)
+    args.sink.run_recorded(
+        SinkChange::Change,
+        |name, tree| ChangeSink { name, tree, settings },
+        "changed",
+        out,
+    )
 }
 
 /// Reads the settings of one sink from a file, with or without the `[[sinks]]` header.
-fn read(file: &Path) -> Result<Settings, String> {
+fn read(file: &Path, only: Option<&str>) -> Result<Settings, String> {
     let text =
         tidewire_connectors::text_file::read(file).map_err(|error| format!("cannot be read: {error}"))?;
     let whole: toml::Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
+    if let Some(only) = only {
+        let whole = json!(whole);
+        let sinks = whole["sinks"].as_array().map_or(std::slice::from_ref(&whole), Vec::as_slice);
+        let is_wanted =
+            |sink: &&Value| sink["tree"].as_str().zip(sink["name"].as_str()) == only.split_once('/');
+        let sink = sinks.iter().filter(|_| only.contains('/')).find(is_wanted).and_then(Value::as_object);
+        let sink = sink.ok_or_else(|| format!("has no sink {only}; give it as TREE/NAME"))?;
+        return Ok(sink.clone().into_iter().collect());
+    }
     // A whole configuration file has other sections. In any other file, they were meant for the sink.
     if whole.contains_key("sinks")
         && !whole.contains_key("cluster")
@@ -66,7 +87,12 @@ fn read(file: &Path) -> Result<Settings, String> {
     let sink = match whole.get("sinks").and_then(Value::as_array).map(Vec::as_slice) {
         None => &whole,
         Some([sink]) => sink,
-        Some(sinks) => return Err(format!("has {} sinks; put each in a separate file", sinks.len())),
+        Some(sinks) => {
+            return Err(format!(
+                "has {} sinks; put each in a separate file, or choose one with --only",
+                sinks.len()
+            ));
+        }
     };
     let settings = sink.as_object().ok_or("sinks must contain a table of settings; write it as [[sinks]]")?;
     Ok(settings.clone().into_iter().collect())

@@ -14,6 +14,7 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
 use super::client::{Client, Connection};
+use super::setup::recording::SinkChange;
 use super::sink_settings;
 use super::sink_settings::{AddSinkArgs, ChangeSinkArgs};
 use super::status::lag_for_people;
@@ -101,7 +102,9 @@ pub fn sinks(command: &SinksCommand, out: &mut dyn Write) -> Result<(), CommandF
         SinksCommand::Pause(args) => args.run(|name, tree| PauseSink { name, tree }, "paused", out),
         SinksCommand::Resume(args) => args.run(|name, tree| ResumeSink { name, tree }, "resumed", out),
         SinksCommand::Restart(args) => args.run(|name, tree| RestartSink { name, tree }, "restarted", out),
-        SinksCommand::Remove(args) => args.run(|name, tree| RemoveSink { name, tree }, "removed", out),
+        SinksCommand::Remove(args) => {
+            args.run_recorded(SinkChange::Remove, |name, tree| RemoveSink { name, tree }, "removed", out)
+        }
         SinksCommand::Accept(args) => args.run(|name, tree| AcceptSink { name, tree }, "accepted", out),
         SinksCommand::Reset(ResetArgs { sink, to }) => {
             sink.run(|name, tree| ResetSink { name, tree, to: to.clone() }, "reset", out)
@@ -236,6 +239,19 @@ pub(super) fn state_with_owner(state: &str, owner: Option<&str>, standbys: &[Str
 }
 
 impl SinkArgs {
+    /// Like [`run`](Self::run), for a command that the operator's folder must record.
+    pub(super) fn run_recorded<R: AdminRequest<Response: Default>>(
+        &self,
+        change: SinkChange,
+        request: impl FnOnce(String, Option<String>) -> R,
+        done: &str,
+        out: &mut dyn Write,
+    ) -> Result<(), CommandFailure> {
+        change.record((&self.name, self.tree.as_deref()), &self.connection, out, |out| {
+            self.run(request, done, out)
+        })
+    }
+
     /// Sends the command that `request` builds from the sink's name and tree, and reports it with the verb `done`.
     pub(super) fn run<R: AdminRequest<Response: Default>>(
         &self,

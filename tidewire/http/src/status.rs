@@ -1,5 +1,7 @@
 //! The index page and the status and readiness endpoints.
 
+use std::collections::BTreeSet;
+
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use tidewire_cluster::frontend::access::Caller;
@@ -35,6 +37,7 @@ POST            /v1/admin/trees/{tree}/repair?peer=  &dry_run= &prefer=here|ther
 GET POST        /v1/admin/trees               POST .../{tree}/set, DELETE .../{tree}?force=
 GET             /v1/status                    trees, peers, sinks, sources, health; /v1/status/history: the last hour
 GET POST        /v1/admin/sinks               POST .../{name}/pause|resume|restart|change|reset|accept|resend|skip, DELETE .../{name}
+GET             /v1/admin/sink-settings       the settings of the sinks that were added by command
 GET             /v1/admin/sources             POST .../{name}/pause|resume|reset|takeover
 GET             /v1/admin/readers             named readers; DELETE .../{name}
 GET             /v1/admin/dead-letters/{sink} records that the sink's destination rejected
@@ -57,6 +60,9 @@ impl Api {
     pub(super) fn status(&self, caller: Caller<'_>) -> Response {
         let mut detailed = self.site.detailed_status();
         caller.narrow(&mut detailed);
+        if let Caller::Token(token) = caller {
+            detailed.token_secrets = Some(BTreeSet::from_iter(&token.secrets).len());
+        }
         detailed.status.listen.http.get_or_insert_with(|| self.config.address.to_string());
         json_answer(&detailed)
     }

@@ -12,7 +12,7 @@ use tidewire_core::cursors::SINK;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::all_sites::{print_lines, verdict};
-use super::member_files::{EntryList, MemberFiles, SiteFiles};
+use super::member_files::{EntryList, MemberFiles, SiteFiles, remove_tree};
 use super::refusal;
 use super::repair_plan::RepairPlan;
 use super::site_config::changed_settings;
@@ -156,7 +156,7 @@ pub(crate) fn delete(
     let reaches_all_peers = plan.unlisted_site().is_none();
     // The files come first, so that no recovery brings back a tree that some sites have already deleted.
     for (site, SiteFiles { members, .. }) in files.named_hubs_mut() {
-        members.trees.set_named(name, None);
+        remove_tree(members, name);
         if survey.report(site).is_none() && !members.missed_deletions.contains(name) {
             members.missed_deletions.push(name.clone());
         }
@@ -201,12 +201,20 @@ fn check_deletion(
     check_unlisted(plan.survey, name, "remove it there and send SIGHUP")?;
     let mut is_known = plan.survey.deleting_site(name).is_some()
         || plan.files.sites.values().any(|site| site.members.trees.named(name).is_some());
-    for SiteReport { site, detailed, trees, .. } in &plan.survey.reports {
+    for SiteReport { site, detailed, trees, named_trees, .. } in &plan.survey.reports {
         if plan.files.sites[&site.name].listed.trees.named(name).is_some() {
             let file = config_file(&plan.files.profile, &site.name);
             return Err(refusal(&format!(
                 "{} lists {name}, and would bring it back; remove it there",
                 file.display()
+            )));
+        }
+        let config = plan.files.sites[&site.name].config.as_ref();
+        if named_trees.contains(name) || config.is_some_and(|config| config.named_trees().contains(name)) {
+            return Err(refusal(&format!(
+                "the configuration of {} names {name} in streams.tree, a sink, a source or a peer; remove it there, \
+                 also in the profile's folder, and send SIGHUP",
+                site.name
             )));
         }
         let sinks = detailed.status.sinks.iter().map(|sink| &sink.tree);

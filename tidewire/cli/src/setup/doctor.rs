@@ -8,7 +8,7 @@ use tidewire_cluster::terminal::{CommandFailure, on_one_line};
 use super::member_files::{MemberFiles, SiteFiles};
 use super::repair_plan::{RepairPlan, RepairStep};
 use super::survey::{Survey, SurveyDepth};
-use super::{findings, member_findings};
+use super::{findings, member_findings, sink_findings, tokens};
 use crate::client::{Connection, Profile, wait};
 use crate::table::counted;
 
@@ -19,7 +19,7 @@ const SETTLING_SECONDS: u32 = 20;
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
     /// Complete each site's members.toml, and give the sites the peers and trees that they lack. Never deletes, retires
-    /// or readmits anything
+    /// or readmits anything, and changes no sink
     #[arg(long)]
     fix: bool,
     /// Show what --fix would do, and change nothing
@@ -46,7 +46,8 @@ pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailu
         (files, survey)
     };
     let plan = RepairPlan::new(files, &survey);
-    let (findings, outdated) = (findings::all(&plan), plan.files.unsaved());
+    let (mut findings, outdated) = (findings::all(&plan), plan.files.unsaved());
+    findings.extend(tokens::check(&plan.files, &survey));
     if args.dry_run {
         changes.extend(outdated.iter().map(|file| format!("would update {}", file.display())));
         changes.extend(plan.steps().iter().map(|step| format!("would add {step}")));
@@ -56,7 +57,7 @@ pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     let obstacle = plan.obstacle().filter(|_| args.fix && !findings.is_empty());
     notices.extend(obstacle.map(|obstacle| format!("--fix changes no site while {obstacle}")));
     notices.extend(member_findings::notes(&plan).into_iter().chain(findings::notices(&survey)));
-    notices.extend(survey.skipped_edge_sites());
+    notices.extend(sink_findings::notes(&plan).into_iter().chain(survey.skipped_edge_sites()));
     let checked: Vec<&str> = survey.reports.iter().map(|report| report.site.name.as_str()).collect();
     if args.json {
         writeln!(

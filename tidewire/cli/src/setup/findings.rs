@@ -14,7 +14,7 @@ use super::member_files::members_file;
 use super::repair_plan::RepairPlan;
 use super::site_config::changed_settings;
 use super::survey::{SiteReport, Survey};
-use super::{member_findings, shell_word};
+use super::{member_findings, shell_word, sink_findings};
 use crate::client::{Profile, ProfileSite};
 
 /// NTP keeps clocks much closer than this. Beyond it, the earlier of two concurrent writes can noticeably win.
@@ -39,11 +39,12 @@ pub(super) fn all(plan: &RepairPlan<'_>) -> Vec<Finding> {
     let mut findings: Vec<Finding> =
         survey.failures.iter().map(|(site, failure)| unreadable(plan, site, failure)).collect();
     findings.extend(member_findings::all(plan));
+    findings.extend(sink_findings::all(plan));
     findings.extend(broken_links(survey));
     findings.extend(tree_differences(survey));
     findings.extend(site_differences(survey));
     findings.extend(clock_differences(survey));
-    findings.extend(survey.reports.iter().flat_map(|report| own_problems(profile, report)));
+    findings.extend(survey.reports.iter().flat_map(|report| own_problems(profile, survey, report)));
     findings
 }
 
@@ -87,7 +88,11 @@ fn unreadable(plan: &RepairPlan<'_>, site: &ProfileSite, failure: &CommandFailur
     }
     let fix = match survey.reports.first() {
         _ if !failure.is_servers() => {
-            format!("check its entry in {}, and that TIDEWIRE_TOKEN_FILE is not set", profile.file.display())
+            format!(
+                "check its entry in {}, and that TIDEWIRE_TOKEN_FILE is not set; after a rotation, copy the current \
+                 admin.token to the site, and send SIGHUP",
+                profile.file.display()
+            )
         }
         _ if message.contains(Members::WAITING) => {
             let folder = shell_word(&profile.path(name));
@@ -308,7 +313,7 @@ fn clock_differences(survey: &Survey) -> Vec<Finding> {
 }
 
 /// Returns the site's first expiring certificate, and its first health problem of each other kind and component.
-fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
+fn own_problems(profile: &Profile, survey: &Survey, report: &SiteReport) -> Vec<Finding> {
     let site = &report.site;
     let problems =
         report.detailed.problems.iter().filter(|problem| problem.severity != ProblemSeverity::Notice);
@@ -329,12 +334,21 @@ fn own_problems(profile: &Profile, report: &SiteReport) -> Vec<Finding> {
     let mut kinds = BTreeSet::new();
     let health = others
         .into_iter()
+        .filter(|problem| !is_explained_by_peer(survey, problem))
         .filter(|problem| kinds.insert((&problem.kind, &problem.subject.component)))
         .map(|problem| {
             let fix = health_fix(problem, &site.name);
             Finding::new("health", site, &format!("reports: {}", problem.description), fix)
         });
     expiry.into_iter().chain(health).collect()
+}
+
+/// Returns whether a link is refused because of its peer's log, and that peer reports the remedy itself.
+fn is_explained_by_peer(survey: &Survey, problem: &HealthProblem) -> bool {
+    let peer = survey.reports.iter().find(|report| problem.subject.peer.as_ref() == Some(&report.site.name));
+    matches!(problem.cause.as_deref(), Some("link.peer_recreated" | "link.peer_has_other_tree"))
+        && peer
+            .is_some_and(|peer| peer.detailed.problems.iter().any(|own| own.is(problem_kinds::LOG_RECREATED)))
 }
 
 /// Returns health's own advice. Its commands name no site, so without `--at` they could reach the wrong one.

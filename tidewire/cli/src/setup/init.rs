@@ -113,8 +113,9 @@ pub(super) fn write_sites(
         certificates::init(&authority, &mut std::io::sink())?;
         site_folder::create_token(&profile.path(APP_TOKEN))?;
     }
+    let members = Members { trees: template.created_trees.clone(), ..Members::default() };
     for (site, config) in sites.iter().zip(configs) {
-        member_files::write(&profile, &site.name, &Members::default())?;
+        member_files::write(&profile, &site.name, &members)?;
         site_folder::write(&profile, site, &config)?;
     }
     profile.save()?;

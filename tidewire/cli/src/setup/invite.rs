@@ -247,8 +247,9 @@ fn prepare_folder(
     // A tree in the configuration could not be changed or deleted by command, so the others go into `members.toml`.
     let is_listed = |tree: &TreeConfig| survey.reports.iter().any(|report| report.lists_tree(&tree.name));
     let mut trees = template.trees.clone();
-    trees.retain(|tree| is_listed(tree) || survey.deleting_site(&tree.name).is_none());
-    template.trees.retain(is_listed);
+    let is_needed = |tree: &TreeConfig| template.settings.streams_tree.as_ref() == Some(&tree.name);
+    trees.retain(|tree| is_listed(tree) || is_needed(tree) || survey.deleting_site(&tree.name).is_none());
+    (template.trees, template.created_trees) = template.trees.into_iter().partition(is_listed);
     let config = template.render(site, &peers)?;
     site_folder::reserve(profile, site.profile_entry(template.is_secured))?;
     // The operator may have edited the configuration since the first run, so it is written only once.

@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use tidewire_cluster::config::{Peer, TreeConfig};
+use tidewire_cluster::config::{ClusterConfig, Peer, SinkConfig, TreeConfig};
 use tidewire_cluster::internal::Members;
 use tidewire_cluster::terminal::CommandFailure;
 
-use super::site_config::{peer_section, tree_section};
+use super::site_config::{peer_section, sink_section, tree_section};
 use super::site_folder::{check_empty, config_file};
 use crate::client::Profile;
 use crate::warning::warn;
 use crate::whole_file::{self, PUBLIC, SECRET};
 
-const HEADER: &str = "# The peers and trees that commands have added to this site. Those commands rewrite the file.\n\
-                      # The site reads it only at its first start, with --rejoin, or after a restore.\n";
+const HEADER: &str = "# The peers, trees and sinks that commands have added to this site. Those commands rewrite the file.\n\
+                      # The site adopts them at its first start, with --rejoin, or after a restore.\n";
 
 /// The contents of the operator's folder. Changes stay in memory until they are [saved](Self::save).
 #[derive(Clone)]
@@ -31,6 +31,8 @@ pub(super) struct SiteFiles {
     /// The contents of `members.toml` on disk, if it exists.
     pub(super) saved: Option<Members>,
     pub(super) listed: ListedMembers,
+    /// All of `tidewire.toml`, if it can be parsed.
+    pub(super) config: Option<ClusterConfig>,
     /// False if the folder was moved to the site's machine, or if the profile was written by hand.
     pub(super) has_folder: bool,
 }
@@ -98,9 +100,10 @@ impl MemberFiles {
             // Next to a profile that was written by hand, a directory of this name may serve another purpose.
             let has_folder =
                 saved.is_some() || config.is_some() || folder.is_dir() && check_empty(&folder).is_ok();
-            let listed = config.and_then(|text| toml::from_str(&text).ok()).unwrap_or_default();
+            let listed = config.as_ref().and_then(|text| toml::from_str(text).ok()).unwrap_or_default();
+            let config = config.and_then(|text| toml::from_str(&text).ok());
             let members = saved.clone().unwrap_or_default();
-            sites.insert(name.clone(), SiteFiles { members, saved, listed, has_folder });
+            sites.insert(name.clone(), SiteFiles { members, saved, listed, config, has_folder });
         }
         Ok(Self { profile, sites })
     }
@@ -186,6 +189,26 @@ impl SiteFiles {
     }
 }
 
+/// Records the current settings of a sink, or its removal. Its other settings become former ones.
+pub(super) fn set_sink(members: &mut Members, former: &SinkConfig, current: Option<&SinkConfig>) {
+    let replaced = members.sinks.extract_if(.., |sink| sink.is_same_sink(former));
+    for sink in replaced.chain([former.clone()]) {
+        if !members.former_sinks.contains(&sink) {
+            members.former_sinks.push(sink);
+        }
+    }
+    members.former_sinks.retain(|sink| Some(sink) != current);
+    members.sinks.extend(current.cloned());
+}
+
+/// Records that a tree was deleted, together with its sinks.
+pub(super) fn remove_tree(members: &mut Members, name: &str) {
+    members.trees.set_named(name, None);
+    for sink in members.sinks.clone().iter().filter(|sink| sink.tree == name) {
+        set_sink(members, sink, None);
+    }
+}
+
 fn warn_if_unrecorded(result: Result<(), CommandFailure>) {
     if let Err(failure) = result {
         warn(&format!("the profile's folder was not updated: {failure}; fix that and repeat the command"));
@@ -203,7 +226,10 @@ pub(super) fn write(profile: &Profile, site: &str, members: &Members) -> Result<
     }
     text.extend(members.peers.iter().map(peer_section));
     text.extend(members.trees.iter().map(tree_section));
-    // The settings of a mailbox or the address of a custom transport may contain credentials.
-    let is_secret = members.peers.iter().any(|peer| peer.mailbox.is_some() || peer.transport.is_some());
+    text.extend(members.sinks.iter().map(|sink| sink_section("sinks", sink)));
+    text.extend(members.former_sinks.iter().map(|sink| sink_section("former_sinks", sink)));
+    // The URL of a sink, the settings of a mailbox or the address of a custom transport may contain credentials.
+    let is_secret = members.sinks.len() + members.former_sinks.len() > 0
+        || members.peers.iter().any(|peer| peer.mailbox.is_some() || peer.transport.is_some());
     whole_file::write(&members_file(profile, site), &text, if is_secret { SECRET } else { PUBLIC })
 }

@@ -15,9 +15,11 @@ mod playground;
 pub(crate) mod recording;
 pub(crate) mod repair;
 mod repair_plan;
+mod sink_findings;
 mod site_config;
 mod site_folder;
 mod survey;
+mod tokens;
 
 use std::path::Path;
 
@@ -28,6 +30,7 @@ pub use self::init::{InitArgs, init};
 pub use self::invite::{InviteArgs, invite};
 pub use self::playground::{PlaygroundArgs, playground};
 pub(crate) use self::site_folder::create_token;
+pub use self::tokens::{TokensCommand, tokens};
 
 fn refusal(reason: &str) -> CommandFailure {
     CommandFailure::negative(format!("nothing was changed, because {reason}"))

@@ -1,14 +1,16 @@
-//! Records in the operator's folder what the `peers` and `trees` commands have changed on one site.
+//! Records in the operator's folder what the `peers`, `trees` and `sinks` commands have changed on one site.
 
 use std::io::Write;
 
 use tidewire_cluster::admin::peers::ListPeers;
 use tidewire_cluster::admin::trees::ListTrees;
+use tidewire_cluster::config::SinkConfig;
 use tidewire_cluster::terminal::CommandFailure;
 
-use super::member_files::{EntryList, MemberFiles};
-use super::survey::{added_peers, created_trees};
+use super::member_files::{EntryList, MemberFiles, remove_tree, set_sink};
+use super::survey::{added_peers, added_sinks, created_trees};
 use crate::client::{Client, Connection};
+use crate::warning::warn;
 
 /// The entry of `members.toml` that a command changes.
 #[derive(Clone, Copy)]
@@ -55,13 +57,67 @@ impl MemberChange<'_> {
                     Self::Peer(_) | Self::Tree(_) => {}
                     Self::RemovedPeer(id) => members.peers.set_named(id, None),
                     Self::DeletedTree(name) => {
-                        members.trees.set_named(name, None);
+                        remove_tree(members, name);
                         members.missed_deletions.retain(|missed| missed != name);
                     }
                 }
                 let differs = *members != before;
                 files.save().map(|()| is_changed = differs)
             });
+        }
+        result.map_err(|failure| {
+            if is_changed { failure.with("members.toml was updated to match") } else { failure }
+        })?;
+        Ok(out.write_all(&output)?)
+    }
+}
+
+/// What a command does to a sink.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SinkChange {
+    Add,
+    Change,
+    Remove,
+}
+
+impl SinkChange {
+    /// Runs `command`, and then copies the sink's settings from the site to its file, if the site is in the profile.
+    pub(crate) fn record(
+        self,
+        (name, tree): (&str, Option<&str>),
+        connection: &Connection,
+        out: &mut dyn Write,
+        command: impl FnOnce(&mut dyn Write) -> Result<(), CommandFailure>,
+    ) -> Result<(), CommandFailure> {
+        let (site, client, mut output) = (connection.resolve()?.site, Client::new(connection)?, Vec::new());
+        let find = |sinks: &[SinkConfig]| {
+            let mut found =
+                sinks.iter().filter(|sink| sink.name == name && tree.is_none_or(|tree| sink.tree == tree));
+            found.next().filter(|_| found.next().is_none()).cloned()
+        };
+        let before = added_sinks(&client)?.unwrap_or_default();
+        let result = command(&mut output);
+        let is_repeated = result.as_ref().is_err_and(|failure| {
+            self == Self::Add && failure.is_conflict() || self == Self::Remove && failure.is_missing()
+        });
+        let mut is_changed = false;
+        if let Some(site) = site.filter(|_| result.is_ok() || is_repeated) {
+            MemberFiles::record(|files| {
+                let has_folder = files.sites.get(&site).is_some_and(|site| site.has_folder);
+                let Some(after) = added_sinks(&client)?.filter(|_| has_folder) else { return Ok(()) };
+                let members = files.members_mut(&site);
+                let (current, recorded) = (find(&after.sinks), find(&members.sinks));
+                // A refused `sinks add` does not confirm that the site has the right settings.
+                let is_unconfirmed = is_repeated && self == Self::Add && recorded.is_some();
+                let sink = find(&before.sinks).or_else(|| current.clone()).or(recorded);
+                let Some(sink) = sink.filter(|_| !is_unconfirmed) else { return Ok(()) };
+                set_sink(members, &sink, current.as_ref());
+                files.save().map(|()| is_changed = true)
+            });
+        } else if result.is_ok() && before.has_members_file {
+            warn(
+                "no members.toml was updated, so a recovery could undo this; run `tidewire doctor --fix` with the profile",
+            );
         }
         result.map_err(|failure| {
             if is_changed { failure.with("members.toml was updated to match") } else { failure }

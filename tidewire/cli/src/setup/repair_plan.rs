@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use tidewire_cluster::config::{Forward, Peer, TreeConfig};
+use tidewire_cluster::config::{ClusterConfig, Forward, Peer, TreeConfig};
 
 use super::member_files::{EntryList, MemberFiles};
 use super::survey::{SiteReport, Survey, added_peers, created_trees, restriction};
@@ -38,6 +38,7 @@ impl<'a> RepairPlan<'a> {
         let mut plan = Self { survey, files };
         plan.record_retirements();
         plan.record_own_entries();
+        plan.record_named_trees();
         if plan.is_mesh() {
             plan.record_profile_sites();
         }
@@ -73,6 +74,22 @@ impl<'a> RepairPlan<'a> {
             for tree in created_trees(&report.trees).filter(|tree| survey.deleting_site(&tree.name).is_none())
             {
                 self.files.members_mut(&report.site.name).trees.add_missing(tree);
+            }
+            for sink in report.added_sinks.iter().filter(|sink| survey.deleting_site(&sink.tree).is_none()) {
+                let members = self.files.members_mut(&report.site.name);
+                if !members.sinks.iter().chain(&members.former_sinks).any(|known| known.is_same_sink(sink)) {
+                    members.sinks.push(sink.clone());
+                }
+            }
+        }
+    }
+
+    /// A site cannot start on an empty disk unless its file has the trees that its configuration names.
+    fn record_named_trees(&mut self) {
+        for (_, site) in self.files.named_hubs_mut() {
+            let named = site.config.iter().flat_map(ClusterConfig::named_trees);
+            for name in named.filter(|name| site.listed.trees.named(name).is_none()) {
+                self.survey.tree_to_copy(&name).inspect(|tree| site.members.trees.add_missing(tree));
             }
         }
     }

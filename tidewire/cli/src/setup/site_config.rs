@@ -1,7 +1,7 @@
 //! [`SiteTemplate`]: generates the text of a site's `tidewire.toml`. Does no I/O.
 
 use serde::Serialize;
-use tidewire_cluster::config::{ByteSize, ClusterConfig, Peer, TreeConfig};
+use tidewire_cluster::config::{ByteSize, ClusterConfig, Peer, SinkConfig, TreeConfig};
 use tidewire_cluster::status::SharedSettings;
 use tidewire_cluster::terminal::CommandFailure;
 use toml::{Table, Value};
@@ -16,7 +16,10 @@ pub(super) struct SiteTemplate {
     /// Whether the site only dials out. Its first tree is then its own, and it only reads the others.
     pub(super) is_edge: bool,
     pub(super) has_redis: bool,
+    /// The trees that the file lists.
     pub(super) trees: Vec<TreeConfig>,
+    /// The trees for `members.toml`, which commands can change.
+    pub(super) created_trees: Vec<TreeConfig>,
     pub(super) settings: SharedSettings,
 }
 
@@ -27,14 +30,21 @@ impl SiteTemplate {
         settings.redis_databases = trees.iter().map(|tree| tree.name.clone()).collect();
         settings.streams_tree = settings.redis_databases.first().cloned();
         settings.oldest_release = Some("0.5".to_owned());
-        Self { is_secured: true, is_edge: false, has_redis: false, trees, settings }
+        Self {
+            is_secured: true,
+            is_edge: false,
+            has_redis: false,
+            trees: Vec::new(),
+            created_trees: trees,
+            settings,
+        }
     }
 
     /// Returns the file of one site. Fails if a server would refuse it.
     pub(super) fn render(&self, site: &SiteAddress, peers: &[Peer]) -> Result<String, CommandFailure> {
         let name = &site.name;
         let mut text = format!(
-            "# `tidewire config example` describes every setting.\n\
+            "# `tidewire config example` describes every setting. Settings may also name the trees of members.toml.\n\
              [cluster]\nid = \"{name}\"\ndata_dir = \"data\"\n\n\
              [paths]\nrelative_to_file = true\n\n\
              [listen]\n"
@@ -67,7 +77,9 @@ impl SiteTemplate {
             text += &peer_section(peer);
         }
         let config = toml::from_str::<ClusterConfig>(&text);
-        config.map_err(|error| CommandFailure::usage(error.message()))?.validate()?;
+        let mut config = config.map_err(|error| CommandFailure::usage(error.message()))?;
+        config.trees.extend_from_slice(&self.created_trees);
+        config.validate()?;
         Ok(text)
     }
 
@@ -100,9 +112,16 @@ impl SiteTemplate {
 }
 
 pub(super) fn peer_section(peer: &Peer) -> String {
+    section("peers", &changed_settings(peer, &Peer::new("", "")))
+}
+
+pub(super) fn sink_section(list: &str, sink: &SinkConfig) -> String {
+    section(list, &changed_settings(sink, &SinkConfig::new("", "", "")))
+}
+
+fn section(list: &str, settings: &Table) -> String {
     // Each value is printed by itself, so that tables such as `mailbox` stay inline.
-    let settings = changed_settings(peer, &Peer::new("", ""));
-    settings.iter().fold("\n[[peers]]\n".to_owned(), |text, (key, value)| format!("{text}{key} = {value}\n"))
+    settings.iter().fold(format!("\n[[{list}]]\n"), |text, (key, value)| format!("{text}{key} = {value}\n"))
 }
 
 pub(super) fn tree_section(tree: &TreeConfig) -> String {

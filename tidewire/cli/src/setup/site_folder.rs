@@ -45,7 +45,7 @@ pub(super) fn reserve(profile: &mut Profile, site: ProfileSite) -> Result<(), Co
 
 /// Returns the originals of the tokens for a site's applications, each with its name in the site's folder. An edge site has
 /// its own, so that a stolen machine opens no other site.
-fn application_tokens(profile: &Profile, site: &str) -> Vec<(PathBuf, &'static str)> {
+pub(super) fn application_tokens(profile: &Profile, site: &str) -> Vec<(PathBuf, &'static str)> {
     if !profile.is_edge(site) {
         return vec![(profile.path(APP_TOKEN), APP_TOKEN)];
     }
@@ -98,12 +98,16 @@ pub(crate) fn create_token(file: &Path) -> Result<(), CommandFailure> {
     if file.exists() {
         return Ok(());
     }
+    whole_file::write(file, &(random_token(file)? + "\n"), SECRET)
+}
+
+pub(super) fn random_token(file: &Path) -> Result<String, CommandFailure> {
     let mut secret = [0; 32];
     cryptography()
         .secure_random
         .fill(&mut secret)
         .map_err(|_| failed(file, &"the system has no random numbers"))?;
-    whole_file::write(file, &(secret.map(|byte| format!("{byte:02x}")).concat() + "\n"), SECRET)
+    Ok(secret.map(|byte| format!("{byte:02x}")).concat())
 }
 
 pub(super) fn check_empty(folder: &Path) -> Result<(), CommandFailure> {

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use serde::Deserialize;
+use tidewire_cluster::admin::sinks::{AddedSinks, ListSinkSettings};
 use tidewire_cluster::admin::trees::{ListTrees, TreeList};
-use tidewire_cluster::config::{Dial, Peer, TreeConfig};
+use tidewire_cluster::config::{Dial, Peer, SinkConfig, TreeConfig};
 use tidewire_cluster::status::{DetailedStatus, Member, PeerSource, PeerState, TreeMember, TreeSource};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
@@ -18,7 +19,7 @@ use crate::table::counted;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SurveyDepth {
     Status,
-    /// Also the settings of the trees, which need an admin token.
+    /// Also the settings of the trees and sinks, which need an admin token.
     Trees,
 }
 
@@ -40,6 +41,10 @@ pub(super) struct SiteReport {
     pub(super) trees: Vec<TreeMember>,
     /// The trees that were deleted on this site. Older servers do not report them.
     pub(super) deleted_trees: Vec<String>,
+    /// The trees that were created by command, and that the site's configuration needs.
+    pub(super) named_trees: Vec<String>,
+    /// The sinks that were added by command. Older servers do not report them.
+    pub(super) added_sinks: Vec<SinkConfig>,
     /// How far the site's clock is ahead of this machine's. The range is as wide as the request took.
     pub(super) clock_offset_ms: Option<RangeInclusive<i64>>,
 }
@@ -229,10 +234,10 @@ impl SiteReport {
         depth: SurveyDepth,
     ) -> Result<Self, CommandFailure> {
         let client = Client::with_access(&connection.to_site(profile, site), ReplicaArgs::default())?;
-        let list = if depth == SurveyDepth::Trees {
-            client.call(&ListTrees {})?.parse()?
+        let (list, added) = if depth == SurveyDepth::Trees {
+            (client.call(&ListTrees {})?.parse()?, added_sinks(&client)?.unwrap_or_default())
         } else {
-            TreeList::default()
+            (TreeList::default(), AddedSinks::default())
         };
         let asked = SystemClock.now_millis();
         let json = client.json("/v1/status", &[])?;
@@ -253,6 +258,8 @@ impl SiteReport {
             detailed,
             trees: list.trees,
             deleted_trees: list.deleted,
+            named_trees: list.named,
+            added_sinks: added.sinks,
             clock_offset_ms,
         })
     }
@@ -331,6 +338,14 @@ pub(super) fn added_peers(members: &[Member]) -> impl Iterator<Item = &Peer> {
         .iter()
         .filter(|member| member.source == PeerSource::Kept)
         .filter_map(|member| member.peer.as_ref())
+}
+
+/// Asks for the sinks that were added by command. Returns `None` if the server is too old to say.
+pub(super) fn added_sinks(client: &Client) -> Result<Option<AddedSinks>, CommandFailure> {
+    match client.call(&ListSinkSettings {}) {
+        Err(failure) if failure.is_missing() => Ok(None),
+        reply => reply?.parse().map(Some),
+    }
 }
 
 /// Returns the trees that were created by command.

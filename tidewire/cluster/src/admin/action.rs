@@ -7,7 +7,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::maintenance::{Collect, WriteSnapshot, WrittenSnapshot};
 use super::peers::{CompleteReturn, ListPeers, PeerList};
 use super::problems::{AcceptProblem, AcceptedProblem};
-use super::sinks::{ListSinks, SinkList};
+use super::sinks::{AddedSinks, ListSinkSettings, ListSinks, SinkList};
 use super::sources::{AffectedSource, ListSources, ResyncSource, SourceList};
 use super::trees::{AcceptLoss, AcceptedLosses, CreatedTree, MoveTree, MovedTree, RejoinTree};
 use super::{AdminRequest, Settings};
@@ -88,6 +88,8 @@ pub enum Action {
         /// The keys of a `[[trees]]` section.
         settings: Settings,
     },
+    /// Lists the settings of the sinks that were added by command.
+    ListSinkSettings,
 }
 
 impl From<AdminCommand> for Action {
@@ -106,6 +108,10 @@ impl Action {
             Ok(match self {
                 Self::Command(command) => site.carry_out(*command).await?,
                 Self::ListSinks => ListSinks::respond(SinkList { sinks: site.status().sinks }),
+                Self::ListSinkSettings => {
+                    let (sinks, has_members_file) = site.added_sinks().await?;
+                    ListSinkSettings::respond(AddedSinks { sinks, has_members_file })
+                }
                 Self::ListSources => ListSources::respond(SourceList { sources: site.status().sources }),
                 Self::ResyncSource { source, tree, table } => {
                     let tree = site.resync_source(tree, &source, table.as_deref()).await?;

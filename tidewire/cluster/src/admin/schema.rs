@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::collected::Collected;
+use crate::config::SinkConfig;
 use crate::retirement::{RetirementSummary, ReturnSummary};
 use crate::status::{
     Member, NodeReport, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
@@ -86,7 +87,7 @@ schemas! {
     u64, usize => Schema::Plain("integer");
     f64 => Schema::Plain("number");
     String => Schema::Plain("string");
-    Collected, Member, NodeReport, PeerStatus, ReaderStatus, SinkStatus, TreeMember => Schema::Plain("object");
+    Collected, Member, NodeReport, PeerStatus, ReaderStatus, SinkConfig, SinkStatus, TreeMember => Schema::Plain("object");
     RetirementSummary => Schema::Described("RetirementReport");
     ReturnSummary => Schema::Described("ReturnReport");
     SinkTakeover => Schema::Described("SinkTakeover");

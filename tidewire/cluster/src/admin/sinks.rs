@@ -10,6 +10,7 @@ use super::endpoint::commands;
 use super::parameter::invalid;
 use super::schema::responses;
 use super::{Action, Parameter, Settings};
+use crate::config::SinkConfig;
 use crate::frontend::admin_command::{AdminCommand, SinkAction};
 use crate::status::{SinkStatus, SinkTakeover};
 
@@ -21,6 +22,11 @@ commands! {
     /// List the sinks
     ListSinks: Get "/v1/admin/sinks", Admin {} -> SinkList, "The sinks, with their state and lag."
     => Action::ListSinks;
+
+    /// List the settings of the sinks that were added by command
+    ListSinkSettings: Get "/v1/admin/sink-settings", Admin {} -> AddedSinks,
+        "The settings as they were given, with the names of secret files but not their contents."
+    => Action::ListSinkSettings;
 
     /// Add a sink
     AddSink: Post "/v1/admin/sinks", Admin {
@@ -166,6 +172,15 @@ responses! {
     pub struct SinkList {
         /// Each sink, as in the status.
         pub sinks: Vec<SinkStatus>,
+    }
+
+    /// The sinks that were added by command.
+    #[serde(default)]
+    pub struct AddedSinks {
+        /// Each sink, with the keys of a `[[sinks]]` section.
+        pub sinks: Vec<SinkConfig>,
+        /// Whether the site has a members.toml, which should record these sinks.
+        pub has_members_file: bool,
     }
 
     /// A sink that was added or changed.

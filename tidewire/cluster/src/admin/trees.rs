@@ -78,6 +78,9 @@ responses! {
         /// The trees that were deleted on this site, and have not been created again.
         #[serde(default)]
         pub deleted: Vec<String>,
+        /// The trees that were created by command, and cannot be deleted because the configuration names them.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub named: Vec<String>,
     }
 
     /// A tree that was created.

@@ -55,8 +55,8 @@ impl Cluster {
                 self.left_out_items(&tree, &path, append).await.map(respond)
             }
             AdminCommand::ListTrees => {
-                let deleted = self.catalog().deleted_trees();
-                Ok(trees::ListTrees::respond(TreeList { trees: self.tree_members(), deleted }))
+                let (deleted, named) = (self.catalog().deleted_trees(), self.catalog().named_trees());
+                Ok(trees::ListTrees::respond(TreeList { trees: self.tree_members(), deleted, named }))
             }
             AdminCommand::CreateTree(settings) => {
                 let settings = tree_of(settings).map_err(|error| unfit("", &error))?;
@@ -141,6 +141,10 @@ impl Site for Cluster {
 
     fn client_links(&self) -> Option<Arc<dyn ClientLinks>> {
         Some(Arc::new(self.clone()))
+    }
+
+    async fn added_sinks(&self) -> Result<(Vec<crate::config::SinkConfig>, bool), Error> {
+        Ok((self.kept_sinks().await?, self.restoration().has_members_file()))
     }
 
     async fn accept_problem(&self, id: &str) -> Result<HealthProblem, Error> {

@@ -212,7 +212,8 @@ impl Cluster {
             if self.0.is_isolated {
                 return self.open_isolated().await;
             }
-            self.restoration().rejoin().await?;
+            let members = self.restoration().rejoin().await?;
+            self.restoration().adopt_named_trees().await?;
             self.restoration().find_lost_trees().await?;
             self.0.links.end_early_offers().await;
             let config = self.0.config();
@@ -234,6 +235,7 @@ impl Cluster {
             for tree in self.trees() {
                 self.enroll(&tree).await?;
             }
+            self.retention().watch_disk_space().await?;
             self.0.partners.introduce(None).await?;
             self.recall_first_catch_up().await?;
             #[cfg(feature = "server")]
@@ -247,6 +249,7 @@ impl Cluster {
             for tree in self.trees() {
                 self.0.homes.start(self, &tree).await;
             }
+            self.recover_sinks(&members).await?;
             self.restoration().catch_up();
             self.watch_refused_logs();
             self.watch_unread_mail();
@@ -315,6 +318,7 @@ impl Cluster {
         }
         self.0.tenure.iter().for_each(|tenure| _ = tenure.node_metrics());
         memory::show(&self.0.limits.memory, &self.0.metrics);
+        self.retention().show_disk_space();
         self.0.links.show_buffers(&self.0.buffers);
         self.show_certificates();
         self.repairs().show_comparisons();

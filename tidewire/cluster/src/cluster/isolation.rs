@@ -25,6 +25,7 @@ impl Cluster {
             self.0.change_config(|config| {
                 (config.peers, config.sinks, config.sources) = Default::default();
                 config.backup = BackupSettings::default();
+                config.trees.extend(config.lacking_trees());
                 // Only the peers can say which log a missing tree had, so it must not get a new one.
                 config.trees.retain(|tree| is_new || stored.contains(&tree.name));
             });

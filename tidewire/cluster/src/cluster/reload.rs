@@ -14,6 +14,7 @@ use tokio::time::timeout;
 
 use super::handle::{Cluster, Inner};
 use super::reloaded::Reloaded;
+use crate::config::members::UnlistedTrees;
 use crate::config::{ClusterConfig, Peer, TreeConfig, needs_restart};
 
 /// How long a settings change waits for another one to finish.
@@ -47,7 +48,7 @@ impl Cluster {
     #[inline(never)]
     fn reload_boxed(&self, config: ClusterConfig) -> BoxFuture<'_, Result<Reloaded, Error>> {
         Box::pin(async move {
-            let mut config = config
+            let config = config
                 .validate_with(&self.0.types)
                 .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
             self.reread_certificates().await;
@@ -56,6 +57,7 @@ impl Cluster {
                 tracing::info!("an isolated site reloads only its limits, tokens and certificates");
                 return Ok(Reloaded { settings: self.reload_limits(&config), ..Reloaded::default() });
             }
+            let mut config = self.with_created_trees(config)?;
             self.check_unlisted_sinks(&config).await?;
             self.reload_node(&config).await?;
             let settings = self.reload_limits(&config);
@@ -100,6 +102,28 @@ impl Cluster {
             self.reload_interests(&config.trees, next, &mut done).await?;
             Ok(done)
         })
+    }
+
+    /// Checks a configuration against the trees that this site really has, because its `members.toml` may be outdated.
+    fn with_created_trees(&self, mut config: ClusterConfig) -> Result<ClusterConfig, Error> {
+        if config.unlisted == UnlistedTrees::default() {
+            return Ok(config);
+        }
+        let (kept, mut trees) = (self.0.tree_roll.lock().kept.clone(), self.0.config().trees.clone());
+        trees.retain(|tree| kept.contains(&tree.name));
+        (config.unlisted.recorded, config.unlisted.stored) = (trees, Vec::new());
+        if let Some(name) = config
+            .named_trees()
+            .iter()
+            .find(|name| !kept.contains(*name) && config.trees.iter().all(|listed| listed.name != **name))
+        {
+            let message = format!(
+                "the configuration names tree {name}, which it does not list and no command has created here; run \
+                 `tidewire trees create {name} --all`, or restart the site"
+            );
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        config.validate_with(&self.0.types).map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))
     }
 
     /// Applies `[limits]` and `[log]`, and returns the keys that have changed.
@@ -159,6 +183,7 @@ impl Cluster {
             running.trees.iter().filter(|tree| !lists(&tree.name)).cloned().collect();
         let gone = others.iter().map(|tree| tree.name.clone()).filter(|name| !kept.contains(name)).collect();
         self.0.tree_roll.lock().unlisted = gone;
+        self.0.tree_roll.lock().named = config.named_trees();
         config.trees.extend(others);
         Ok(())
     }

@@ -9,6 +9,7 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::members::Members;
 use super::schema::{self, SECTIONS, SectionSchema};
 use super::unreadable_sections::UnreadableSections;
 use super::{ClusterConfig, ConfigError, Problem, Types};
@@ -50,8 +51,7 @@ pub(super) fn load_with_sources(path: &Path, types: &Types) -> Result<LoadedConf
     })?;
     let environment = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.to_string_lossy().into_owned())));
-    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    parse_in(path.parent(), &text, environment, types).map_err(|error| error.in_file(file))
+    parse_in(Some(path), &text, environment, types).map_err(|error| error.or_in_file(file))
 }
 
 /// Like [`parse_with`], without plugins.
@@ -73,16 +73,20 @@ pub(super) fn parse_with(
     parse_in(None, text, environment, types)
 }
 
-/// Parses and validates the text of a file in `directory`. Unrelated variables in `environment` are ignored.
+/// Parses and validates the text of `file`. Unrelated variables in `environment` are ignored.
 fn parse_in(
-    directory: Option<&Path>,
+    file: Option<&Path>,
     text: &str,
     environment: impl Iterator<Item = (String, String)>,
     types: &Types,
 ) -> Result<LoadedConfig, ConfigError> {
     let (mut config, mut problems, reader) = read(text, environment, types)?;
-    if let Some(directory) = directory.filter(|_| config.paths.relative_to_file) {
-        super::relative_paths::resolve(&mut config, directory);
+    if let Some(file) = file {
+        let path = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
+        if let Some(directory) = path.parent().filter(|_| config.paths.relative_to_file) {
+            super::relative_paths::resolve(&mut config, directory);
+        }
+        config.find_unlisted_trees(file)?;
     }
     let config = config.validate_without(&reader.unreadable.sections, types);
     let broken_rules = config.as_ref().err().into_iter().flat_map(ConfigError::problems);
@@ -97,15 +101,7 @@ pub(super) fn read<'a>(
     environment: impl Iterator<Item = (String, String)>,
     types: &'a Types,
 ) -> Result<(ClusterConfig, Vec<Problem>, ConfigReader<'a>), ConfigError> {
-    let mut reader = ConfigReader {
-        text,
-        types,
-        problems: Vec::new(),
-        invalid_keys: Vec::new(),
-        table_keys: Vec::new(),
-        unreadable: UnreadableSections::default(),
-        sources: BTreeMap::new(),
-    };
+    let mut reader = ConfigReader::new(text, types);
     let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?;
     let mut values: toml::Table = toml::from_str(text).map_err(|error| reader.syntax(&error))?;
     reader.check_root(tree.get_ref(), &values);
@@ -127,6 +123,25 @@ pub(super) fn read<'a>(
             ConfigError::unless_empty(problems).and(Err(Problem::new("", error.message()).into()))
         }
     }
+}
+
+/// Parses `members.toml`, whose peers, trees and sinks are checked like those of a configuration.
+pub(super) fn parse_members(text: &str) -> Result<Members, ConfigError> {
+    let types = Types::default();
+    let mut reader = ConfigReader::new(text, &types);
+    let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?.into_inner();
+    let values: toml::Table = toml::from_str(text).map_err(|error| reader.syntax(&error))?;
+    let sections =
+        tree.into_iter().filter(|(name, _)| matches!(&**name.get_ref(), "peers" | "trees" | "sinks"));
+    reader.check_root(&sections.collect(), &values);
+    reader.check_required(&values);
+    // The file has none of the other sections that a configuration requires.
+    reader.problems.retain(|problem| problem.line.is_some());
+    ConfigError::unless_empty(std::mem::take(&mut reader.problems))?;
+    toml::from_str(text).map_err(|error| {
+        let line = error.span().map(|span| reader.line_of(span.start));
+        Problem { line, ..Problem::new("", error.message()) }.into()
+    })
 }
 
 /// Removes and returns, for each sink, the settings of its plugin that would be mistaken for those of every sink.
@@ -167,7 +182,19 @@ pub(super) struct ConfigReader<'a> {
     sources: BTreeMap<String, ValueSource>,
 }
 
-impl ConfigReader<'_> {
+impl<'a> ConfigReader<'a> {
+    fn new(text: &'a str, types: &'a Types) -> Self {
+        Self {
+            text,
+            types,
+            problems: Vec::new(),
+            invalid_keys: Vec::new(),
+            table_keys: Vec::new(),
+            unreadable: UnreadableSections::default(),
+            sources: BTreeMap::new(),
+        }
+    }
+
     fn line_of(&self, position: usize) -> usize {
         1 + self.text.bytes().take(position).filter(|byte| *byte == b'\n').count()
     }

@@ -53,6 +53,13 @@ impl ConfigError {
         self
     }
 
+    /// Like [`in_file`](Self::in_file), unless the error is about another file.
+    #[cfg(feature = "server")]
+    pub(super) fn or_in_file(mut self, file: String) -> Self {
+        self.source.get_or_insert(file);
+        self
+    }
+
     /// Returns the problems in the order in which they were found.
     pub fn problems(&self) -> &[Problem] {
         &self.problems

@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::admin_command::AdminCommand;
 use super::client_links::ClientLinks;
 use super::latency::RequestLatencies;
+use crate::config::SinkConfig;
 use crate::retirement::{ReturnMode, ReturnSummary};
 use crate::status::{DetailedStatus, HealthProblem, HomeMove, Readiness, Status};
 use crate::trace::KeyTrace;
@@ -116,6 +117,15 @@ pub trait Site: Send + Sync + 'static {
     /// `NotFound`.
     async fn accept_problem(&self, _id: &str) -> Result<HealthProblem, Error> {
         Err(Error::new(ErrorKind::NotFound, "this server has no problems that can be accepted"))
+    }
+
+    /// Returns the sinks that were added by command, and whether the site has a `members.toml`.
+    ///
+    /// # Errors
+    /// Fails if the metadata cannot be read.
+    #[doc(hidden)]
+    async fn added_sinks(&self) -> Result<(Vec<SinkConfig>, bool), Error> {
+        Ok((Vec::new(), false))
     }
 
     /// Makes a source compare its tables with the tree, and returns the name of that tree.

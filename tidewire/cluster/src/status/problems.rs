@@ -53,6 +53,9 @@ pub struct DetailedStatus {
     /// The latency of recent requests, for each of the protocols `http` and `redis` that has had any.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub latency: BTreeMap<String, LatencyStatus>,
+    /// The number of secrets that the site accepts for the token of the request. Only the HTTP API sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_secrets: Option<usize>,
 }
 
 impl DetailedStatus {
@@ -72,6 +75,7 @@ impl DetailedStatus {
             memory: None,
             backup: None,
             latency: BTreeMap::new(),
+            token_secrets: None,
         }
     }
 

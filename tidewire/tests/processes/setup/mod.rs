@@ -8,6 +8,9 @@ mod init;
 mod invite;
 mod playground;
 mod recovery;
+mod sinks;
+mod tokens;
+mod trees;
 
 use super::guides::Terminal;
 use super::server::free_ports;

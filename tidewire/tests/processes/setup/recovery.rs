@@ -3,7 +3,7 @@
 use super::Operator;
 
 /// `copy` gives sites their current folders, which then go stale. `obey` runs the commands that `doctor` prints.
-const FUNCTIONS: &str = r#"
+pub(super) const FUNCTIONS: &str = r#"
 copy() { for site; do cp -rp shop/$site machines/; done; }
 restore() {
     crash $1; rm -r machines/$1/data
@@ -18,7 +18,7 @@ obey() { { tidewire doctor || true; } | sed -n 's/^  fix: tidewire/tidewire/p' |
 "#;
 
 impl Operator {
-    fn with_two_sites() -> Self {
+    pub(super) fn with_two_sites() -> Self {
         let mut operator = Self::new();
         operator.run(FUNCTIONS);
         operator.run("tidewire init shop a=$a b=$b --tree t; copy a b; start a b");
@@ -27,12 +27,12 @@ impl Operator {
     }
 
     /// Writes a key that is named after the writer, and waits until the reader has it.
-    fn share(&mut self, tree: &str, writer: &str, reader: &str) {
+    pub(super) fn share(&mut self, tree: &str, writer: &str, reader: &str) {
         self.until(&format!("tidewire put {tree} {writer} shared --at {writer}"), "");
         self.until(&format!("tidewire get {tree} {writer} --at {reader}"), "shared");
     }
 
-    fn assert_nothing_to_fix(&mut self) {
+    pub(super) fn assert_nothing_to_fix(&mut self) {
         self.until("tidewire doctor", "no problems");
         let output = self.run("tidewire doctor --fix --json || true");
         assert!(output.contains(r#""changes":[]"#) && !output.contains("members.toml"), "{output}");
@@ -70,7 +70,7 @@ fn a_stale_folder_and_an_old_backup_revive_nothing() {
     );
     operator.fails("tidewire trees delete old --all", 1, "c cannot be read");
     operator.until("tidewire peers retire c", "retired c");
-    operator.fails("tidewire trees delete t --all", 1, "lists t");
+    operator.fails("tidewire trees delete t --all", 1, "names t");
     operator.run("tidewire trees delete old --all; tidewire trees delete old --all; restore a");
     operator.until("tidewire status --all", "");
     for folder in ["stale", "shop"] {

@@ -76,6 +76,8 @@ fn report(site: ProfileSite, text: &str) -> SiteReport {
         json,
         trees: serde_json::from_value(trees.iter().map(tree).collect()).expect("trees"),
         deleted_trees: names("deleted"),
+        named_trees: Vec::new(),
+        added_sinks: Vec::new(),
         clock_offset_ms: None,
     }
 }

@@ -1,7 +1,7 @@
 //! Takes peers and trees from `members.toml` while a site lacks its own records of them.
 //!
-//! The copy on a site's machine is usually outdated, so only a new, rejoining or restored site reads it. It never replaces
-//! an entry that the site has.
+//! The copy on a site's machine is usually outdated, so only a new, rejoining or restored site adopts its entries, apart from
+//! the trees that the configuration needs. It never replaces a peer or a tree that the site has.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use tidewire_core::meta::keys;
 
 use super::catch_up::Restoration;
 use crate::cluster::peers::registry::{self, PeerRegistry, StoredPeer};
-use crate::config::Peer;
-use crate::config::members::Members;
+use crate::config::members::{Members, UnlistedTrees};
+use crate::config::{ClusterConfig, Peer};
 
 /// The place of a site's `members.toml`, and the state of a rejoin that may be waiting for a newer one.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl Restoration<'_> {
             && self.cluster.0.stored_trees().is_empty())
     }
 
-    /// Returns those entries of the file about which this site knows nothing.
+    /// Returns those entries of the file about which this site knows nothing, and all that it says about sinks.
     pub(super) async fn missing_members(self) -> Result<Members, Error> {
         let Some(MembersFile { path, .. }) = &self.cluster.0.rejoin.file else {
             return Ok(Members::default());
@@ -65,7 +65,7 @@ impl Restoration<'_> {
                 missing.peers.push(peer);
             }
         }
-        for tree in file.trees {
+        for tree in file.trees.into_iter().chain(config.lacking_trees()) {
             let is_listed = config.trees.iter().chain(&missing.trees).any(|listed| listed.name == tree.name);
             if !is_listed
                 && meta.get(&keys::TREE.of(&tree.name)).await?.is_none()
@@ -75,7 +75,35 @@ impl Restoration<'_> {
                 missing.trees.push(tree);
             }
         }
-        Ok(missing)
+        Ok(Members { sinks: file.sinks, former_sinks: file.former_sinks, ..missing })
+    }
+
+    /// Returns whether the site runs from a folder that has the file.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) fn has_members_file(self) -> bool {
+        self.cluster.0.rejoin.file.as_ref().is_some_and(|file| file.path.exists())
+    }
+
+    /// Adds the trees that the configuration names and the site still lacks, as if they were listed. The running
+    /// configuration is then valid without the file.
+    pub(in crate::cluster) async fn adopt_named_trees(self) -> Result<(), Error> {
+        let (inner, config) = (&self.cluster.0, self.cluster.0.config());
+        inner.tree_roll.lock().named = config.named_trees();
+        if config.unlisted == UnlistedTrees::default() {
+            return Ok(());
+        }
+        let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
+        let trees = config.lacking_trees();
+        for tree in &trees {
+            self.cluster
+                .catalog()
+                .check_tree(tree)
+                .map_err(|error| invalid(format!("{}: {error}", Members::FILE)))?;
+        }
+        self.adopt_members(Members { trees, ..Members::default() }).await?;
+        inner.change_config(|config| config.unlisted = UnlistedTrees::default());
+        let config = ClusterConfig::clone(&inner.config());
+        config.validate_with(&inner.types).map(drop).map_err(|error| invalid(error.to_string()))
     }
 
     /// Returns the stored, configured and `added` peers. This works before the links have loaded theirs.

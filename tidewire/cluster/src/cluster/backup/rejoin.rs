@@ -83,12 +83,12 @@ impl Rejoin {
 impl Restoration<'_> {
     /// Adds the peers and trees that a new, restored or rejoining site lacks. Also prepares the trees that have no files,
     /// or whose empty log the peers refuse, if an operator has confirmed that. Must run before the trees open. An
-    /// interrupted call can be repeated.
-    pub(in crate::cluster) async fn rejoin(self) -> Result<(), Error> {
+    /// interrupted call can be repeated. Returns the entries of the file, whose sinks have to wait for their trees.
+    pub(in crate::cluster) async fn rejoin(self) -> Result<Members, Error> {
         let (missing, lost) = if self.cluster.0.rejoin.is_confirmed {
             self.wait_for_answers().await?
         } else if self.cluster.0.rejoin.file.is_none() {
-            return Ok(());
+            return Ok(Members::default());
         } else if self.catching_up().is_some() {
             // A restored site must start even if all peers are down, so it asks only once.
             let mut missing = self.missing_members().await?;
@@ -106,7 +106,7 @@ impl Restoration<'_> {
             missing.trees.retain(|_| deletions.next().flatten().is_none());
             (missing, Vec::new())
         } else {
-            return Ok(());
+            return Ok(Members::default());
         };
         if !lost.is_empty() {
             for (settings, incarnation) in &lost {
@@ -118,7 +118,9 @@ impl Restoration<'_> {
         } else if self.cluster.0.rejoin.is_confirmed {
             tracing::info!("no tree needs to rejoin");
         }
-        self.adopt_members(missing).await?;
+        // After a needless `--rejoin`, the site knows its sinks better than the file does.
+        let has_forgotten = self.catching_up().is_some() || self.cluster.0.stored_trees().is_empty();
+        self.adopt_members(missing.clone()).await?;
         for (settings, incarnation) in lost {
             self.clear_closed_tree(&settings).await?;
             tracing::info!(
@@ -126,7 +128,7 @@ impl Restoration<'_> {
                 "rejoining; writes that no peer has received are lost"
             );
         }
-        Ok(())
+        Ok(if has_forgotten { missing } else { Members::default() })
     }
 
     /// Asks until the peers have answered for every tree. An operator can supply other peers meanwhile, by replacing

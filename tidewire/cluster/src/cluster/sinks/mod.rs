@@ -6,6 +6,7 @@ mod dead_letters;
 pub(super) mod findings;
 mod gaps;
 mod marks;
+mod recovery;
 mod registry;
 mod resend;
 mod risks;

@@ -57,15 +57,30 @@ impl Cluster {
 
     /// Returns the settings of the listed and the kept sinks.
     pub(in crate::cluster) async fn running_sink_configs(&self) -> Result<Vec<SinkConfig>, Error> {
-        let kept = self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await?;
+        let kept = self.kept_sinks().await?;
         // A listed sink stays in the running configuration after `sinks remove`.
         let mut sinks = self.0.config().sinks.clone();
         let running = self.0.sinks.status();
         sinks.retain(|sink| {
             running.iter().any(|known| (&known.tree, &known.name) == (&sink.tree, &sink.name))
         });
-        sinks.extend(kept.iter().filter_map(|(_, settings)| stored(settings)));
+        sinks.extend(kept);
         Ok(sinks)
+    }
+
+    /// Returns the settings of the kept sinks, as they were given.
+    pub(in crate::cluster) async fn kept_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
+        let kept = self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await?;
+        Ok(kept.iter().filter_map(|(_, settings)| stored(settings)).collect())
+    }
+
+    pub(super) async fn store_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
+        let text = toml::to_string(sink).map_err(|error| {
+            Error::new(ErrorKind::Invalid, format!("cannot store the settings of sink {}", sink.name))
+                .with_source(error)
+        })?;
+        let put = MetaChange::put(kept_key(&sink.tree, &sink.name), text.into_bytes());
+        Ok(self.0.meta.store().commit(vec![put]).await?)
     }
 
     /// Deletes a sink's stored settings, if any, because the configuration lists it.
@@ -243,15 +258,6 @@ mod orders {
             });
             let said = format!("sink {}: {}", sink.name, told.collect::<Vec<_>>().join("; "));
             Err(Error::new(ErrorKind::Invalid, said))
-        }
-
-        async fn store_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
-            let text = toml::to_string(sink).map_err(|error| {
-                Error::new(ErrorKind::Invalid, format!("cannot store the settings of sink {}", sink.name))
-                    .with_source(error)
-            })?;
-            let put = MetaChange::put(kept_key(&sink.tree, &sink.name), text.into_bytes());
-            Ok(self.0.meta.store().commit(vec![put]).await?)
         }
     }
 

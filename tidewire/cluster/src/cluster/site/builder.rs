@@ -108,6 +108,7 @@ pub struct ClusterBuilder {
 
 impl ClusterBuilder {
     pub(in crate::cluster) fn new(config: ClusterConfig) -> Self {
+        let members_file = config.unlisted.config_file.as_deref().map(MembersFile::next_to);
         Self {
             config,
             disk: None,
@@ -119,7 +120,7 @@ impl ClusterBuilder {
             commit_latency: None,
             accept_clock: false,
             rejoin: false,
-            members_file: None,
+            members_file,
             log: None,
             types: Types::default(),
             has_unused_store: false,
@@ -370,7 +371,8 @@ impl ClusterBuilder {
         let config = checked(self.config, &types)?;
         let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
         let (random, dials_urls) = (self.random.unwrap_or_else(Random::from_os), self.transport.is_none());
-        let (directory, disk, meta) = open_directory(&config, &id, self.disk, self.meta, &tasks).await?;
+        let (directory, disk, meta) =
+            open_directory(&config, &id, self.disk, self.meta, &limits, &tasks).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
         let (runner, metrics) = (commit_runner(self.commit_latency, &tasks, &random), new_metrics(node));

@@ -38,6 +38,7 @@ impl SiteNode {
         // The running limits change only once the new settings are known to be valid.
         next.reload_limits(&wanted, &Limits::default());
         next.trees.clone_from(&wanted.trees);
+        next.unlisted.clone_from(&wanted.unlisted);
         next.peers.clone_from(&wanted.peers);
         next.sinks.clone_from(&wanted.sinks);
         next.sources.clone_from(&wanted.sources);

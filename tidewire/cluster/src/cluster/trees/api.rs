@@ -129,9 +129,7 @@ impl<'a> TreeCatalog<'a> {
             if rejoins && self.cluster.0.config().trees.contains(&settings) {
                 return self.cluster.tree(&name).await;
             }
-            let said = format!(
-                "tree {name} already exists; change it with `tidewire trees set` (`Cluster::set_tree`)"
-            );
+            let said = format!("tree {name} already exists; change it with `tidewire trees set`");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.check_tree(&settings)?;
@@ -254,7 +252,7 @@ impl<'a> TreeCatalog<'a> {
             _ if self.cluster.find_tree(name).is_some() => Err(Error::new(
                 ErrorKind::Conflict,
                 format!(
-                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first (`Cluster::create_tree`)"
+                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first"
                 ),
             )),
             _ => Err(self.cluster.no_tree(name)),
@@ -267,8 +265,10 @@ impl<'a> TreeCatalog<'a> {
         config.trees.retain(|known| known.name != tree.name);
         config.trees.insert(0, tree.clone());
         let Err(error) = config.validate_with(&self.cluster.0.types) else { return Ok(()) };
+        // The next start would fail if a sink of the configuration did not fit the tree any more.
+        let is_named = self.named_trees().contains(&tree.name);
         let own = |problem: &Problem| {
-            let key = problem.key.strip_prefix("trees[0].")?;
+            let key = problem.key.strip_prefix("trees[0].").or(is_named.then_some(problem.key.as_str()))?;
             Some(format!("{key}: {}", problem.message))
         };
         let said: Vec<String> = error.problems().iter().filter_map(own).collect();

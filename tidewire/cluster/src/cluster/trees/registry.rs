@@ -50,6 +50,8 @@ pub(in crate::cluster) struct TreeRegistry {
     pub(in crate::cluster) remembered: BTreeSet<String>,
     /// Trees that were removed from the configuration since the start.
     pub(in crate::cluster) unlisted: BTreeSet<String>,
+    /// The trees that other settings of the configuration name.
+    pub(in crate::cluster) named: BTreeSet<String>,
     /// The deletion time of each tree whose name is unused, in milliseconds since 1970.
     pub(super) deleted: SmallMap<String, u64>,
     /// The trees whose stored settings could not be decoded at the start.

@@ -27,7 +27,7 @@ impl Cluster {
     ///
     /// # Errors
     /// - `NotFound` if there is no such tree.
-    /// - `Conflict` if the configuration lists the tree.
+    /// - `Conflict` if the configuration lists the tree, or needs it for another setting.
     /// - `Conflict` if the tree has a sink or a source, or a peer lacks part of its log, unless `force` is set.
     /// - `Unavailable` if the deletion cannot be recorded or a batch across trees is stuck, or `Busy` if another
     ///   settings change takes too long. The tree still exists in these cases.
@@ -49,6 +49,13 @@ impl TreeCatalog<'_> {
             let said = format!(
                 "tree {name} is listed in the configuration, which would create it again; \
                  remove it from the file, send SIGHUP, then delete it"
+            );
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        if self.named_trees().iter().any(|named| named == text) {
+            let said = format!(
+                "the configuration names tree {name} in streams.tree, a sink, a source or a peer; remove it there, \
+                 send SIGHUP, then delete it"
             );
             return Err(Error::new(ErrorKind::Conflict, said));
         }
@@ -132,6 +139,12 @@ impl TreeCatalog<'_> {
             tree.upgrades().freeze_features(false).await;
         }
         recorded
+    }
+
+    /// Returns the trees that were created by command, and that the configuration needs.
+    pub(in crate::cluster) fn named_trees(self) -> Vec<String> {
+        let roll = self.cluster.0.tree_roll.lock();
+        roll.named.intersection(&roll.kept).cloned().collect()
     }
 
     /// Returns the names of the deleted trees that have not been used again.

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::limits::Limits;
 
 use crate::config::declaration::settings;
+use crate::config::members::UnlistedTrees;
 use crate::config::{
     CompatibilitySettings, LimitSettings, Listen, LogSettings, PathSettings, Peer, ProviderSettings,
     RedisSettings, SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings,
@@ -97,6 +98,10 @@ pub struct ClusterConfig {
     /// The sources, which bring the changes of other systems into a tree.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<SourceConfig>,
+    /// Not a section. It is filled in when a file is loaded.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub unlisted: UnlistedTrees,
 }
 
 impl ClusterConfig {
@@ -122,6 +127,7 @@ impl ClusterConfig {
             peers: Vec::new(),
             sinks: Vec::new(),
             sources: Vec::new(),
+            unlisted: UnlistedTrees::default(),
         }
     }
 

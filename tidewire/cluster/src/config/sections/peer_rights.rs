@@ -115,7 +115,7 @@ impl ClusterConfig {
                 write; set listen.token_file";
             warnings.push(message.to_owned());
         }
-        for tree in self.trees.iter().filter(waits) {
+        for tree in self.known_trees().filter(waits) {
             let exchanging = self.peers.iter().filter(|peer| peer.receives() && peer.exchanges(&tree.name));
             let (others, barred): (Vec<&Peer>, Vec<&Peer>) =
                 exchanging.partition(|peer| peer.may_write(&tree.name));

@@ -38,13 +38,11 @@ impl ClusterConfig {
                 and write; set listen.token_file";
             warnings.push(message.to_owned());
         }
-        if self.redis.databases.is_empty() && self.trees.len() > 1 {
+        if self.redis.databases.is_empty() && self.known_trees().count() > 1 {
             let message = "there are several trees, so Redis commands fail until redis.databases names one";
             warnings.push(message.to_owned());
         }
-        for name in
-            self.redis.databases.iter().filter(|name| !self.trees.iter().any(|tree| tree.name == **name))
-        {
+        for name in self.redis.databases.iter().filter(|name| !self.tree_names().contains(&name.as_str())) {
             warnings.push(format!(
                 "redis.databases names the tree {name}, which is not under [[trees]]; commands for it fail until it \
                  is created"

@@ -156,6 +156,12 @@ impl SinkConfig {
         Self::with_defaults(name.into(), tree.into(), kind.into())
     }
 
+    /// Returns whether both describe the same sink, whatever their other settings are.
+    #[doc(hidden)]
+    pub fn is_same_sink(&self, other: &Self) -> bool {
+        (&self.tree, &self.name) == (&other.tree, &other.name)
+    }
+
     /// Returns `failover_after`, unless it is off.
     pub(crate) fn failover_wait(&self) -> Option<Duration> {
         self.failover_after.map(HumanDuration::get).filter(|wait| !wait.is_zero())

@@ -121,7 +121,7 @@ const AFTER_A_PEER: &[Case] = &[
         "[[sinks]]\nname = \"k\"\ntree = \"ordres\"\ntype = \"jsonl\"\npath = \"-\"",
         10,
         "sinks[0].tree",
-        &["no tree \"ordres\"", "even if it was created by command"],
+        &["no tree \"ordres\"", "if it was created by command"],
     ),
     (
         "[[sinks]]\nname = \"My Sink\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = \"-\"",

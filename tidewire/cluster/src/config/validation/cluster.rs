@@ -193,10 +193,6 @@ impl ClusterConfig {
         )).collect()
     }
 
-    pub(super) fn tree_names(&self) -> Vec<&str> {
-        self.trees.iter().map(|tree| tree.name.as_str()).collect()
-    }
-
     fn check_streams(&self, problems: &mut Problems<'_>) {
         let known = self.tree_names();
         if let Some(name) = self.streams.tree.as_ref().filter(|name| !known.contains(&name.as_str())) {
@@ -327,7 +323,7 @@ impl ClusterConfig {
                 let message = "contains an empty string, which matches every key; remove it";
                 problems.push(Problem::new(at("key_prefixes"), message));
             }
-            let tree = self.trees.iter().find(|tree| tree.name == sink.tree);
+            let tree = self.known_trees().find(|tree| tree.name == sink.tree);
             let conflicts = if sink.takes_events(types) {
                 sink.event_conflicts(tree)
             } else {
@@ -359,14 +355,10 @@ pub(super) fn check_name<T>(key: &str, name: Result<T, Error>, problems: &mut Ve
 }
 
 pub(super) fn no_such_tree(name: &str, known: &[&str]) -> String {
-    if known.is_empty() {
-        return format!(
-            "there is no tree {name:?}: add it under [[trees]], even if it was created by command"
-        );
-    }
+    let allowed = if known.is_empty() { String::new() } else { format!("; allowed: {}", known.join(", ")) };
     format!(
-        "there is no tree {name:?} under [[trees]]; list it there, even if it was created by command; allowed: {}",
-        known.join(", ")
+        "there is no tree {name:?}; list it under [[trees]], or if it was created by command, copy the current \
+         members.toml next to the configuration{allowed}"
     )
 }
 

@@ -42,7 +42,7 @@ impl ClusterConfig {
     pub(in crate::config) fn log_provider_warnings(&self) -> Vec<String> {
         let is_used = |name: &String| {
             self.log.provider == *name
-                || self.trees.iter().any(|tree| tree.log_provider.as_ref() == Some(name))
+                || self.known_trees().any(|tree| tree.log_provider.as_ref() == Some(name))
         };
         let warning = |name| {
             format!(
