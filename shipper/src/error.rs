@@ -28,7 +28,7 @@ pub enum ShipError {
     /// The local log was restored from an older copy, and the peer has records that the log lacks or that differ from
     /// it. Nothing is sent, because the peer would drop the records as duplicates or they would contradict its data.
     #[error(
-        "LogWentBack: in partition {partition}, {peer} holds {} records, but this site has {}{}. This site is \
+        "log_went_back: in partition {partition}, {peer} holds {} records, but this site has {}{}. This site is \
          running on an older copy of its data. Run `tidewire peers reseed PEER` with the peer that has most of this \
          site's data: that recovers the lost writes and reapplies the writes made here since. Or stop this site and \
          restore the newest copy of its data directory, which discards the writes made here since. Delete nothing \
@@ -48,10 +48,7 @@ pub enum ShipError {
     /// The peer has writes from a different incarnation of this site's log.
     #[error(
         "{peer} holds writes of incarnation {held} of this site's log, but the log here is incarnation \
-         {here}: it was recreated under the old name. If this tree was deleted here on purpose, delete it on \
-         the peers too and create it again. If the data directory was lost, delete nothing on the peers: \
-         stop this site and restore the newest copy. If there is none, restart it with `tidewire serve --rejoin`, \
-         or under a new id if other sites have accepted the new log."
+         {here}: it was recreated under the old name; `tidewire problems` shows the remedy"
     )]
     IncarnationChanged {
         /// The peer that has the writes.

@@ -1,7 +1,8 @@
 //! Measures the pending work of streams, consumers and sinks that can move between sites.
 //!
 //! A stream or consumer is the work of its home. Once the home is sealed, it is the work of every site that has sealed it,
-//! because no link reports that site any more. A sink is the work of its owner and of each standby.
+//! because no link reports that site any more. A sink is the work of its owner, and of each standby that has lost its link to
+//! the owner.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,7 +44,7 @@ impl MovableWork {
         let sinks = self
             .sinks
             .iter()
-            .filter_map(|(name, destination)| sink(cluster, name, destination, clients.last_unique?));
+            .filter_map(|(name, destination)| sink(cluster, tree, name, destination, clients.last_unique?));
         streams.chain(consumers).chain(sinks).collect()
     }
 }
@@ -101,6 +102,7 @@ fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Opt
 
 fn sink(
     cluster: &Cluster,
+    tree: &Tree,
     name: &str,
     destination: &TransactionalDestination,
     written: Version,
@@ -111,6 +113,11 @@ fn sink(
     }
     let owns = |site: &str| cluster.sinks_owned_by(site).iter().any(|sink| sink.name == name);
     let owner = cluster.peers().into_iter().map(|member| member.id).find(|site| owns(site));
+    let sites = tree.reports().sites();
+    if sites.iter().any(|view| owns(view.site.as_str()) && (view.linked || owner.is_none())) {
+        // The owner is connected or behind a relay, and has to report the stall itself.
+        return None;
+    }
     // On a standby, a broken link to the owner explains the stall too.
     let link = owner.as_deref().map(ProblemFilter::link);
     let explanations: Vec<ProblemFilter> = link.into_iter().chain([ProblemFilter::sink(name)]).collect();

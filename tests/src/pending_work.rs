@@ -250,8 +250,14 @@ impl SiteRun {
             let repeated: u64 = sent().filter_map(|(origin, _)| regained.get(origin)).sum();
             let seeded = seeded.get(self.cluster.id().as_str()).copied().unwrap_or(0);
             let position = delivered + on_demand + repeated + seeded;
-            (delivered < sent().map(|(_, count)| count).sum())
-                .then(|| work(WorkKind::Sending, &peer.id, position, [ProblemFilter::link(&peer.id)]))
+            (delivered < sent().map(|(_, count)| count).sum()).then(|| {
+                work(
+                    WorkKind::Sending,
+                    &peer.id,
+                    position,
+                    [ProblemFilter::link(&peer.id), problem_kinds::LOG_RECREATED.into()],
+                )
+            })
         });
         behind.collect()
     }
@@ -268,7 +274,7 @@ impl SiteRun {
             let position: u64 = ends.iter().map(|(place, end)| applied(*place).min(*end)).sum();
             // A drop ends the wait, even if the same pages arrive again before the next measurement.
             let mut progress = position + self.arrivals.drops(&peer);
-            let mut explanations = vec![ProblemFilter::link(&peer)];
+            let mut explanations = vec![ProblemFilter::link(&peer), problem_kinds::LOG_RECREATED.into()];
             // A seed replaces the pages that are waiting.
             if self.arrivals.is_seeded_by(&peer) {
                 progress += self.arrivals.seed_parts();

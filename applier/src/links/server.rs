@@ -308,7 +308,9 @@ impl ServerInner {
         let mut recent = self.refusals.lock();
         recent.retain(|_, last| last.elapsed() < REFUSAL_MEMORY);
         if recent.remove(&refusal.detail).is_none() {
-            log_at!(warn_if(!refusal.kind.is_ordinary()), remote, %refusal, "{message}");
+            // The site warns once of a peer with other logs, however many trees and links that affects.
+            let is_fault = !refusal.kind.is_ordinary() && refusal.kind != RefusalKind::Incarnation;
+            log_at!(warn_if(is_fault), remote, %refusal, "{message}");
         }
         if recent.len() < MAX_REFUSALS {
             recent.insert(refusal.detail.clone(), Instant::now());

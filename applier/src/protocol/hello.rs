@@ -198,8 +198,7 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
             RefusalKind::Incarnation,
             format!(
                 "the log of {tree} on {}: it is incarnation {}, but {me} holds writes of \
-                 incarnation {before}; restore the old log, delete the tree on every site, or restart {peer} \
-                 with `tidewire serve --rejoin`; if other sites have accepted the new log, give {peer} a new name",
+                 incarnation {before}; `tidewire problems` shows the remedy",
                 RefusalCause::LogRecreated(peer.clone()),
                 caller.incarnation
             ),

@@ -221,7 +221,7 @@ async fn the_advice_for_a_hung_call_ends_it() -> Result<(), BoxError> {
     sleep(60 * SECOND).await;
     table.lock().delay = Duration::ZERO;
     let problem = sites["eu"].problems().remove(0);
-    assert!(problem.to_string().contains("`Cluster::restart_sink`"), "{problem}");
+    assert!(problem.to_string().contains("`tidewire sinks restart table --tree shop`"), "{problem}");
     sites["eu"].restart_sink("shop", "table")?;
     sites.settle().await?;
     assert_eq!((table.lock().rows.len(), sites["eu"].problems()), (1, Vec::new()));

@@ -11,6 +11,7 @@ mod metrics;
 mod narrowing;
 mod problems;
 mod readers;
+mod recreated_logs;
 mod risks;
 mod shared_states;
 mod shortened_logs;

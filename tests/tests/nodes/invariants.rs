@@ -97,7 +97,7 @@ pub(super) fn a_tree_has_one_history(log: &mut LogHistory, tree: &Tree, framed: 
 pub(super) fn check_links(status: &Status) {
     for reason in status.peers.iter().filter_map(|link| link.reason.as_deref()) {
         assert!(
-            !reason.contains("LogWentBack") && !reason.contains("two processes"),
+            !reason.contains("log_went_back") && !reason.contains("two processes"),
             "a_tree_has_one_history: {} says: {reason}",
             status.cluster
         );

@@ -390,7 +390,7 @@ fn f55_a_restored_site_is_found_out_by_a_site_that_left_out_its_last_writes() {
         let status = world.sites[0].cluster().expect("it runs").status();
         let said = status.peers.iter().filter_map(|peer| peer.reason.clone()).collect::<Vec<_>>().join("; ");
         assert!(
-            said.contains("LogWentBack"),
+            said.contains("log_went_back"),
             "{said:?}, {} of 340 keys: {}",
             keys(&world, 1),
             world.account()

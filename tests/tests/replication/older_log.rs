@@ -76,7 +76,7 @@ fn f55_a_restored_site_is_stopped_by_name_and_costs_the_others_nothing() {
             for (state, reason) in shown {
                 assert_eq!(state, PeerState::Refused, "{reason}");
                 assert!(
-                    reason.contains("LogWentBack") && reason.contains("restore the newest copy"),
+                    reason.contains("log_went_back") && reason.contains("restore the newest copy"),
                     "{reason}"
                 );
             }

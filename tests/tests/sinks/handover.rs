@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use tidewire_cluster::status::{HealthState, problem_kinds};
+use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{ErrorKind, KeyRange};
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::SinkHost;
 use tidewire_core::sink::{SinkCall, SinkFault};
-use tidewire_tests::{ProblemFilter, ProblemQueries, SharedSink, World, forgetful, seeds, virtual_time};
+use tidewire_tests::{SharedSink, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::owners::{
@@ -61,17 +61,19 @@ async fn stall_the_owner(world: &World) {
     seconds(70).await;
 }
 
-/// Fails unless site c reports the stall from now on, and stops doing so once the owner resumes.
-async fn demand_stall_reported(world: &World) {
-    for _ in 0..20 {
-        seconds(1).await;
-        // After a cut, the owner counts as unreachable until the links are back.
-        cluster(world, 2).demand_problem(ProblemFilter::sink(SINK), &[]);
-        assert_eq!(cluster(world, 2).status().health.state, HealthState::Degraded);
+/// Lets site c hear the owner's old progress, and then stops the owner. Fails unless c reports the whole stall at once.
+async fn demand_stall_reported(world: &mut World) {
+    for _ in 0..300 {
+        sleep(Duration::from_millis(200)).await;
+        if cluster(world, 2).problems().is_empty() {
+            break;
+        }
     }
-    cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
-    seconds(30).await;
-    assert_eq!(cluster(world, 2).status().health.reasons, [""; 0]);
+    seconds(2).await;
+    assert_eq!(cluster(world, 2).problems(), [], "the owner reports its pause");
+    world.sites[0].crash().await;
+    seconds(3).await;
+    demand_sink_problem(world, 2, problem_kinds::SINK_WAITING, &["the owner a has not reported"]);
 }
 
 #[test]

@@ -20,4 +20,5 @@ mod resolved;
 mod seeded_sinks;
 mod shared_keys;
 mod standby_position;
+mod standby_reports;
 mod takeover;

@@ -222,7 +222,7 @@ fn a_standby_keeps_its_log_and_tombstones_until_the_owner_has_passed_them() {
         }
         seconds(10).await;
         assert!(retained(world).0 <= paused_at && retained(world).1 == 1, "{:?}", retained(world));
-        demand_sink_problem(world, 1, problem_kinds::SINK_WAITING, &["the owner a has not reported"]);
+        assert_eq!(cluster(world, 1).problems(), [], "the owner reports the pause");
 
         sink.take_over(&world.sites[2]).await.expect("a standby");
         sink.demand_complete(world).await;
@@ -256,7 +256,7 @@ fn a_successor_delivers_the_dead_letters_of_the_former_owner() {
 }
 
 #[test]
-fn an_idle_standby_names_the_dead_letter_that_holds_its_log() {
+fn an_idle_standby_names_the_dead_letter_that_holds_its_log_unless_the_owner_does() {
     let parks = || {
         let mut sink = owned_by_a();
         sink.options.settings.pump.on_poison = OnPoison::DeadLetter;
@@ -267,12 +267,13 @@ fn an_idle_standby_names_the_dead_letter_that_holds_its_log() {
         put(world, 0, "a", "refused").await;
         put(world, 2, "b", "1").await;
         seconds(30).await;
-        demand_sink_problem(
-            world,
-            1,
-            problem_kinds::SINK_WAITING,
-            &["`tidewire dead-letters list t --sink out` on a"],
-        );
+        demand_sink_problem(world, 0, problem_kinds::SINK_DEAD_LETTERS, &[]);
+        assert_eq!(cluster(world, 1).problems(), []);
+        world.sites[0].crash().await;
+        seconds(30).await;
+        demand_sink_problem(world, 1, problem_kinds::SINK_OWNER_UNREACHABLE, &[]);
+        let reason = cluster(world, 1).status().sinks.remove(0).reason.expect("a reason");
+        assert!(reason.contains("`tidewire dead-letters list t --sink out` on a"), "{reason}");
     });
 }
 

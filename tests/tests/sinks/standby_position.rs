@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use tidewire_cluster::status::problem_kinds;
 use tidewire_tests::{World, forgetful, seeds, virtual_time};
 
-use super::owners::{SINK, TREE, cluster, demand_sink_problem, owned_by_a, put, seconds};
+use super::owners::{SINK, TREE, cluster, owned_by_a, put, seconds};
 
 /// Reseeds site b. The rows of a seed are not in the log, so its standby loses its position.
 async fn reseed_the_standby(world: &World) {
@@ -33,7 +32,7 @@ fn demand_recovery_after(meanwhile: impl AsyncFn(&World)) {
             reseed_the_standby(&world).await;
             meanwhile(&world).await;
             seconds(20).await;
-            demand_sink_problem(&world, 1, problem_kinds::SINK_WAITING, &["the owner a has not reported"]);
+            assert_eq!(cluster(&world, 1).problems(), [], "seed {seed}: the owner reports the pause");
 
             cluster(&world, 0).resume_sink(TREE, SINK).await.expect("resumed");
             sink.demand_complete(&world).await;

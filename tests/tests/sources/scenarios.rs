@@ -243,12 +243,16 @@ fn a_loss_that_the_owner_has_accepted_ends_on_all_sites_and_stays_ended() {
         for _ in 0..2 {
             cluster(world, 0).resync_source(TREE, SOURCE, None).await.expect("the owner");
             sleep(10 * SECOND).await;
-            ids.push(losses(world, 1).remove(0).id);
+            ids.push(losses(world, 0).remove(0).id);
+            assert_eq!(losses(world, 1), [], "a standby leaves the report to a connected owner");
         }
+        world.isolate(0);
+        until(world, "the standby reports the loss", || !losses(world, 1).is_empty()).await;
         let outdated = cluster(world, 0).accept_problem(&ids[0]).await.expect_err("it has occurred again");
         let on_standby = cluster(world, 1).accept_problem(&ids[1]).await.expect_err("a standby");
         assert_eq!([outdated.kind(), on_standby.kind()], [ErrorKind::NotFound, ErrorKind::Conflict]);
 
+        world.network.heal_all();
         cluster(world, 0).accept_problem(&ids[1]).await.expect("accepted");
         world.kill_and_start(0).await;
         upstream.add_to_all(world).await;
@@ -256,6 +260,8 @@ fn a_loss_that_the_owner_has_accepted_ends_on_all_sites_and_stays_ended() {
         cluster(world, 1).take_over_source(TREE, SOURCE).await.expect("a standby");
         upstream.produce(1);
         sleep(30 * SECOND).await;
+        world.isolate(1);
+        sleep(60 * SECOND).await;
         assert!((0..3).all(|at| losses(world, at).is_empty()));
     });
 }

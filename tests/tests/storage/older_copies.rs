@@ -104,7 +104,7 @@ async fn demand_refusal(world: &World) {
     let links = world.sites[0].cluster().expect("it runs").status().peers;
     let link = links.into_iter().find(|link| link.id == "b" && link.direction == Direction::Send);
     let reason = link.and_then(|link| link.reason).unwrap_or_default();
-    assert!(reason.contains("LogWentBack"), "seed {}: {}", world.seed, world.account());
+    assert!(reason.contains("log_went_back"), "seed {}: {}", world.seed, world.account());
     assert!(values(&world.tree(1)) == before, "seed {}: b changed", world.seed);
 }
 

@@ -10,6 +10,7 @@ mod facade;
 mod frontend;
 mod grafana;
 mod health;
+mod messages;
 mod metrics;
 mod order;
 mod packages;
@@ -125,6 +126,7 @@ fn findings_of(path: &str, text: &str) -> Vec<String> {
         findings.extend(health::reasons_in_the_simulation(&source));
         if !QUOTED.iter().any(|folder| path.starts_with(folder)) {
             findings.extend(wording::dialect(&source));
+            findings.extend(messages::rust_names(&source));
         }
     }
     if path.ends_with(".md") {

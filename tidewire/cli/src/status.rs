@@ -331,8 +331,7 @@ fn feature_lines(trees: &[TreeStatus]) -> String {
         };
         let users = trees.iter().filter(|tree| tree.features.iter().any(|used| used == feature.name()));
         let names = users.map(|tree| tree.name.as_str()).collect::<Vec<_>>().join(", ");
-        (!names.is_empty())
-            .then(|| format!("\nTrees with {description}, which older peers cannot receive: {names}\n"))
+        (!names.is_empty()).then(|| format!("\nTrees with {description}: {names}\n"))
     });
     lines.collect()
 }

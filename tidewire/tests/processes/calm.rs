@@ -96,7 +96,9 @@ fn keys_and_values_stay_out_of_the_most_detailed_log() {
     run(&a, &["peers", "reseed", "b"]);
     await_line(&a, "seeded from a snapshot");
 
-    assert!(warnings(&a).iter().any(|line| line.contains("not delivering")), "a halt warns at once");
+    let parts = ["the sink has halted", "`tidewire problems`", "fix the destination", "dead_letter"];
+    let is_readable = |line: &String| parts.iter().all(|part| line.contains(part));
+    assert!(warnings(&a).iter().any(is_readable), "a halt warns at once: {}", a.log());
     for line in (a.log() + &b.log()).lines() {
         assert!(!line.contains("hush"), "{line}");
     }

@@ -285,9 +285,8 @@ impl Readers {
             over.min_by_key(|(_, known)| known.since).map(|(name, _)| name.clone())
         };
         let Some(oldest) = oldest else {
-            let said = format!(
-                "there are {MOST} readers already; see `tidewire readers list` and remove some (`Cluster::remove_reader`)"
-            );
+            let said =
+                format!("there are {MOST} readers already; see `tidewire readers list` and remove some");
             return Err(Error::new(ErrorKind::Conflict, said));
         };
         self.meta.commit(vec![MetaChange::delete(format!("{}{oldest}", self.prefix))]).await?;

@@ -14,7 +14,7 @@ causes! {
     ADDED_PREFIXES = "sink.added_prefixes", SINK_INCOMPLETE {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) has not delivered the existing keys that its key_prefixes used to exclude",
-        remedy: "deliver them with `tidewire sinks reset {sink} --tree {tree} --to beginning` (`Cluster::reset_sink`)",
+        remedy: "deliver them with `tidewire sinks reset {sink} --tree {tree} --to beginning`",
     }
     /// The earlier items of added streams were not delivered. See
     /// `docs/connect/stream-sinks.md#what-the-destination-receives`.
@@ -49,7 +49,7 @@ causes! {
     DAMAGED_FINDINGS = "sink.damaged_findings", SINK_INCOMPLETE {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) has a damaged record of its checks, so earlier losses may no longer be reported",
-        remedy: "run `tidewire sinks reset {sink} --tree {tree} --to beginning` (`Cluster::reset_sink`)",
+        remedy: "run `tidewire sinks reset {sink} --tree {tree} --to beginning`",
     }
     /// The owner has no room to tell its standbys what it has delivered.
     FULL_REPORT = "sink.full_report", SINK_INCOMPLETE {
@@ -83,13 +83,13 @@ causes! {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) was restored from a backup, and cannot tell whether its destination has writes that the \
                   tree lost",
-        remedy: "run `tidewire sinks reset {sink} --tree {tree} --to beginning` (`Cluster::reset_sink`), and clear the \
+        remedy: "run `tidewire sinks reset {sink} --tree {tree} --to beginning`, and clear the \
                  destination first if it cannot list its keys",
     }
     /// A custom sink cannot notice an emptied or replaced destination.
     STATELESS = "sink.stateless", LOSS_CHECK_UNAVAILABLE {
         message: "sink {sink} ({tree}) cannot detect an emptied or replaced destination",
-        remedy: "implement `StatefulSink` in the plugin",
+        remedy: "ask the author of the plugin to let it store a state by which it recognizes its destination",
     }
     /// The sink has delivered a write that is older than a resolved mark. See `docs/connect/sinks.md#resolved-marks`.
     LATE_WRITES = "sink.late_writes", SINK_LATE_WRITES {

@@ -92,7 +92,7 @@ impl RunFault {
                 format!(
                     "the destination refuses the record at {lsn} (dot {dot}): {error}; fix the destination \
                      and restart the sink, or make the record a dead letter with `tidewire sinks skip` \
-                     or `Cluster::skip_sink_record` (on_poison = \"dead_letter\" does this automatically)"
+                     (on_poison = \"dead_letter\" does this automatically)"
                 )
             }
             Self::Row(error) => format!(

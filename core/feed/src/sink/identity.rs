@@ -227,8 +227,7 @@ impl PumpWorker {
         match fault {
             fault if is_log_went_back(fault) => {
                 format!(
-                    "{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes \
-                     (`Cluster::reset_sink`, `accept_sink`)",
+                    "{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes",
                     fault.text()
                 )
             }
@@ -249,7 +248,8 @@ impl PumpWorker {
             }
             fault => format!(
                 "{}; restore the destination, or {start_over}; `tidewire sinks accept {name}` continues with the \
-                 destination as it is (`Cluster::reset_sink`, `accept_sink`)",
+                 destination as it is, and if that lacks only some keys, such as those of one table's topic, \
+                 `tidewire sinks resend {name} --prefix PREFIX` then sends them again",
                 fault.text()
             ),
         }

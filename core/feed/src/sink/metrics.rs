@@ -25,7 +25,7 @@ crate::metrics! {
         /// Sites that can take over a sink.
         standbys: Gauge = "tidewire_sink_standbys",
         /// Time that a sink has waited for other sites. It is the time without progress while the sink waits for
-        /// `min_replicas`, a standby for its owner, or a takeover for writes or the destination.
+        /// `min_replicas`, a standby for an owner that is not connected, or a takeover for writes or the destination.
         waiting_seconds: Gauge = "tidewire_sink_waiting_seconds",
     }
 }

@@ -108,7 +108,9 @@ impl Supervisor {
             let (tree, source) = (&self.shared.host.tree().identity().tree, &self.shared.name);
             let reason = reason.as_ref().map(redacted);
             match state {
-                SourceState::Halted => tracing::error!(%tree, source, reason, "the source has halted"),
+                SourceState::Halted => {
+                    tracing::error!(%tree, source, reason, "the source has halted; `tidewire problems` shows the whole error")
+                }
                 SourceState::Standby => tracing::info!(%tree, source, "another site runs the source"),
                 SourceState::Waiting => tracing::info!(%tree, source, reason, "the source is waiting"),
                 _ => {}

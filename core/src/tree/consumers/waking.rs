@@ -66,7 +66,7 @@ impl Consumer {
         let Some(info) = self.tree.stream(&*stream).info()? else {
             let message = format!(
                 "its wake stream {stream:?} does not exist; run `tidewire streams create {stream} --type \
-                 application/json --tree {}` (`Stream::create`)",
+                 application/json --tree {}`",
                 self.tree.identity().tree
             );
             return Err(Error::new(ErrorKind::NotFound, message));

@@ -47,8 +47,7 @@ impl Stream {
         }
         let (path, tree) = (self.path(), &self.tree.identity().tree);
         error.reworded(format!(
-            "{error}; if {home} is permanently lost, seal it and run `tidewire streams failover {path:?} --tree {tree}` \
-             (`Cluster::take_streams_over`)"
+            "{error}; if {home} is permanently lost, seal it and run `tidewire streams failover {path:?} --tree {tree}`"
         ))
     }
 

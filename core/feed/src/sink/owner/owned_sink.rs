@@ -14,6 +14,7 @@ use super::items::state::ItemState;
 use super::ownership::{OwnerStatus, Ownership, SinkOwner, SinkReport, SinkRole};
 use super::progress::SinkProgress;
 use super::stored::StoredOwner;
+use crate::clock::WallClock;
 use crate::cursors::{Registry, StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
@@ -28,6 +29,8 @@ use crate::sink::runner::SinkRunner;
 pub(super) const REPORT_PAUSE: Duration = Duration::from_millis(100);
 /// How long a write of the owner key may take, and the pause before it is tried again.
 const KEY_PATIENCE: Duration = Duration::from_secs(5);
+/// How old the last heartbeat of an owner behind a relay may be, while that owner still counts as connected.
+const RELAYED_SILENCE: Duration = Duration::from_secs(30);
 
 /// A sink that has an owner, on one site.
 pub(crate) struct OwnedSink {
@@ -44,6 +47,7 @@ pub(crate) struct OwnedSink {
     pub(super) letters: Arc<DeadLetters>,
     pub(super) cursors: Arc<Registry>,
     pub(super) meta: Arc<dyn MetaStore>,
+    wall: Arc<dyn WallClock>,
     pub(super) state: Mutex<StoredOwner>,
     /// The state as it was last stored, if that is known. Held while storing.
     pub(super) saved: tokio::sync::Mutex<Option<String>>,
@@ -97,6 +101,7 @@ impl OwnedSink {
             letters: runner.letters.clone(),
             cursors: runner.cursors.clone(),
             meta,
+            wall: runner.wall.clone(),
             saved: tokio::sync::Mutex::new(Some(state.encode())),
             state: Mutex::new(state),
             waiting: Mutex::default(),
@@ -148,7 +153,22 @@ impl OwnedSink {
         let mut standbys: Vec<ClusterId> = sites.filter(|site| *site != owner.site).collect();
         standbys.sort();
         let waiting = self.waiting.lock().clone().map(|(reason, since)| (reason, since.elapsed()));
+        let waiting = waiting.filter(|_| !self.leaves_reports_to(&owner.site));
         OwnerStatus { role: self.role(&owner), owner, standbys, waiting }
+    }
+
+    /// Returns whether `owner` is another site that is connected and has the sink, and so reports any delay itself. Only a
+    /// standby knows that its own settings keep it from following.
+    fn leaves_reports_to(&self, owner: &ClusterId) -> bool {
+        let board = self.host.report_board();
+        let is_heard_through_relay = || {
+            let heartbeat = self.log.standing().progress.frontier.get(owner.tag());
+            let silence = Duration::from_millis(self.wall.now_millis().saturating_sub(heartbeat.millis()));
+            board.exchanges_reports(owner).is_none() && silence < RELAYED_SILENCE
+        };
+        self.heard().iter().any(|(site, _)| site == owner)
+            && !self.progress().is_some_and(|progress| self.holds_other_keys(&progress))
+            && (board.site(owner).is_some_and(|site| site.linked) || is_heard_through_relay())
     }
 
     /// Returns the owner's progress, as far as this site knows it.

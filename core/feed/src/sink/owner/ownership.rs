@@ -122,6 +122,7 @@ pub struct OwnerStatus {
     pub role: SinkRole,
     /// The other sites that have the sink, in order. This site is among them unless it is the owner.
     pub standbys: Vec<ClusterId>,
-    /// What a standby or a takeover is waiting for, with advice, and how long it has made no progress.
+    /// What a standby or a takeover is waiting for, with advice, and how long it has made no progress. A standby leaves
+    /// this to an owner that is connected.
     pub waiting: Option<(String, Duration)>,
 }

@@ -42,7 +42,13 @@ impl PumpWorker {
             log.failed_with_grace(if self.pump.settings.caller_warns { Duration::MAX } else { grace });
         // The field is left out if the sink does not retry by itself.
         let (failures, retry_in) = (self.backoff.failures(), wait.map(tracing::field::debug));
-        let message = if failures == 1 && fault.is_transient() { "reconnecting" } else { "not delivering" };
+        let message = if self.identity.is_some() && !fault.is_passing() {
+            "the sink has halted; `tidewire problems` shows the whole error"
+        } else if failures == 1 && fault.is_transient() {
+            "reconnecting"
+        } else {
+            "not delivering"
+        };
         log_at!(level, consumer = self.pump.name, failures, error = redacted(error), retry_in, "{message}");
     }
 

@@ -226,8 +226,7 @@ impl RemoteHome<'_> {
         let unreachable = |cause: &str| {
             format!(
                 "site {site} is the home of consumer {name:?}, and the request cannot be forwarded there: {cause}; \
-                 if {site} is permanently lost, seal it and run `tidewire consumers failover {name} --tree {}` \
-                 (`Cluster::take_consumer_over`)",
+                 if {site} is permanently lost, seal it and run `tidewire consumers failover {name} --tree {}`",
                 tree.identity().tree
             )
         };

@@ -91,8 +91,7 @@ impl Consumer {
             let (name, tree, position) = (&self.name, &self.tree.identity().tree, item.position);
             let message = format!(
                 "nothing was skipped, because item {} of {path:?} is neither trimmed nor recorded as failed; to continue \
-                 after it anyway, run `tidewire consumers restart {name} '{}' --from {position} --tree {tree}` \
-                 (`Consumer::restart`)",
+                 after it anyway, run `tidewire consumers restart {name} '{}' --from {position} --tree {tree}`",
                 position.number,
                 path.replace('\'', r"'\''")
             );

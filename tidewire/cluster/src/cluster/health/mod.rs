@@ -9,6 +9,7 @@ mod losses;
 mod metrics;
 pub(super) mod notices;
 mod outages;
+mod recreated_logs;
 pub(super) mod stall_timers;
 pub(super) mod stalls;
 mod unchecked_sites;
@@ -21,6 +22,7 @@ use tidewire_core::causal::VersionVector;
 use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
+use self::recreated_logs::RecreatedLogs;
 use self::stall_timers::StallTimers;
 use super::consumers::paused_consumers;
 use super::handle::Cluster;
@@ -61,6 +63,7 @@ impl Cluster {
     pub fn detailed_status(&self) -> DetailedStatus {
         let (peers, sinks, sources) = (self.links(), self.0.sinks.status(), self.sources());
         let problems = levels::without_consequences(self.problems_of(&peers, &sinks, &sources));
+        let problems = RecreatedLogs::of(self, &peers).replace_consequences(problems);
         let redis = self.0.redis.lock().clone();
         let status = Status {
             cluster: self.id().to_string(),
@@ -118,6 +121,12 @@ impl Cluster {
     /// }
     /// ```
     pub fn problems(&self) -> Vec<HealthProblem> {
+        let problems = self.problems_by_tree();
+        RecreatedLogs::of(self, &self.links()).replace_consequences(problems)
+    }
+
+    /// Like [`problems`](Self::problems), but no report stands for several trees.
+    pub(in crate::cluster) fn problems_by_tree(&self) -> Vec<HealthProblem> {
         levels::without_consequences(self.problems_with_consequences())
     }
 
@@ -165,14 +174,16 @@ impl Cluster {
     /// `with_sinks` is set.
     pub fn detailed_readiness(&self, with_sinks: bool) -> Readiness {
         let of_node = self.0.tenure.iter().flat_map(Tenure::dated_failures).collect();
-        let mut problems = self.serving_problems(&self.links(), of_node);
+        let links = self.links();
+        let mut problems = self.serving_problems(&links, of_node);
         if with_sinks {
             problems.extend(self.0.sinks.troubles());
         } else {
             // Load balancers use this form, and clients need the site in order to free its memory.
             problems.retain(|problem| !problem.is(problem_kinds::MEMORY_FULL));
         }
-        Readiness::of(self.0.health.problem_starts.date_some(|| self.0.clock.wall_millis(), problems))
+        let problems = self.0.health.problem_starts.date_some(|| self.0.clock.wall_millis(), problems);
+        Readiness::of(RecreatedLogs::of(self, &links).replace_consequences(problems))
     }
 
     /// Shows the problems of a reload in health, in place of those of the previous reload.
@@ -194,6 +205,7 @@ impl Cluster {
         let find_all = || {
             let of_node = self.0.tenure.iter().flat_map(Tenure::problems).collect();
             let mut problems = self.serving_problems(links, of_node);
+            problems.extend(self.retention().disk_problem().filter(|problem| problem.is(problem_kinds::DISK_LOW)));
             problems.extend(self.retention().alarms());
             problems.extend(self.certificate_troubles());
             problems.extend(self.damage().damage_problems());
@@ -275,7 +287,10 @@ impl Cluster {
         let unstored =
             || Some(of_site(&causes::site::CLOCK_NOT_STORED, clock.renewal_failure()?.to_string()));
         let mut problems = Vec::from_iter(doubt.or_else(unstored));
-        problems.extend(self.trees().iter().filter_map(failing_log));
+        let full_disk = self.0.limits.disk.is_full().then(|| self.retention().disk_problem()).flatten();
+        let is_explained = |tree: &&Tree| full_disk.is_some() && tree.failure().is_some_and(|error| error.is_disk_full());
+        problems.extend(self.trees().iter().filter(|tree| !is_explained(tree)).filter_map(failing_log));
+        problems.extend(full_disk);
         problems.extend(self.stuck_batch());
         problems.extend(memory.refuses(0).map(|error| self.full_memory_problem(&error)));
         problems.extend(self.retirement().own_retirement());

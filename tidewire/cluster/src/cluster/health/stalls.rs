@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::absences::Absences;
 use super::outages::PeerOutages;
+use super::recreated_logs::RecreatedLogs;
 use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
 use crate::cluster::handle::Cluster;
@@ -64,14 +65,18 @@ impl Cluster {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let links = cluster.0.links.status();
-                outages.observe(&links, &Absences::among(&links, &cluster.0.links));
+                outages.observe(
+                    &links,
+                    &Absences::among(&links, &cluster.0.links),
+                    &RecreatedLogs::of(&cluster, &links),
+                );
                 cluster.0.links.retry_created_trees(&links);
                 cluster.report_links(&links);
                 cluster.0.links.report_mailbox_delays();
                 cluster.repairs().release_unneeded_seeds(&links);
                 cluster.note_peers_without_trees();
                 // This samples the positions, and notes when each problem begins and ends.
-                cluster.problems();
+                cluster.problems_by_tree();
             }
         };
         let site = Arc::downgrade(&self.0);

@@ -44,6 +44,22 @@ impl Links {
         link.direction == Direction::Send && matches!(failure, Some(ShipError::LogWentBack { .. }))
     }
 
+    /// Whether a link is refused because its receiver knows another log of its sender.
+    pub(in crate::cluster) fn has_recreated_log(&self, link: &PeerStatus) -> bool {
+        let Some(reason) = link.reason.as_deref().filter(|_| link.state == PeerState::Refused) else {
+            return false;
+        };
+        let (Ok(peer), Ok(tree)) = (ClusterId::new(&link.id), TreeName::new(&link.tree)) else {
+            return false;
+        };
+        if link.direction == Direction::Receive {
+            return RefusalKind::from_reason(reason) == Some(RefusalKind::Incarnation)
+                && RefusalCause::find(reason) == Some(RefusalCause::LogRecreated(peer));
+        }
+        let failure = self.state.lock().shippers.get(&(peer, tree)).and_then(|shipper| shipper.failure());
+        failure.is_some_and(|failure| failure.is_log_recreated(&self.id))
+    }
+
     /// Returns the peers that refuse a tree because their copies are late, each with its remedy.
     pub(in crate::cluster) fn late_peers(&self, tree: &TreeName) -> Vec<(ClusterId, String)> {
         let state = self.state.lock();

@@ -129,7 +129,8 @@ impl RefusedLog {
             RefusalCause::TwoCopies => &causes::SITE_DUPLICATE,
         };
         let subject = ProblemSubject::of_tree(&tree.identity().tree).peer(&self.peer);
-        cause.problem(subject, &[("site", &tree.identity().cluster), ("count", &count)])
+        let trees = format!("tree {}", tree.identity().tree);
+        cause.problem(subject, &[("site", &tree.identity().cluster), ("count", &count), ("trees", &trees)])
     }
 }
 
@@ -246,7 +247,14 @@ impl Cluster {
     pub(in crate::cluster) fn refusal_of_log(&self, tree: &Tree) -> Option<String> {
         let refused =
             self.0.links.refused_log(tree).filter(|refused| refused.cause != RefusalCause::WentBack)?;
-        Some(refused.problem(tree).to_string())
+        let problem = refused.problem(tree);
+        Some(match refused.cause {
+            // The remedy depends on the other links and trees.
+            RefusalCause::Recreated => {
+                format!("{}; `tidewire problems` shows the remedy", problem.description)
+            }
+            _ => problem.to_string(),
+        })
     }
 
     pub(in crate::cluster) fn refused_log_problems(&self) -> Vec<HealthProblem> {
@@ -293,7 +301,12 @@ impl Cluster {
             }
             let key = keys::REFUSED_LOG.of(name);
             if let Some(now) = now {
-                tracing::warn!(problem = %now.problem(tree), "a peer refuses the log of a tree");
+                if now.cause == RefusalCause::Recreated {
+                    // Health warns once for all trees.
+                    tracing::info!(tree = %name, peer = %now.peer, "a peer refuses the log of a tree");
+                } else {
+                    tracing::warn!(problem = %now.problem(tree), "a peer refuses the log of a tree");
+                }
                 unstored.insert(name.clone(), MetaChange::put(key, now.encode()));
                 links.refused_logs.0.lock().insert(name.clone(), now);
             } else {

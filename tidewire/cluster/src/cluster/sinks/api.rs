@@ -313,7 +313,16 @@ impl Cluster {
     /// Returns `NotFound` if no tree has one, and `Conflict` if several do.
     #[doc(hidden)]
     pub fn tree_of_sink(&self, name: &str) -> Result<String, Error> {
-        let trees = self.0.sinks.named(&SinkName::new(name)?);
+        let mut trees = self.0.sinks.named(&SinkName::new(name)?);
+        if trees.is_empty() {
+            // A sink that is no longer configured holds the log until it is removed.
+            let is_held = |tree: &TreeName| {
+                let idle =
+                    self.0.links.cursors(tree).map(|cursors| self.0.sinks.idle_consumers(tree, &cursors));
+                idle.is_ok_and(|idle| idle.iter().any(|sink| sink == name))
+            };
+            trees.extend(self.trees().iter().map(|tree| tree.identity().tree.clone()).filter(is_held));
+        }
         match trees.as_slice() {
             [tree] => Ok(tree.to_string()),
             [] => Err(Error::new(ErrorKind::NotFound, format!("there is no sink {name}"))),
@@ -356,7 +365,7 @@ impl Cluster {
                     tree = %name,
                     sink,
                     "a sink from an earlier run is not running but still holds the log; \
-                     add it again, or run `tidewire sinks remove` (`Cluster::remove_sink`)"
+                     add it again, or run `tidewire sinks remove {sink} --tree {name}`"
                 );
             }
         }

@@ -37,7 +37,7 @@ impl Cluster {
             let found = letters.iter().find(|letter| dot_text(names.as_ref(), letter) == dot);
             found.ok_or_else(|| {
                 let said = format!(
-                    "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}` (`Cluster::dead_letters`)"
+                    "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}`"
                 );
                 Error::new(ErrorKind::NotFound, said)
             })

@@ -121,7 +121,9 @@ impl Cluster {
                 is_out_of_reach(&tree, site, links)
                     && unreachable.entry(key).or_insert(since).elapsed() >= REPORTED_AFTER
             };
-            let lack = match ownership.filter(|ownership| ownership.role == SinkRole::Standby) {
+            let standby = ownership.filter(|ownership| ownership.role == SinkRole::Standby);
+            let is_standby = standby.is_some();
+            let lack = match standby {
                 Some(ownership) => {
                     is_lost(&ownership.owner.site).then(|| self.lack_of_owner(&tree, &name, &ownership.owner))
                 }
@@ -131,7 +133,8 @@ impl Cluster {
                 let (reason, waited) = wait_of(&handle, handle.status().state)?;
                 let subject = ProblemSubject::of_tree(&tree_name).sink(&name);
                 let facts: Facts<'_> = &[("seconds", &waited.as_secs()), ("reason", &reason)];
-                (waited >= REPORTED_AFTER).then(|| causes::WAITING.problem(subject, facts).lasting(waited))
+                let cause = if is_standby { &causes::STANDBY_WAITING } else { &causes::WAITING };
+                (waited >= REPORTED_AFTER).then(|| cause.problem(subject, facts).lasting(waited))
             };
             problems.extend(lack.or_else(waiting));
             problems.extend(blocked_failover(&tree_name, &name, &handle));

@@ -149,9 +149,8 @@ impl Sinks {
                 let handle = self.handle(tree, name)?;
                 let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
                 if is_paused && handle.check_owner().is_err() {
-                    let message = format!(
-                        "it is paused here; run `tidewire sinks resume {name} --tree {tree}` first (`Cluster::resume_sink`)"
-                    );
+                    let message =
+                        format!("it is paused here; run `tidewire sinks resume {name} --tree {tree}` first");
                     return Err(Error::new(ErrorKind::Conflict, message));
                 }
                 former_owner = handle.take_over().await?.or(former_owner);

@@ -84,7 +84,10 @@ impl Sources {
         };
         running
             .values()
-            .flat_map(|handle| handle.report().findings)
+            .map(SourceHandle::report)
+            // A standby has a reason only if the owner is absent. Otherwise the owner reports the same findings.
+            .filter(|report| report.state != SourceState::Standby || report.reason.is_some())
+            .flat_map(|report| report.findings)
             .filter(|problem| ending_of(problem) == ends)
             .collect()
     }
@@ -113,7 +116,7 @@ fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, n
     // While its owner is paused, the other system has to retain the changes, so that needs attention too.
     let is_owner = report.owner.as_ref().is_none_or(|owner| owner.site == *here);
     let paused = (report.state == SourceState::Paused && is_owner)
-        .then(|| format!("paused by the operator; run `tidewire sources resume {name} --tree {tree}` (`Cluster::resume_source`)"));
+        .then(|| format!("paused by the operator; run `tidewire sources resume {name} --tree {tree}`"));
     let time_after =
         |pause: Duration| now_ms.saturating_add(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
     let event_counts = |TableEventCounts { copied, inserts, updates, deletes, truncates }| {

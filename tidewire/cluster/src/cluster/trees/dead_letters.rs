@@ -52,9 +52,7 @@ impl Cluster {
 fn find(tree: &Tree, name: &str) -> Result<Letter, Error> {
     let mut letters = tree.dead_letters().into_iter();
     letters.find(|letter| dot_text(tree, letter.dot()) == name).ok_or_else(|| {
-        let said = format!(
-            "there is no dead letter {name}; see `tidewire dead-letters list` (`Cluster::dead_letters`)"
-        );
+        let said = format!("there is no dead letter {name}; see `tidewire dead-letters list`");
         Error::new(ErrorKind::NotFound, said)
     })
 }

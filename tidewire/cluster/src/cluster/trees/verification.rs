@@ -74,7 +74,7 @@ impl Links {
         let state = self.state.lock();
         if state.roll.sealed().any(|sealed| *sealed == id) {
             let message = format!(
-                "{peer} is sealed or retired, so it cannot be compared; to readmit it, run `tidewire peers resume {peer}` (`Cluster::resume_peer`)"
+                "{peer} is sealed or retired, so it cannot be compared; to readmit it, run `tidewire peers resume {peer}`"
             );
             return Err(Error::new(ErrorKind::NotFound, message));
         }

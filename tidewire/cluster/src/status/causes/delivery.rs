@@ -7,12 +7,12 @@ causes! {
     FAILING = "sink.failing", SINK_FAILING {
         message: "sink {sink} ({tree}) is {state}: {reason}",
         remedy: "check its destination; a call that fails is retried, but one that hangs may need `tidewire sinks restart \
-            {sink} --tree {tree}` (`Cluster::restart_sink`)",
+            {sink} --tree {tree}`",
     }
     /// The sink has stopped, or cannot finish starting.
     STOPPED = "sink.stopped", SINK_FAILING {
         message: FAILING.message,
-        remedy: "if this lasts, fix the cause and run `tidewire sinks restart {sink} --tree {tree}` (`Cluster::restart_sink`)",
+        remedy: "if this lasts, fix the cause and run `tidewire sinks restart {sink} --tree {tree}`",
     }
     /// The sink cannot store a record, or report it to peers.
     UNSAVED_RECORD = "sink.unsaved_record", SINK_FAILING {
@@ -23,8 +23,7 @@ causes! {
     /// `docs/connect/sinks.md#when-a-sink-has-halted`.
     HALTED = "sink.halted", SINK_HALTED {
         message: FAILING.message,
-        remedy: "do what the error says; if the sink then stays halted, run `tidewire sinks restart {sink} --tree {tree}` \
-            (`Cluster::restart_sink`)",
+        remedy: "do what the error says; if the sink then stays halted, run `tidewire sinks restart {sink} --tree {tree}`",
     }
     /// The sink could not be created.
     UNSTARTED = "sink.unstarted", SINK_HALTED {
@@ -35,12 +34,12 @@ causes! {
     STALLED = "sink.stalled", SINK_STALLED {
         explains: &[kinds::SINK_UNRESPONSIVE],
         message: "sink {sink} ({tree}) is {state} and has delivered nothing for {seconds} s, with {records} pending{reason}",
-        remedy: "check its destination, or run `tidewire sinks restart {sink} --tree {tree}` (`Cluster::restart_sink`)",
+        remedy: "check its destination, or run `tidewire sinks restart {sink} --tree {tree}`",
     }
     /// The sink is paused, so the log grows.
     PAUSED = "sink.paused", SINK_STALLED {
         message: STALLED.message,
-        remedy: "run `tidewire sinks resume {sink} --tree {tree}` (`Cluster::resume_sink`)",
+        remedy: "run `tidewire sinks resume {sink} --tree {tree}`",
     }
     /// The sink is still starting.
     SLOW_START = "sink.slow_start", SINK_STALLED {
@@ -61,6 +60,12 @@ causes! {
     WAITING = "sink.waiting", SINK_WAITING {
         message: "sink {sink} ({tree}): held up for {seconds} s: {reason}",
         remedy: "check the links with `tidewire peers list`",
+    }
+    /// This standby's settings differ from the owner's, or the owner lacks the sink or is not connected. See
+    /// `docs/connect/sink-owners.md`.
+    STANDBY_WAITING = "sink.standby_waiting", SINK_WAITING {
+        message: WAITING.message,
+        remedy: "until then, this site retains its log for the sink",
     }
     /// This standby cannot tell whether the owner is delivering. See `docs/connect/sink-owners.md`.
     OWNER_UNREACHABLE = "sink.owner_unreachable", SINK_OWNER_UNREACHABLE {

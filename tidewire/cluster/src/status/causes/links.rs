@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_core::health::{Ending, causes, problem_kinds as kinds};
 
 causes! {
-    /// One end refuses the link, for a reason that `docs/operate/refused-links.md` explains.
+    /// One end refuses the link, and says why. See `docs/operate/runbook.md#a-link-is-refused`.
     REFUSED = "link.refused", LINK_REFUSED {
         message: "peer {peer} ({tree}): {reason}",
         remedy: "once that is fixed, `tidewire peers restart {peer}` reconnects at once",
@@ -30,18 +30,17 @@ causes! {
     /// The peer is paused here, so logs grow.
     PAUSED = "link.paused", LINK_STALLED {
         message: STALLED.message,
-        remedy: "run `tidewire peers resume {peer}` (`Cluster::resume_peer`)",
+        remedy: "run `tidewire peers resume {peer}`",
     }
     /// The peer has paused this site.
     PAUSED_BY_PEER = "link.paused_by_peer", LINK_STALLED {
         message: STALLED.message,
         remedy: "run `tidewire peers resume {site}` on {peer}",
     }
-    /// Writes are waiting for an unreachable peer. See `docs/operate/when-a-site-fails.md`.
+    /// Writes are waiting for an unreachable peer. See `docs/operate/runbook.md#a-site-is-lost`.
     UNREACHABLE = "link.unreachable", LINK_STALLED {
         message: STALLED.message,
-        remedy: "check that {peer} is running and reachable, or run `tidewire peers retire {peer}` if it is lost \
-            (`Cluster::retire_peers`)",
+        remedy: "check that {peer} is running and reachable, or run `tidewire peers retire {peer}` if it is lost",
     }
     /// The peer disconnected before sending the records that it announced.
     DISCONNECTED = "link.disconnected", LINK_STALLED {
@@ -68,7 +67,7 @@ causes! {
     TRANSPORT_FAULTY = "transport.faulty", FRAMES_DAMAGED {
         ends: Ending::After(Duration::from_secs(45)),
         message: "{error}",
-        remedy: "check that it delivers every frame unchanged and in order, and test it with `TransportSuite`",
+        remedy: "check that it delivers every frame unchanged and in order, and run the conformance suite for transports on it",
     }
     /// A medium keeps losing one message, which is probably too large. See `docs/connect/transports.md`.
     MESSAGE_LOST = "transport.message_lost", FRAMES_DAMAGED {
@@ -97,7 +96,7 @@ causes! {
             still retained for it",
         remedy: "run `tidewire peers remove {peer}`, and add it again",
     }
-    /// A peer runs release 0.3 or earlier, which lacks several checks for losses. See `docs/operate/upgrades.md`.
+    /// A peer runs an older release that lacks several checks for losses. See `docs/operate/upgrades.md`.
     OLDER_RELEASE = "peer.older_release", LOSS_CHECK_UNAVAILABLE {
         message: "site {peer} runs release 0.3 or earlier, which lacks several checks for lost data",
         remedy: "upgrade all its nodes",
@@ -153,29 +152,57 @@ causes! {
         remedy: "allow it in the peer's `receive`, `trees` and `rights`, or stop {peer} from sending the tree to {site}, and \
             remove {tree}.bundles from the mailbox",
     }
-    /// The tree was created again on this site, so peers refuse its log. See `docs/operate/refused-links.md`.
+    /// A peer has started with new logs, usually because it has lost its disk and `--rejoin` was forgotten.
+    PEER_RECREATED = "link.peer_recreated", LINK_REFUSED {
+        message: "peer {peer} has lost or recreated its log of {trees}, so its writes are refused",
+        remedy: "if {peer} has lost its files, restart {peer} with `tidewire serve --rejoin --config FILE`; the problems of \
+            {peer} have the details",
+    }
+    /// A tree was deleted and created again, and a restore or a return has brought the deleted one back on a peer.
+    PEER_HAS_OTHER_TREE = "link.peer_has_other_tree", LINK_REFUSED {
+        message: "peer {peer} has another tree {tree} than this site and its other peers, so the two exchange nothing",
+        remedy: "if a restore or a return has brought back a deleted tree on {peer}, replace it there, as the problems of {peer} \
+            describe",
+    }
+    /// One peer knows an earlier log of this site, and another one has accepted the current log.
+    LOG_DISPUTED = "link.log_disputed", LINK_REFUSED {
+        message: "peer {peer} knows an earlier incarnation of this site's log of tree {tree}, and refuses the one that other peers \
+            accept",
+        remedy: "if {peer} has kept a deleted tree of this name, delete it on {peer}; if this site has lost its files, save its \
+            new writes, and replace it under a new ID",
+    }
+    /// The site has lost its files, or a tree was created again only here, so peers refuse its log.
     LOG_RECREATED = "log.recreated", LOG_RECREATED {
         protects_backup: true,
         explains: &[kinds::COMPARISONS_FAILING],
-        message: "tree {tree} accepts no writes, because {peer} knows an earlier incarnation of its log and refuses this one",
-        remedy: "if a restore or a return has brought back a deleted tree of this name, run `tidewire trees delete {tree} --force` \
-            on that site alone; if the tree was deleted on purpose, delete it on every site and only then create it again; if its files were \
-            lost, restore them, or restart this site with `tidewire serve --rejoin --config FILE`; if a command has created the \
-            tree, you can instead delete it here and repeat `tidewire trees create {tree}` with `--all`",
+        message: "this site accepts no writes to {trees}, because {peer} knows an earlier incarnation of its log and refuses \
+            this one",
+        remedy: "if this site has lost its files, restart it with `tidewire serve --rejoin --config FILE`; if a command has \
+            created a tree again only here, run `tidewire trees delete {tree} --force` here, and then `tidewire trees create \
+            {tree} --all`",
     }
     /// A recreated tree has writes that no other site has.
     LOG_RECREATED_WITH_WRITES = "log.recreated_with_writes", LOG_RECREATED {
         protects_backup: true,
         explains: &[kinds::COMPARISONS_FAILING],
-        message: "tree {tree} accepts no writes, because {peer} knows an earlier incarnation of its log and refuses this one; \
-            writes that exist only here: {count}",
-        remedy: "first save these writes with `tidewire watch {tree} --from beginning`; then, \
-            if a restore or a return has brought back a deleted tree of this name, run `tidewire trees delete {tree} --force` \
-            on that site alone; if the tree was deleted on \
-            purpose, delete it on every site and only then create it again; if its files were lost, restore them, or restart \
-            this site with `tidewire serve --rejoin --config FILE`",
+        message: "this site accepts no writes to {trees}, because {peer} knows an earlier incarnation of its log and refuses \
+            this one; writes that exist only here: {count}",
+        remedy: "first save these writes with `tidewire watch {tree} --from beginning`; then, if this site has lost its files, \
+            stop it, move data_dir away, and start it with `tidewire serve --rejoin --config FILE`; if a command has created a \
+            tree again only here, run `tidewire trees delete {tree} --force` here, and then `tidewire trees create {tree} --all`",
     }
-    /// The site runs on an older copy of its files. See `docs/operate/copies.md`.
+    /// A tree was deleted and created again, and a restore or a return has brought the deleted one back. With only two sites,
+    /// both report this.
+    OTHER_TREE = "log.other_tree", LOG_RECREATED {
+        protects_backup: true,
+        explains: &[kinds::COMPARISONS_FAILING],
+        message: "tree {tree} accepts no writes, because it and the tree {tree} of {peer} are different incarnations: it was \
+            deleted and created again, and one of the sites has the old one",
+        remedy: "only on the site whose restore or return has brought back the deleted tree, run `tidewire trees delete {tree} \
+            --force`, and then `tidewire trees create {tree} --all`; if you need its writes, first save them with `tidewire \
+            watch {tree} --from beginning`",
+    }
+    /// The site runs on an older copy of its files. See `docs/operate/runbook.md#a-site-was-copied-or-wiped`.
     LOG_WENT_BACK = "log.went_back", LOG_WENT_BACK {
         protects_backup: true,
         explains: &[kinds::COMPARISONS_FAILING],
@@ -184,7 +211,7 @@ causes! {
         remedy: "run `tidewire peers reseed {peer} --tree {tree}`, which recovers the lost writes and delivers those that were \
             made on this copy; `tidewire peers resume {site} --complete` does that for all trees",
     }
-    /// The site runs on an older copy, and no peer can seed it. See `docs/operate/copies.md`.
+    /// The site runs on an older copy, and no peer can seed it. See `docs/operate/runbook.md#a-site-was-copied-or-wiped`.
     LOG_WENT_BACK_WITHOUT_SEED = "log.went_back_without_seed", LOG_WENT_BACK {
         protects_backup: true,
         explains: &[kinds::COMPARISONS_FAILING],
@@ -193,7 +220,7 @@ causes! {
         remedy: "let a peer that holds all of its keys send the tree here, and run `tidewire peers reseed PEER` with that peer; \
             or save the writes of this copy with `tidewire watch {tree} --from beginning`, and restore a newer copy",
     }
-    /// A copy of the site is running in addition to the original. See `docs/operate/copies.md`.
+    /// A copy of the site is running in addition to the original. See `docs/operate/runbook.md#a-site-was-copied-or-wiped`.
     SITE_DUPLICATE = "site.duplicate", SITE_DUPLICATE {
         explains: &[kinds::COMPARISONS_FAILING],
         message: "tree {tree} accepts no writes, because two processes are running as {site}, and {peer} refuses both",
@@ -210,12 +237,12 @@ causes! {
         message: "tree {tree}: {reason}",
         remedy: "check the links with `tidewire peers list`",
     }
-    /// Writes from other sites could not be applied. They hold up log trimming. See `docs/operate/dead-letters.md`.
+    /// Writes from other sites could not be applied. They hold up log trimming. See `docs/operate/runbook.md#dead-letters`.
     DEAD_LETTERS = "writes.dead_letters", DEAD_LETTERS {
         message: "dead letters of tree {tree}: {records} could not be applied, the oldest {seconds} s ago: {reason}",
         remedy: "see `tidewire dead-letters list {tree}`, then replay or drop them",
     }
-    /// Writes were set aside because they are older than forgotten deletes. See `docs/operate/dead-letters.md`.
+    /// Writes were set aside because they are older than forgotten deletes. See `docs/operate/runbook.md#dead-letters`.
     STALE_LETTERS = "writes.stale_dead_letters", DEAD_LETTERS {
         message: DEAD_LETTERS.message,
         remedy: "see `tidewire dead-letters list {tree}`, then replay or drop them; before you drop stale ones, `tidewire peers \
@@ -230,12 +257,12 @@ causes! {
             does all of this on every site; some belong to the stream \"{stream}\", so first run `tidewire streams rolled-back \
             {stream} --tree {tree} --append` on this site, once the stream's home is reachable",
     }
-    /// A scheduled comparison found differences that replication will not remove. See `docs/operate/repair.md`.
+    /// A scheduled comparison found differences that replication will not remove. See `docs/operate/runbook.md#sites-have-different-data`.
     KEYS_DIFFER = "comparison.keys_differ", KEYS_DIFFER {
         message: "tree {tree}: {keys} from {peer}",
         remedy: "see what a repair would do with `tidewire verify {tree} --peer {peer} --repair --dry-run`",
     }
-    /// Scheduled comparisons fail, so differences go unnoticed. See `docs/operate/repair.md`.
+    /// Scheduled comparisons fail, so differences go unnoticed. See `docs/operate/runbook.md#sites-have-different-data`.
     COMPARISONS_FAILING = "comparison.failing", COMPARISONS_FAILING {
         message: "tree {tree}: the last {count} scheduled comparisons with {peer} have failed: {error}",
         remedy: "fix the cause, then run `tidewire verify {tree} --peer {peer}`",

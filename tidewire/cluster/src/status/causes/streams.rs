@@ -41,7 +41,7 @@ causes! {
         message: "consumer {consumer} of tree {tree} is paused: {reason}",
         remedy: "fix the cause, then run `tidewire consumers resume {consumer} --tree {tree}`; if its next item is gone, use \
             `tidewire consumers skip {consumer} --tree {tree}` or `tidewire consumers restart {consumer} STREAM --tree {tree}` \
-            instead (`Consumer::resume`, `skip`, `restart`)",
+            instead",
     }
     /// The consumer is paused.
     PAUSED_WITHOUT_HOME = "consumer.paused_without_home", CONSUMER_PAUSED {
@@ -52,12 +52,12 @@ causes! {
     /// A worker hangs, fails or keeps postponing its item.
     CONSUMER_STALLED = "consumer.stalled", CONSUMER_STALLED {
         message: "consumer {consumer} of tree {tree} has completed no item for {seconds} s: {reason}",
-        remedy: "check the worker, or run `tidewire consumers skip {consumer} --tree {tree}` (`Consumer::skip`)",
+        remedy: "check the worker, or run `tidewire consumers skip {consumer} --tree {tree}`",
     }
     /// The consumer's home is unreachable, or its background work fails. See `docs/data/consumers.md`.
     CONSUMER_FAILING = "consumer.failing", CONSUMER_FAILING {
         message: "consumer {consumer} of tree {tree} has been stuck for {seconds} s: {error}",
-        remedy: "see also `tidewire consumers show {consumer} --tree {tree}` (`Consumer::info`)",
+        remedy: "see also `tidewire consumers show {consumer} --tree {tree}`",
     }
     /// The consumer's home runs a release without webhooks and endless retries.
     CONSUMER_HOME_OUTDATED = "consumer.home_outdated", CONSUMER_FAILING {
@@ -74,19 +74,18 @@ causes! {
     CONSUMER_HOME_SEALED = "consumer.home_sealed", CONSUMER_HOME_SEALED {
         explains: &[kinds::CONSUMER_FAILING, kinds::CONSUMER_STALLED],
         message: "consumer {consumer} of tree {tree} has pending items, but its home {home} is sealed",
-        remedy: "run `tidewire consumers failover {consumer} --tree {tree}` on one of the remaining sites \
-            (`Cluster::take_consumer_over`)",
+        remedy: "run `tidewire consumers failover {consumer} --tree {tree}` on one of the remaining sites",
     }
     /// An item has failed five times. Other streams continue.
     ITEM_FAILING = "consumer.item_failing", CONSUMER_ITEM_FAILING {
         message: "consumer {consumer} of tree {tree} has failed {count} times at one item in {stream}{among}: {error}",
         remedy: "fix the cause, and the next retry continues unless the consumer is paused; or run `tidewire consumers skip \
-            {consumer} --stream='{path}' --tree {tree}` (`Consumer::skip_in`) to skip the item",
+            {consumer} --stream='{path}' --tree {tree}` to skip the item",
     }
     /// The consumer's items in one stream were trimmed or rolled back.
     POSITION_LOST = "consumer.position_lost", CONSUMER_POSITION_LOST {
         message: "consumer {consumer} of tree {tree} has lost its position in {stream}{among}: {error}",
-        remedy: "run `tidewire consumers skip {consumer} --stream='{path}' --tree {tree}` (`Consumer::skip_in`) to continue \
+        remedy: "run `tidewire consumers skip {consumer} --stream='{path}' --tree {tree}` to continue \
             after trimmed items, or use `tidewire consumers restart {consumer} '{path}' --tree {tree}` after a rollback",
     }
     /// A webhook has failed five times, or cannot be sent. See `docs/data/webhooks.md`.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_core::health::{Ending, causes, problem_kinds as kinds};
 
 causes! {
-    /// One tree's files are damaged. See `docs/operate/damaged-files.md`.
+    /// One tree's files are damaged. See `docs/operate/runbook.md#files-are-damaged`.
     DAMAGED = "tree.damaged", TREE_DAMAGED {
         message: "{error}",
         remedy: "the tree is not served, its sinks, sources and batches wait, and backups fail. To reseed it from a peer, stop \
@@ -39,27 +39,27 @@ causes! {
     /// The log exceeds `wal_max_bytes`. See `docs/operate/retention.md`.
     LOG_TOO_LARGE = "log.too_large", LOG_TOO_LARGE {
         message: "{size}",
-        remedy: "run `tidewire gc {tree}` to trim it now and to see what holds it (`Cluster::gc`)",
+        remedy: "run `tidewire gc {tree}` to trim it now and to see what holds it",
     }
     /// The log exceeds `wal_max_bytes`.
     LARGE_LOG_UNCOLLECTED = "log.too_large_without_collector", LOG_TOO_LARGE {
         message: "{size}",
-        remedy: "the collector is off (gc_interval = 0s), so run `tidewire gc {tree}` (`Cluster::gc`)",
+        remedy: "the collector is off (gc_interval = 0s), so run `tidewire gc {tree}`",
     }
     /// Records beyond `wal_retention` should have been trimmed ten minutes ago. See `docs/operate/retention.md`.
     LOG_TOO_OLD = "log.too_old", LOG_TOO_OLD {
         message: "tree {tree}: its log retains records that are {seconds} s old, more than wal_retention = {limit}",
-        remedy: "run `tidewire gc {tree}` to trim it now and to see what holds it (`Cluster::gc`)",
+        remedy: "run `tidewire gc {tree}` to trim it now and to see what holds it",
     }
     /// The log exceeds `wal_retention`.
     OLD_LOG_UNCOLLECTED = "log.too_old_without_collector", LOG_TOO_OLD {
         message: LOG_TOO_OLD.message,
-        remedy: "the collector is off (gc_interval = 0s), so run `tidewire gc {tree}` (`Cluster::gc`)",
+        remedy: "the collector is off (gc_interval = 0s), so run `tidewire gc {tree}`",
     }
     /// Memory is full, and deleted keys are not freed.
     TOMBSTONES_KEPT = "memory.tombstones_kept", TOMBSTONES_KEPT {
         message: "tree {tree}: deleted and expired keys stay in memory",
-        remedy: "the collector is off (gc_interval = 0s), so run `tidewire gc {tree}` (`Cluster::gc`)",
+        remedy: "the collector is off (gc_interval = 0s), so run `tidewire gc {tree}`",
     }
     /// The log retains a third site's writes for a peer that has not confirmed them. See `docs/operate/retention.md`.
     LOG_HELD = "log.held", LOG_HELD {
@@ -100,19 +100,19 @@ causes! {
             {error}",
         remedy: "undo the change, or remove sinks or sources that the tree no longer needs",
     }
-    /// Sites behind one-way mailboxes or of release 0.3 cannot report their sinks, which would delete evicted keys, or their
-    /// sources, which would not resend them. See `docs/data/eviction.md`.
+    /// Sites behind one-way mailboxes or awaiting an upgrade cannot report their sinks, which would delete evicted keys, or
+    /// their sources, which would not resend them. See `docs/data/eviction.md`.
     EVICTION_UNCHECKED = "eviction.unchecked", LOSS_CHECK_UNAVAILABLE {
         message: "tree {tree} has evict_above, but cannot learn whether a sink or source on {peers} would lose the evicted \
             keys",
         remedy: "check those sites yourself, or add a mailbox for receipts, which ends this notice",
     }
-    /// The tree may lack data while a snapshot arrives. See `docs/operate/seeds.md`.
+    /// The tree may lack data while a snapshot arrives. See `docs/operate/peers.md#seeds`.
     SEED_ARRIVING = "seed.arriving", RESEEDING {
         message: "tree {tree}: reseeding, received {bytes} bytes of a snapshot from {peer}{details}",
         remedy: "keep both sites running until it is imported",
     }
-    /// The tree is waiting for a snapshot. See `docs/operate/seeds.md`.
+    /// The tree is waiting for a snapshot. See `docs/operate/peers.md#seeds`.
     SEED_AWAITED = "seed.awaited", RESEEDING {
         message: "tree {tree}: reseeding, waiting for {peer} to send a snapshot{details}",
         remedy: "if none arrives, check the links in `tidewire peers list`, or ask another peer with `tidewire peers reseed \

@@ -66,7 +66,7 @@ impl SiteState {
         };
         let reporters = cluster.trees().iter().map(reporters).collect();
         Self {
-            problems: cluster.problems(),
+            problems: cluster.problems_by_tree(),
             links: cluster.0.links.status(),
             members: cluster.peers(),
             reporters,
