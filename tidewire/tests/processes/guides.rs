@@ -18,9 +18,9 @@ use super::server::free_ports;
 use super::{eventually, now, pause};
 
 /// The commands of one block, and the output that the guide shows for them.
-struct Step {
-    commands: String,
-    output: Option<String>,
+pub(super) struct Step {
+    pub(super) commands: String,
+    pub(super) output: Option<String>,
 }
 
 fn checkout() -> PathBuf {
@@ -28,7 +28,7 @@ fn checkout() -> PathBuf {
 }
 
 /// Returns a guide, or one section of a page for `PAGE#HEADING`.
-fn text_of(guide: &str) -> String {
+pub(super) fn text_of(guide: &str) -> String {
     let (file, heading) =
         guide.split_once('#').map_or((guide, None), |(file, heading)| (file, Some(heading)));
     let page = std::fs::read_to_string(checkout().join("docs/guides").join(file)).expect("the guide");
@@ -36,7 +36,7 @@ fn text_of(guide: &str) -> String {
     page.split("\n## ").find(|section| section.starts_with(heading)).expect("the section").to_owned()
 }
 
-fn steps(guide: &str, mut page: String) -> Vec<Step> {
+pub(super) fn steps(guide: &str, mut page: String) -> Vec<Step> {
     // `tidewire init` gives a site three consecutive ports.
     for (first, count) in [(7400, 3), (7410, 3), (7420, 3), (7430, 3), (5433, 1), (8081, 1), (9092, 1)] {
         for (port, free) in (first..first + count).zip(free_ports(count)..) {
@@ -59,7 +59,7 @@ fn steps(guide: &str, mut page: String) -> Vec<Step> {
 }
 
 /// Whether `output` has the lines of `sample` in order. The width of the gaps between words does not matter.
-fn shows(output: &str, sample: &str) -> bool {
+pub(super) fn shows(output: &str, sample: &str) -> bool {
     let words = |line: &str| format!(" {} ", line.split_whitespace().collect::<Vec<_>>().join(" "));
     let mut lines = output.lines().map(words);
     sample.lines().map(words).all(|wanted| {

@@ -77,6 +77,7 @@ mod replication;
 mod requests;
 mod retirement;
 mod ring;
+mod runbook;
 mod sagas;
 mod server;
 mod setup;
