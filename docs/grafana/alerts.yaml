@@ -50,6 +50,15 @@ groups:
         annotations:
           summary: "The deliveries between {{ $labels.instance }} and {{ $labels.peer }} are overdue"
           description: Check that the peer is running and that its messages are carried here.
+      - alert: TidewireDiskLow
+        expr: >-
+          tidewire_problems{kind="disk_low"} > 0
+          or on (instance) predict_linear(tidewire_disk_free_bytes[1h], 4 * 3600) < tidewire_disk_reserved_bytes
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of disk space"
+          description: Little is left, or it will last less than four hours. `tidewire gc TREE --dry-run` shows what holds a log.
       - alert: TidewireWritesFail
         expr: tidewire_wal_failing > 0
         for: 1m
@@ -171,13 +180,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Two sites are using the ID {{ $labels.origin }}, and {{ $labels.instance }} is refusing one of them"
-          description: Stop the node that is a copy of the other. See docs/operate/copies.md.
+          description: Stop the node that is a copy of the other. See docs/operate/runbook.md#a-site-was-copied-or-wiped.
       - alert: TidewireSitesDiffer
         expr: tidewire_differences > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} keys of {{ $labels.tree }} differ between {{ $labels.instance }} and {{ $labels.peer }}"
-          description: Run `tidewire verify` to list them. See docs/operate/repair.md.
+          description: Run `tidewire verify` to list them. See docs/operate/runbook.md#sites-have-different-data.
       - alert: TidewireNotVerified
         expr: tidewire_last_verified_seconds > 2 * tidewire_verify_interval_seconds
         for: 15m

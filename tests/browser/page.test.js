@@ -277,7 +277,7 @@ test('the overview shows memory and latency, and warns before a disk is full or 
   await page.route('**/v1/status?*', (route) => route.fulfill({ json }));
   await page.route('**/v1/status/history', (route) => route.fulfill({ json: { ...history, full_in_seconds: 10_800, free_bytes: 9 } }));
   await page.goto(site.url);
-  for (const text of [/MiB of \d/, /s median/, 'in 3 h']) await page.locator('.vitals').getByText(text).waitFor();
+  for (const text of [/MiB of \d/, /s median/, 'in 3 h', 'Free disk space', '9 B']) await page.locator('.vitals').getByText(text).waitFor();
   await page.getByText('peer us-east falls off the log in 2 h').waitFor();
   await context.close();
 });

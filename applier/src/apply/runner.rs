@@ -299,7 +299,10 @@ impl Runner {
             return false;
         }
         self.stall(&error);
-        if error.is_memory_full() {
+        if error.is_disk_full() {
+            // A smaller batch may fit, and may let the sender trim its log.
+            self.batch_bytes = 0;
+        } else if error.is_memory_full() {
             // A retry costs no disk access, and a seed that frees memory waits for this task.
             self.batch_bytes = 0;
             self.rounds.shorten_backoff(RECHECK);

@@ -3,6 +3,7 @@
 //! The fields of [`Limits`] are configurable. The constants are fixed, and some of them define the valid range of a
 //! field.
 
+mod disk_space;
 mod memory_bound;
 mod overrides;
 mod round_trip;
@@ -10,6 +11,8 @@ mod round_trip;
 use std::sync::Arc;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use disk_space::{DiskNeeds, DiskSpace, DiskUse, UnfinishedSnapshot};
 pub use memory_bound::{HeldMemory, MemoryBound};
 pub use overrides::LimitOverrides;
 pub use round_trip::extend_timeout;
@@ -200,6 +203,9 @@ pub struct Limits {
     pub linger: Duration,
     /// The memory limit of the process, shared by all trees.
     pub memory: Arc<MemoryBound>,
+    /// The free space of the site's disk, shared by all its trees.
+    #[doc(hidden)]
+    pub disk: Arc<DiskSpace>,
     /// The values that reloads have set. All clones share them.
     pub overrides: Arc<LimitOverrides>,
 }
@@ -269,6 +275,7 @@ impl Default for Limits {
             value_check_interval: Duration::from_hours(7 * 24),
             linger: Duration::from_micros(50),
             memory: Arc::default(),
+            disk: Arc::default(),
             overrides: Arc::default(),
         }
     }

@@ -22,7 +22,7 @@ mod tests;
 
 pub use bounds::LogBounds;
 pub use keeper::Keeper;
-pub use pass::{PassOptions, collect};
+pub use pass::{PassOptions, collect, wanted_retention};
 pub use pressure::{ExceededLimits, Pressure};
 pub use report::{ConsumerReport, GcInputs, GcReport};
 pub use retention::{Claim, ConsumerClaim, Holder, Retention};

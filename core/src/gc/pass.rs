@@ -60,13 +60,7 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let (before, incarnation) = (tree.bounds(), tree.identity().incarnation);
     let aged = wal_retention.map_or(Lsn::ZERO, |age| tree.first_younger(age));
     let parked_from = tree.parked_from();
-    let decide = |consumers: &[Consumer], checkpoint| {
-        Retention::decide(consumers.to_vec(), checkpoint, incarnation, &before)
-            .aged(aged, &before, checkpoint)
-            .blocked(parked_from, &before)
-    };
-    let mut wanted = decide(&consumers, before.next);
-    wanted.keep_unstable(tree, aged);
+    let wanted = wanted_retention(tree, consumers, wal_retention);
     let (snapshots, failed) =
         if may_snapshot { take_snapshots(tree, wanted.keep, dry_run).await } else { (0, None) };
     // Snapshots take time, so include the consumers that registered in the meantime. No more can register until the log
@@ -76,7 +70,13 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let least = registry.least_filled();
     let checkpoint = tree.checkpoint();
     // A dry run that would take snapshots reports the state after those snapshots.
-    let mut retention = if dry_run && snapshots > 0 { wanted } else { decide(&consumers, checkpoint) };
+    let mut retention = if dry_run && snapshots > 0 {
+        wanted
+    } else {
+        Retention::decide(consumers.clone(), checkpoint, incarnation, &before)
+            .aged(aged, &before, checkpoint)
+            .blocked(parked_from, &before)
+    };
     let trim_at = retention.keep_unstable(tree, aged);
     let after = if dry_run { tree.bounds_after_trim(trim_at) } else { tree.trim(trim_at).await? };
     let asked = Retention::of_consumers(awaited_by_reaping(tree, consumers), incarnation, &after);
@@ -126,6 +126,17 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     failed.map_or(Ok(report), Err)
 }
 
+/// Returns what a pass would keep of a log if it had enough snapshots.
+#[doc(hidden)]
+pub fn wanted_retention(tree: &Tree, consumers: Vec<Consumer>, wal_retention: Option<Duration>) -> Retention {
+    let (bounds, aged) = (tree.bounds(), wal_retention.map_or(Lsn::ZERO, |age| tree.first_younger(age)));
+    let mut wanted = Retention::of_consumers(consumers, tree.identity().incarnation, &bounds)
+        .aged(aged, &bounds, bounds.next)
+        .blocked(tree.parked_from(), &bounds);
+    wanted.keep_unstable(tree, aged);
+    wanted
+}
+
 /// Leaves out the peers that can never acknowledge anything, or all peers while a home sets the horizon. The log is
 /// retained for them, but they read the deletes from there and need no tombstones.
 fn awaited_by_reaping(tree: &Tree, mut consumers: Vec<Consumer>) -> Vec<Consumer> {
@@ -150,7 +161,14 @@ async fn take_snapshots(tree: &Tree, wanted: Lsn, dry_run: bool) -> (u32, Option
             return (1, None);
         }
         if let Err(error) = tree.snapshot().await {
-            return (taken, Some(error));
+            // What the present snapshots free may be enough room for the next pass.
+            if tree.bounds_after_trim(wanted.min(tree.checkpoint())).first > tree.bounds().first {
+                return (taken, Some(error));
+            }
+            return match tree.advance_checkpoint_without_room(wanted).await {
+                Ok(has_advanced) => (taken, (!has_advanced).then_some(error)),
+                Err(error) => (taken, Some(error)),
+            };
         }
     }
     (2, None)

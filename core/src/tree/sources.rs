@@ -15,7 +15,8 @@ use super::merged::{KeysRead, Pipeline, Transaction};
 use crate::contract::stream_keys::{DESCRIPTION, SOURCE_KEYS, is_stream_key};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Version};
-use crate::record::Mutation;
+use crate::limits::DiskUse;
+use crate::record::{Kind, Mutation};
 
 pub(super) const RECORD: u8 = b'p';
 const BLOCK: u8 = b'b';
@@ -218,7 +219,13 @@ impl SourceAccess<'_> {
         record_key: &Bytes,
         mut writes: Vec<Arc<SourceWrite>>,
     ) -> (Vec<Version>, Option<Error>) {
-        if let Err(error) = self.check_source_writable() {
+        // Change events are in the internal keys, so the check of each write below does not see them.
+        let internal = writes.iter().flat_map(|write| &write.internal);
+        let bytes: usize = internal.filter(|write| write.kind == Kind::Set).map(Mutation::record_bytes).sum();
+        let kind = if bytes > 0 { DiskUse::Local } else { DiskUse::Removal };
+        if let Err(error) =
+            self.check_source_writable().and_then(|()| self.tree.check_disk(kind, bytes as u64))
+        {
             return (Vec::new(), Some(error));
         }
         let refused = (writes.iter().enumerate())

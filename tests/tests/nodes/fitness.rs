@@ -184,3 +184,23 @@ fn without_peers_a_correction_is_accepted_once_the_standby_is_corrected_too_or_i
         }));
     }
 }
+
+#[test]
+fn an_owner_that_reaches_its_reserve_hands_over_to_a_standby_with_room() {
+    virtual_time(Box::pin(async {
+        let (world, at, cluster) = site_without_peers(2).await;
+        // There is room for writes, but it is less than the reserve.
+        let disk = world.nodes[at].disk();
+        disk.set_quota(disk.used() + (3 << 20));
+        sleep(6 * SECOND).await;
+        let [tree, _] = both_trees(&cluster);
+        assert!(tree.put("key", "value").await.is_err_and(|error| error.is_disk_full()));
+        drop((tree, cluster));
+        sleep(30 * SECOND).await;
+        let (successor, Opened { cluster, .. }) = world.owner().expect("a node owns the site");
+        assert_ne!(successor, at);
+        let [tree, _] = both_trees(&cluster);
+        assert!(tree.get("session").is_some());
+        tree.put("key", "value").await.expect("it is written");
+    }));
+}

@@ -7,6 +7,7 @@ mod clock;
 mod collecting;
 mod conditions;
 mod cross_tree;
+mod full_disks;
 mod kills;
 mod log_limits;
 mod log_providers;

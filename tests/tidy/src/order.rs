@@ -97,6 +97,7 @@ const CLUSTER: Building = Building {
         "log_maintenance",
         "directory",
         "directory_watch",
+        "reserve_file",
         "certificates",
         "redis_port",
         "shutdowns",

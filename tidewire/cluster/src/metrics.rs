@@ -9,7 +9,7 @@ tidewire_core::metrics! {
         /// Current health problems of a kind. See docs/reference/monitoring.md#problems.
         problems: Gauge = "tidewire_problems" by kind,
         /// 1 if the other sites have retired this site. On those sites, all series about it disappear, except for its
-        /// dead letters. See docs/operate/when-a-site-fails.md#this-site-is-gone.
+        /// dead letters. See docs/operate/runbook.md#retiring-a-site.
         retired: OptionalGauge = "tidewire_retired",
         /// Work that the shutdowns of this site could not finish. It continues across restarts. The kind is `requests`,
         /// `connections`, `uncommitted_records`, `unsent_records` or `undelivered_changes`. See
@@ -23,6 +23,14 @@ tidewire_core::metrics! {
         unknown_connections: OptionalGauge = "tidewire_unknown_connections",
         /// Open connections to the Redis port. The status shows them as `listen.redis_connections`.
         redis_connections: OptionalGauge = "tidewire_redis_connections",
+    }
+
+    /// The series of a site's disk.
+    pub(crate) struct DiskSeries by [] {
+        /// Free space on the disk that holds `data_dir`, measured at least every 5 seconds.
+        free: OptionalGauge = "tidewire_disk_free_bytes",
+        /// Free space below which writes of values are refused, so that there is room to trim the log.
+        reserved: OptionalGauge = "tidewire_disk_reserved_bytes",
     }
 
     /// The series of a site that has a memory limit.
@@ -111,7 +119,7 @@ tidewire_core::metrics! {
     /// The series of a scheduled comparison.
     pub(crate) struct ComparisonSeries by [tree, peer] {
         /// Keys that differed from a peer in the last comparison. Only for trees that set `verify_every`. See
-        /// docs/operate/repair.md#scheduled-comparisons.
+        /// docs/operate/peers.md#scheduled-comparisons.
         differences: Gauge = "tidewire_differences",
         /// Time since a tree was last compared with a peer, or since that was scheduled. Only for trees that set
         /// `verify_every`.

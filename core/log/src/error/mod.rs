@@ -242,6 +242,13 @@ impl Error {
         io_causes(self).any(is_out_of_space)
     }
 
+    /// Creates the error for data that was rejected in order to keep room on the disk.
+    #[doc(hidden)]
+    pub fn disk_full(details: String) -> Self {
+        let cause = std::io::Error::new(std::io::ErrorKind::StorageFull, details);
+        Self::new(ErrorKind::Unavailable, "the disk is nearly full").with_source(cause)
+    }
+
     /// Creates the error for data that was rejected because the process has reached its memory limit.
     pub fn memory_full(context: impl Into<String>) -> Self {
         Self { condition: Some(Condition::MemoryFull), ..Self::new(ErrorKind::Unavailable, context) }

@@ -71,6 +71,8 @@ problem_kinds! {
     TREE_DAMAGED = "tree_damaged", Degraded;
     /// The log accepts no writes.
     LOG_FAILING = "log_failing", Failing;
+    /// The disk is running out of space.
+    DISK_LOW = "disk_low", Degraded;
     /// The log has lost its end while the site was not running, and no peer has returned those writes.
     LOG_SHORTENED = "log_shortened", Degraded;
     /// The log accepts writes, but completes none.

@@ -122,7 +122,7 @@ macro_rules! reloadable_limits {
             #[doc(hidden)]
             #[must_use]
             pub fn detached(&self) -> Self {
-                Self { $($name: self.$name(),)+ overrides: Arc::default(), ..self.clone() }
+                Self { $($name: self.$name(),)+ overrides: Arc::default(), disk: Arc::default(), ..self.clone() }
             }
         }
     };

@@ -219,7 +219,8 @@ impl Journaled {
 
     /// Returns the disk space without which writes are refused.
     pub(crate) fn room_needed(&self) -> u64 {
-        self.0.refused_bytes.load(Ordering::Relaxed).max(self.0.dir.spare_bytes())
+        let dir = &self.0.dir;
+        self.0.refused_bytes.load(Ordering::Relaxed).max(dir.spare_bytes()).max(dir.limits.disk.awaited())
     }
 
     /// Returns where the open logs end, or `None` if the files have stopped following the journal. Blocks.

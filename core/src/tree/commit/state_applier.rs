@@ -17,6 +17,7 @@ use crate::tree::commit::rival_writes::find_rival_writes;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
 use crate::tree::sagas::find_second_outcomes;
+use crate::tree::snapshot::uncompressed_bytes;
 use crate::tree::store::{GroupOutcome, LossWatch, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
@@ -85,8 +86,8 @@ impl DurableGroups for StateApplier {
 }
 
 impl StateApplier {
-    /// Applies a group to the locked state. Returns the outcome and the size of the streams.
-    pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
+    /// Applies a group to the locked state. Returns the outcome, the size of the streams and that of a snapshot.
+    pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64, u64) {
         self.streams.find_overwrites(state, group, &self.losses);
         self.streams.find_early_expiries(state, group, &self.losses);
         find_second_outcomes(state, group, &self.losses);
@@ -98,7 +99,7 @@ impl StateApplier {
             self.losses.note_key(loss_causes::UNMERGED_DEADLINE.id, &key);
         }
         self.examine_late_writes(state, group, &watch);
-        (outcome, state.stream_bytes())
+        (outcome, state.stream_bytes(), uncompressed_bytes(state))
     }
 
     /// Notes a loss if an applied group has a put that a full site should have deleted. By the next collection, it
@@ -120,7 +121,12 @@ impl StateApplier {
     }
 
     /// Tells observers, streams, consumers and feeds of a group that was applied. The state must not be locked.
-    pub(super) fn announce(&self, group: &Arc<Group>, (outcome, kept): (GroupOutcome, u64)) {
+    pub(super) fn announce(
+        &self,
+        group: &Arc<Group>,
+        (outcome, kept, snapshot_bytes): (GroupOutcome, u64, u64),
+    ) {
+        self.merging.disk.note_commit(group.stored_bytes(), snapshot_bytes);
         if outcome.lost {
             self.forget_trimmed();
         }

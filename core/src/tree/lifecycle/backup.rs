@@ -262,7 +262,8 @@ impl Tree {
     /// Checks that this site may write, either for a client or on its own behalf.
     pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
         self.check_open_for_writes()?;
-        self.0.seeds.check_writable()
+        self.0.seeds.check_writable()?;
+        self.check_disk(crate::limits::DiskUse::Removal, 0)
     }
 
     /// Appends the mutations of streams and consumers to the log, unless writes are being rejected.

@@ -14,5 +14,6 @@ pub(super) mod replay_monitor;
 mod replay_saver;
 mod replay_start;
 mod retention;
+mod short_of_space;
 mod storage_checks;
 pub(super) mod value_copies;

@@ -11,7 +11,7 @@ use super::key_watch::KeyWatchers;
 use super::seed_status::SeedStatus;
 use crate::contract::TreeIdentity;
 use crate::id::{Hlc, OriginTag};
-use crate::limits::{Limits, MemoryBound};
+use crate::limits::{DiskSpace, Limits, MemoryBound};
 use crate::metrics::series::Counter;
 use crate::tree::store::LossWatch;
 
@@ -28,6 +28,7 @@ pub(in crate::tree) struct MergeContext {
     pub(super) max_batch_bytes: usize,
     pub(super) max_write_bytes: usize,
     pub(super) memory: Arc<MemoryBound>,
+    pub(in crate::tree) disk: Arc<DiskSpace>,
     pub(super) seeds: Arc<SeedStatus>,
     pub(in crate::tree) home: HomeGate,
     /// The number of random numbers that read-only views have drawn.
@@ -63,6 +64,7 @@ impl MergeContext {
             max_batch_bytes,
             max_write_bytes: max_batch_bytes.saturating_mul(WRITE_FACTOR).min(MAX_WRITE_BYTES),
             memory: limits.memory.clone(),
+            disk: limits.disk.clone(),
             seeds,
             blocking_reads,
             draws: AtomicU64::new(0),

@@ -44,6 +44,8 @@ impl<'a> RoundDecider<'a> {
         features: FeatureSet,
     ) -> Self {
         let (instance_floor, refusal) = (context.instances.floor(), context.seeds.check_writable().err());
+        let refusal = refusal
+            .or_else(|| context.disk.refuses(crate::limits::DiskUse::Removal, 0).map(Error::disk_full));
         Self { state, overlay, context, features, instance_floor, refusal }
     }
 

@@ -12,7 +12,7 @@ use super::transaction::Transaction;
 use crate::contract::Feature;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
-use crate::limits::{MAX_BATCH_OPERATIONS, MAX_BATCH_TREES, MAX_KEY_BYTES};
+use crate::limits::{DiskUse, MAX_BATCH_OPERATIONS, MAX_BATCH_TREES, MAX_KEY_BYTES};
 use crate::record::merged::{Contribution, HiddenKey, NEVER, Part};
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::Tree;
@@ -248,6 +248,9 @@ impl Transaction<'_> {
     }
 
     pub(super) fn check_memory(&self, bytes: usize) -> Result<(), Error> {
+        if let Some(reason) = self.context.disk.refuses(DiskUse::Local, bytes as u64) {
+            return Err(Error::disk_full(reason));
+        }
         self.state.check_value_room()?;
         self.check_entry_memory(bytes)
     }

@@ -18,7 +18,7 @@ use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, SeedNumber};
-use crate::limits::MAX_KNOWN_CLUSTERS;
+use crate::limits::{DiskUse, MAX_KNOWN_CLUSTERS};
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
 use crate::reports::ReportBoard;
 use crate::tree::handle::Tree;
@@ -427,7 +427,8 @@ impl Tree {
             self.0.applied.settle();
         }
         let bytes = blocks_of(groups).map(|(block, _)| block.bytes().len() as u64).sum();
-        if let Err(full) = self.check_memory(bytes)
+        self.check_disk(DiskUse::Removal, bytes)?;
+        if let Err(full) = self.check_disk(DiskUse::Replicated, bytes).and_then(|()| self.check_memory(bytes))
             && blocks_of(groups)
                 .flat_map(|(block, _)| block.records().flatten())
                 .any(|record| self.needs_memory(&record))

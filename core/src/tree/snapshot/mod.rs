@@ -58,5 +58,5 @@ pub use store::SnapshotInfo;
 pub(crate) use store::Snapshots;
 pub use taking::SnapshotReport;
 pub(crate) use taking::cannot_write;
-pub(super) use taking::uncompressed_bytes;
+pub(super) use taking::{ENTRY_BYTES, uncompressed_bytes};
 pub(crate) use writer::SnapshotWriter;

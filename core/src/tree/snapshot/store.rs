@@ -63,6 +63,8 @@ struct KeptSnapshots {
     unconfirmed: Option<SnapshotName>,
     /// The newest snapshot that failed with an I/O error. Its contents may be intact.
     unread: Option<SnapshotName>,
+    /// The snapshot that was read back and allows trimming by itself, because the disk has no room for a second.
+    relied_on: Option<u64>,
     /// The number of the next one.
     next: u64,
 }
@@ -172,15 +174,39 @@ impl Snapshots {
         self.kept.lock().usable.last().copied()
     }
 
-    /// Returns the older of the two kept snapshots, or `None` if there are fewer than two.
+    /// Returns the older of the two kept snapshots, or the only one if the tree [relies on](Self::rely_on) it.
     pub(super) fn older(&self) -> Option<SnapshotInfo> {
-        self.kept.lock().usable.iter().rev().nth(KEPT - 1).copied()
+        let kept = self.kept.lock();
+        let relied_on = kept.usable.last().filter(|newest| kept.relied_on == Some(newest.number));
+        kept.usable.iter().rev().nth(KEPT - 1).or(relied_on).copied()
     }
 
-    /// Returns the position below which recovery does not need the log, or zero if there are fewer than two snapshots.
+    /// Returns the position below which recovery does not need the log, or zero if there is no older snapshot.
     /// Even if the newest snapshot is damaged, the previous one and the log from this position give the complete state.
     pub(in crate::tree) fn checkpoint(&self) -> Lsn {
         self.older().map_or(Lsn::ZERO, |older| older.covered)
+    }
+
+    /// Opens a finished snapshot. Blocks.
+    pub(in crate::tree) fn open(&self, number: u64) -> Result<SnapshotFile, SnapshotFault> {
+        SnapshotFile::open(self.disk.as_ref(), &self.dir, SnapshotName::new(number))
+    }
+
+    /// Reads a snapshot completely and, if it is intact, removes the earlier ones. Blocks.
+    pub(super) fn keep_only(&self, number: u64) -> Result<(), StorageError> {
+        let read =
+            |file: SnapshotFile| (0..file.chunks()).try_for_each(|at| file.read(at..at + 1, |_| Ok(())));
+        self.open(number).and_then(read).map_err(|fault| {
+            let message = format!("cannot read {} back", self.path(number).display());
+            StorageError::new(StorageErrorKind::Io, message).with_source(fault)
+        })?;
+        self.drop_below(number);
+        Ok(())
+    }
+
+    /// Makes the only snapshot the checkpoint.
+    pub(super) fn rely_on(&self, number: u64) {
+        self.kept.lock().relied_on = Some(number);
     }
 
     /// Allocates the number of the next snapshot. Numbers are never reused.
@@ -244,7 +270,7 @@ impl Snapshots {
     }
 
     /// Removes the temporary file of an unfinished snapshot. Blocks.
-    pub(super) fn discard(&self, number: u64) {
+    pub(in crate::tree) fn discard(&self, number: u64) {
         let temporary = SnapshotName::new(number).temporary();
         if self.disk.exists(&self.dir.join(&temporary)).unwrap_or(true) {
             self.remove_all([temporary]);

@@ -29,7 +29,7 @@ const LOCKS_PER_CHUNK: usize = 4;
 /// The number of chunks per step. Each step ends by writing, syncing, yielding and applying the rate limit.
 pub(super) const CHUNKS_PER_STEP: usize = 4;
 /// The size of an entry without its key and value.
-const ENTRY_BYTES: u64 = 33;
+pub(in crate::tree) const ENTRY_BYTES: u64 = 33;
 
 /// Adds the next entries to a chunk. The arguments and the result are those of [`read_some`].
 type ReadEntries =
@@ -62,7 +62,10 @@ impl Tree {
     #[inline(never)]
     fn snapshot_boxed(&self) -> BoxFuture<'_, Result<SnapshotReport, Error>> {
         Box::pin(async move {
-            let report = self.take_snapshot(self.0.limits.snapshot_bytes_per_second).await?;
+            let limits = &self.0.limits;
+            // On a full disk, there are no writes to spare, and they all wait for this snapshot.
+            let pace = if limits.disk.is_full() { 0 } else { limits.snapshot_bytes_per_second };
+            let report = self.take_snapshot(pace).await?;
             self.letters().forget_letters().await;
             Ok(report)
         })
@@ -122,6 +125,12 @@ impl Tree {
                 let (tree, took) = (&self.0.identity.tree, began.elapsed());
                 let SnapshotInfo { covered, entries, bytes, .. } = snapshot;
                 tracing::info!(%tree, number, %covered, entries, bytes, ?took, "snapshot written");
+                let space = self.0.limits.disk.clone();
+                if space.is_tight()
+                    && self.0.tasks.blocking(move || space.measure().is_some() && space.is_full()).await?
+                {
+                    self.rely_on_snapshot(number).await?;
+                }
                 Ok(SnapshotReport { snapshot, path: snapshots.path(number), took })
             }
             Err(error) => {
@@ -130,6 +139,17 @@ impl Tree {
                 Err(error)
             }
         }
+    }
+
+    /// Makes the newest snapshot the checkpoint and the only one, once it has been read back. This is for a disk that has
+    /// no room for two. The caller must hold the `writing` lock.
+    pub(in crate::tree) async fn rely_on_snapshot(&self, number: u64) -> Result<(), Error> {
+        let snapshots = self.0.snapshots.clone();
+        self.0.tasks.blocking(move || snapshots.keep_only(number)).await??;
+        self.store_snapshots().await?;
+        self.0.snapshots.rely_on(number);
+        tracing::info!(tree = %self.0.identity.tree, number, "the disk is full; keeping only the newest snapshot");
+        Ok(())
     }
 
     /// Captures the header for the current position.
@@ -176,10 +196,21 @@ impl Tree {
         pace: u64,
         read: ReadEntries,
     ) -> Result<SnapshotInfo, Error> {
+        self.write_snapshot_of_size(header, pace, read, self.bytes_of_entries()).await
+    }
+
+    /// Like [`write_snapshot_with`](Self::write_snapshot_with), for a snapshot that may take `needed` bytes.
+    pub(in crate::tree) async fn write_snapshot_of_size(
+        &self,
+        header: &SnapshotHeader,
+        pace: u64,
+        read: ReadEntries,
+        needed: u64,
+    ) -> Result<SnapshotInfo, Error> {
         let tasks = &self.0.tasks;
         let (snapshots, first, chunk_bytes) =
             (self.0.snapshots.clone(), header.clone(), self.0.limits.snapshot_chunk_bytes);
-        let needed = self.bytes_of_entries();
+        let mut unfinished = self.0.limits.disk.begin_snapshot();
         let mut writer = tasks.blocking(move || begin(&snapshots, &first, chunk_bytes, needed)).await??;
         let mut after: Option<Bytes> = None;
         let mut copied = 0;
@@ -190,6 +221,7 @@ impl Tree {
                 .await?
                 .map_err(|error| self.failed(error))?;
             (writer, after) = (back, last);
+            unfinished.grow_to(writer.written_bytes());
             if after.is_none() {
                 break;
             }

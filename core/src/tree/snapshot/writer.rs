@@ -71,6 +71,10 @@ impl SnapshotWriter {
         self.chunk_bytes
     }
 
+    pub(super) fn written_bytes(&self) -> u64 {
+        self.at
+    }
+
     /// Closes the chunk if it is full.
     pub(in crate::tree) fn settle(&mut self) {
         if self.chunk.bytes() >= self.chunk_bytes {

@@ -351,7 +351,7 @@ impl Stream {
         if matches!(creates, Creates::Only(_)) {
             // A stream without items has keys too, which this site must store, and which occupy memory.
             self.tree.check_interest(&set(&Bytes::new()))?;
-            self.tree.check_memory(2 * key.len() as u64)?;
+            self.tree.check_growth(2 * key.len() as u64)?;
         }
         Ok(append)
     }

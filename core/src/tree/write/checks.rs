@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
-use crate::limits::MAX_KEY_BYTES;
+use crate::limits::{DiskUse, MAX_KEY_BYTES};
 use crate::record::merged::{self, EntryId, HiddenKey, adds_data, is_merged_key};
 use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::formats::stream_keys::{self, Part};
@@ -29,7 +29,7 @@ impl Tree {
         self.check_mutations(mutations)
     }
 
-    /// Checks keys, sizes and memory.
+    /// Checks keys, sizes, disk space and memory.
     pub(crate) fn check_mutations<M>(&self, mutations: impl IntoIterator<Item = M>) -> Result<(), Error>
     where
         M: Borrow<Mutation>,
@@ -52,9 +52,21 @@ impl Tree {
         }
         self.check_writable()?;
         if sets {
-            self.check_memory(total as u64)?;
+            self.check_growth(total as u64)?;
         }
         Ok(())
+    }
+
+    /// Rejects a local write that would grow the tree while the disk or the memory is full.
+    pub(crate) fn check_growth(&self, bytes: u64) -> Result<(), Error> {
+        self.check_disk(DiskUse::Local, bytes)?;
+        self.check_memory(bytes)
+    }
+
+    /// Rejects a write that would take the disk space that trimming the log needs.
+    #[inline]
+    pub(crate) fn check_disk(&self, kind: DiskUse, bytes: u64) -> Result<(), Error> {
+        self.0.limits.disk.refuses(kind, bytes).map_or(Ok(()), |reason| Err(Error::disk_full(reason)))
     }
 
     /// Rejects a write that would grow the tree while memory is full, or while its values cannot move to disk.
@@ -66,7 +78,7 @@ impl Tree {
             .map_or(Ok(()), |full| Err(memory_full(full, memory, self.0.applied.shown().movable_bytes)))
     }
 
-    /// Returns whether a record of another site has to wait while memory is full.
+    /// Returns whether a record of another site has to wait while the memory or the disk is full.
     ///
     /// Updates of the internal keys of streams and consumers do not. They replace a small value, and every deletion or
     /// trim of a stream starts with one. Neither does a new epoch of a stream, which a trim may have to begin, and

@@ -9,7 +9,7 @@
 //! The modules are ordered, and each imports only from those before it:
 //!
 //! 1. The basics: `findings`, `meta_store`, `reloaded`, `owned_work`, `log_maintenance`.
-//! 2. The process and its files: `directory`, `directory_watch`, `certificates`, `redis_port`, `shutdowns`.
+//! 2. The process and its files: `directory`, `directory_watch`, `reserve_file`, `certificates`, `redis_port`, `shutdowns`.
 //! 3. Work inside trees: `consumers`, `sagas`, `cross_tree`, `log_ends`.
 //! 4. Replication and delivery: `peers`, `homes`, `trees`, `sinks`, `sources`.
 //! 5. The site as a whole: `backup`, `retirement`, `isolation`, `reload`, `stopping`, `site`, `health`, `api`.
@@ -49,6 +49,7 @@ mod owned_work;
 mod redis_port;
 mod reload;
 mod reloaded;
+mod reserve_file;
 mod retirement;
 mod sagas;
 pub(crate) mod shutdowns;

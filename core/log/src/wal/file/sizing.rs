@@ -1,7 +1,8 @@
 //! Decides how large segments and spare files are.
 //!
 //! A log is trimmed by whole segments, so each should be a small part of it. Until its first trim, a log only grows, and
-//! its segments double in size. After that, they follow the size of the retained log.
+//! its segments double in size. After that, they follow the size of the retained log. On a small disk, they also
+//! follow the free space.
 
 use super::format::segment_header::SegmentNumber;
 use super::index::SegmentIndex;
@@ -27,7 +28,8 @@ impl FileStorage {
 
     /// Returns how large the `last` segment may grow before the next one is started.
     pub(super) fn segment_bytes(&self, segments: &Segments, last: &SegmentIndex) -> u64 {
-        let allowed = self.doubled_bytes(last.header.number);
+        let fitting = self.limits.disk.largest_segment().max(self.limits.segment_bytes_min());
+        let allowed = self.doubled_bytes(last.header.number).min(fitting);
         if segments.trim.is_none() {
             return allowed;
         }
@@ -45,8 +47,11 @@ impl FileStorage {
     /// Returns the size of the largest spare that the next trim keeps.
     ///
     /// It depends on the size of the log before that trim, which a busy log reaches again. A log that stays small
-    /// releases its large files one trim later.
+    /// releases its large files one trim later. A disk that is short of space keeps no spares.
     pub(super) fn largest_spare(&self, segments: &Segments) -> u64 {
+        if self.limits.disk.is_tight() {
+            return 0;
+        }
         self.share_of(segments.bounds_from(0).retained_bytes).saturating_mul(2)
     }
 }

@@ -16,7 +16,8 @@ use super::zeros::write_zeros;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Lsn};
-use crate::record::Group;
+use crate::limits::DiskUse;
+use crate::record::{Group, Kind};
 use crate::wal::{Completion, RedoStorage};
 
 const FIRST: &str = "open made the first segment";
@@ -132,7 +133,10 @@ impl FileStorage {
 
     /// Appends a group and makes it durable. The group becomes readable only if `done` has not been abandoned.
     pub(super) fn write(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
-        let place = self.place(group).inspect_err(|_| done.fate().mark_absent())?;
+        let place = self
+            .check_room(group)
+            .and_then(|()| self.place(group))
+            .inspect_err(|_| done.fate().mark_absent())?;
         let zeros = place.zeros.filter(|zeros| self.has_room_for(zeros)).unwrap_or_default();
         write_zeros(place.file.as_ref(), zeros.start, zeros.end)
             .inspect_err(|_| done.fate().mark_absent())
@@ -147,6 +151,16 @@ impl FileStorage {
             self.write_failure(error)
         })?;
         self.make_readable(group, done, place.epoch, zeros.end)
+    }
+
+    /// Keeps a burst out of the reserve. Its writes were all accepted before the first of them took any space.
+    fn check_room(&self, group: &Group) -> Result<(), StorageError> {
+        let (space, bytes) = (&self.limits.disk, group.stored_bytes());
+        let is_refused = bytes >= space.step()
+            && space.refuses(DiskUse::Accepted, bytes).is_some()
+            && (group.blocks().iter())
+                .any(|framed| framed.block.records().flatten().any(|record| record.kind == Kind::Set));
+        if is_refused { Err(self.write_failure(io::ErrorKind::StorageFull.into())) } else { Ok(()) }
     }
 
     /// Appends a group that is already durable elsewhere, without a sync. It becomes readable only if `done` has not been

@@ -16,7 +16,7 @@ use super::contributions::needed_bytes;
 use super::import::PAUSE;
 use super::join::{Join, JoinedKey, stand};
 use super::rules::{MergeChoice, MergeRules};
-use super::staging::ROOM_LEFT;
+use super::staging::room_left;
 use crate::error::{Error, StorageError, StorageErrorKind};
 use crate::limits::MemoryBound;
 use crate::logging::{RetryLog, log_at};
@@ -153,7 +153,7 @@ impl Seeds<'_> {
         if spilled == 0 {
             return Ok(());
         }
-        let reserve = self.limits.value_reserve_bytes.max(ROOM_LEFT);
+        let reserve = self.limits.value_reserve_bytes.max(room_left(self.limits));
         let needed = reserve.saturating_add(2 * spilled + 3 * (self.tree.bytes_of_entries() + resident));
         let seeds = self.book.clone();
         let free = self.tasks.blocking(move || seeds.disk().available(seeds.dir())).await?;

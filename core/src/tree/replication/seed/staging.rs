@@ -19,6 +19,7 @@ use crate::dead_letters::DroppedWrites;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::ClusterId;
+use crate::limits::{DiskSpace, Limits};
 use crate::record::Interest;
 use crate::tree::snapshot::SnapshotHeader;
 
@@ -30,8 +31,11 @@ const SLICE_CHUNKS: usize = 16;
 /// by a second for each MiB that would be lost.
 const SHORTEST_GRACE: Duration = Duration::from_secs(5);
 const LONGEST_GRACE: Duration = Duration::from_secs(120);
-/// The disk space that a seed must leave free for the log.
-pub(super) const ROOM_LEFT: u64 = 32 * 1024 * 1024;
+
+/// Returns the disk space that a seed must leave free: the site's reserve, and some room for other writes.
+pub(super) fn room_left(limits: &Limits) -> u64 {
+    limits.disk.reserved() + 8 * DiskSpace::unit_of(limits)
+}
 
 pub(super) struct TreeStaging {
     tree: Tree,
@@ -262,9 +266,10 @@ impl TreeStaging {
         let point = self.point.take().filter(|point| (self.resumed_at + 1..=self.at).contains(&point.bytes));
         let partial = self.sender.clone().zip(point).map(|(sender, point)| PartialSeed { sender, point });
         let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seeds().seed_dir());
+        let room_left = room_left(&self.tree.0.limits);
         let written = self.tree.0.tasks.blocking(move || {
             let free = seeds.disk().available(&dir).ok().flatten();
-            if let Some(free) = free.filter(|free| *free < slice.len() as u64 + ROOM_LEFT) {
+            if let Some(free) = free.filter(|free| *free < slice.len() as u64 + room_left) {
                 let said = format!(
                     "not enough space for a seed in {}: only {free} bytes are free, and the log needs space too",
                     dir.display()

@@ -371,8 +371,7 @@ impl ClusterBuilder {
         let config = checked(self.config, &types)?;
         let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
         let (random, dials_urls) = (self.random.unwrap_or_else(Random::from_os), self.transport.is_none());
-        let (directory, disk, meta) =
-            open_directory(&config, &id, self.disk, self.meta, &limits, &tasks).await?;
+        let (directory, disk, meta) = open_directory(&config, self.disk, self.meta, &limits, &tasks).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
         let (runner, metrics) = (commit_runner(self.commit_latency, &tasks, &random), new_metrics(node));

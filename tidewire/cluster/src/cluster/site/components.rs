@@ -23,6 +23,7 @@ use crate::cluster::directory::DataDirectory;
 use crate::cluster::directory_watch::SiteFiles;
 use crate::cluster::meta_store::Meta;
 use crate::cluster::peers::transports::Transports;
+use crate::cluster::reserve_file::ReserveFile;
 use crate::config::{ClusterConfig, Types};
 
 /// How often a start tries again to lock the data directory, and the pause before each attempt.
@@ -48,19 +49,22 @@ async fn lock_directory(
     }
 }
 
-/// Locks the data directory, opens the metadata store, and checks that both belong to the site `id`. Also returns the
+/// Locks the data directory, opens the metadata store, and checks that both belong to this site. Also returns the
 /// disk for the site, which stops writing when the directory is unlocked.
 pub(super) async fn open_directory(
     config: &ClusterConfig,
-    id: &ClusterId,
     given_disk: Option<Arc<dyn Disk>>,
     given_meta: Option<Arc<dyn MetaStore>>,
+    limits: &Limits,
     tasks: &Tasks,
 ) -> Result<(DataDirectory, Arc<dyn Disk>, Meta), Error> {
     let disk = given_disk.unwrap_or_else(|| Arc::new(RealDisk));
     let mut directory = lock_directory(config, &disk, tasks).await?;
+    let (measured, root) = (disk.clone(), directory.root.clone());
+    let reserve = ReserveFile::new(disk.clone(), &root, limits);
+    tasks.blocking(move || reserve.release_if_needed(measured.available(&root).ok().flatten())).await?;
     let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
-    directory.pin_cluster(&disk, &meta.store(), id).await?;
+    directory.pin_cluster(&disk, &meta.store(), &ClusterId::new(&config.cluster.id)?).await?;
     // A node revokes its disk itself, after it has stored its last checkpoint.
     let disk = if config.site.is_some() { disk } else { directory.access.disk.clone() };
     Ok((directory, disk, meta))

@@ -9,7 +9,7 @@ use tidewire_core::small_map::SmallMap;
 use super::file_identity::{FileIdentity, inside};
 
 /// The entries of the data directory that belong to Tidewire. Other files are allowed next to them.
-const OWN: [&str; 5] = ["VERSION", "LOCK", INTENTS_FILE, "meta.redb", "trees"];
+const OWN: [&str; 6] = ["VERSION", "LOCK", "RESERVE", INTENTS_FILE, "meta.redb", "trees"];
 
 /// The files that sinks have claimed, each with the name of its sink.
 pub(super) struct SinkFiles<'a> {

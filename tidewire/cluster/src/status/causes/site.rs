@@ -28,6 +28,20 @@ causes! {
         message: "this site's clock is behind that of {peers}, so their writes are refused",
         remedy: "correct the clock",
     }
+    /// The disk is running out of space. The problem names the peer, sink or reader that holds the log, if there is one. See
+    /// `docs/operate/runbook.md`.
+    DISK_LOW = "disk.low", DISK_LOW {
+        message: "the disk has {free} MiB free, and writes stop at {reserved} MiB; {holder}",
+        remedy: "{release}; otherwise enlarge the disk",
+    }
+    /// Writes of values are refused, so that there is room to trim the log. Reads and deletes work. See
+    /// `docs/operate/runbook.md`.
+    DISK_FULL = "disk.full", LOG_FAILING {
+        explains: &[kinds::SNAPSHOTS_FAILING, kinds::STREAM_RULE_FAILING, kinds::STREAM_TRIM_STALLED, kinds::WRITES_STALLED],
+        message: "writes are refused, because the disk is nearly full: it has {free} MiB free, and {reserved} MiB are \
+            reserved; {holder}",
+        remedy: "{release}; otherwise enlarge the disk. Writes then resume by themselves",
+    }
     /// The process has reached `limits.max_memory_bytes`. Reads and deletes work.
     MEMORY_FULL = "memory.full", MEMORY_FULL {
         message: "{error}",

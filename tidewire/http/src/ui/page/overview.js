@@ -104,11 +104,12 @@ function vitals(status, history, down) {
     ['Health', state === 'ok' ? badge('good', 'No problems') : badge(state === 'failing' ? 'bad' : 'warn', state), !isReady(status) && 'not ready'],
     peers.length > 0 && linksFigure(status, down),
     memory && memoryFigure(memory),
+    Number.isFinite(history?.free_bytes) && ['Free disk space', el('a', { href: '#/disk' }, bytes(history.free_bytes))],
     backup && ['Last backup', backup.age_seconds === null ? 'none yet' : `${span(backup.age_seconds)} ago`,
       backup.failures > 0 && badge('warn', many(backup.failures, 'failed attempt'))],
     ...Object.entries(latency).map(([protocol, { median_seconds: median, p99_seconds: p99 }]) =>
       [`${protocol === 'redis' ? 'Redis' : protocol.toUpperCase()} latency, 5 min`, `${duration(median)} median`, `${duration(p99)} at p99`]),
-    fullIn < FULL_SOON && ['Disk full (estimate)', badge('bad', `in ${span(fullIn)}`), el('a', { href: '#/disk' }, `${bytes(history.free_bytes)} free`)],
+    fullIn < FULL_SOON && ['Disk full (estimate)', badge('bad', `in ${span(fullIn)}`)],
   ]);
 }
 

@@ -15,9 +15,10 @@ use crate::error::{Error, ErrorKind};
 use crate::id::OriginTag;
 use crate::tree::Tree;
 use crate::tree::replication::seed::resume::RESUME_WINDOW;
-use crate::tree::replication::seed::staging::ROOM_LEFT;
 use crate::tree::replication::seed::{SeedBook, Seeds};
 
+/// The disk space that spools leave for the log. A seed can be sent without one, so this is generous.
+const ROOM_LEFT: u64 = 32 * 1024 * 1024;
 /// The number of chunks that are written before their reader is woken, and before the saved entries are measured.
 const CHUNKS_PER_STEP: usize = 4;
 /// The number of steps between syncs. One large sync at the end would delay those of the log.
@@ -78,7 +79,7 @@ impl Seeds<'_> {
         // A tree with values on disk needs more than that, or it refuses writes.
         let for_values =
             if limits.values_on_disk { snapshot.saturating_add(limits.value_reserve_bytes) } else { 0 };
-        snapshot.saturating_add(for_values).saturating_add(ROOM_LEFT)
+        snapshot.max(limits.disk.reserved()).saturating_add(for_values).saturating_add(ROOM_LEFT)
     }
 
     /// Removes the files of the interrupted seeds whose receivers `is_done` selects. It is not called if there are none.

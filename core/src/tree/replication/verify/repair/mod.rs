@@ -137,7 +137,7 @@ impl<'a> Comparisons<'a> {
             return Ok(());
         }
         self.seeds.check_writable()?;
-        self.tree.check_memory(0)
+        self.tree.check_growth(0)
     }
 
     /// Lists `keys` on both sites and adds them to the plan. Returns how many of them fit.

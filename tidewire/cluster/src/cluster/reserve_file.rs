@@ -1,0 +1,70 @@
+//! [`ReserveFile`]: a file that a site removes when another program has filled its disk.
+//!
+//! Refusing writes keeps the site's own log from taking the last byte, but not other programs. Without any free space,
+//! the site could store neither the positions of its readers nor a new start of its log, and so could never trim it.
+
+use std::io::{self, IoSlice};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tidewire_core::disk::{Disk, OpenMode};
+use tidewire_core::limits::{DiskSpace, Limits};
+use tidewire_core::random::Random;
+
+/// The name of the file in the data directory.
+pub(super) const RESERVE_FILE: &str = "RESERVE";
+
+/// The reserve file of one data directory. All methods block.
+pub(super) struct ReserveFile {
+    disk: Arc<dyn Disk>,
+    root: PathBuf,
+    bytes: u64,
+    is_complete: AtomicBool,
+}
+
+impl ReserveFile {
+    pub(super) fn new(disk: Arc<dyn Disk>, root: &Path, limits: &Limits) -> Self {
+        Self { disk, root: root.to_owned(), bytes: DiskSpace::unit_of(limits), is_complete: false.into() }
+    }
+
+    /// Removes the file if `free` is less than half of its size, and returns whether it did.
+    pub(super) fn release_if_needed(&self, free: Option<u64>) -> bool {
+        if free.is_none_or(|free| free >= self.bytes / 2) {
+            return false;
+        }
+        self.is_complete.store(false, Ordering::Relaxed);
+        let is_removed = self.disk.remove(&self.root.join(RESERVE_FILE)).is_ok();
+        if is_removed {
+            let _ = self.disk.sync_dir(&self.root);
+            tracing::info!("the disk is full; removed the reserve file to make room for trimming the logs");
+        }
+        is_removed
+    }
+
+    /// Removes or creates the file, as the free space calls for. Returns whether that has freed space.
+    pub(super) fn tend(&self, space: &DiskSpace) -> bool {
+        let has_room = space.free().is_some_and(|free| free >= space.reserved() + 2 * self.bytes);
+        if has_room && !self.is_complete.load(Ordering::Relaxed) {
+            // After a failure, the next round tries again. A disk that fails is reported by the logs.
+            self.is_complete.store(self.create().is_ok(), Ordering::Relaxed);
+        }
+        self.release_if_needed(space.free())
+    }
+
+    fn create(&self) -> io::Result<()> {
+        let path = self.root.join(RESERVE_FILE);
+        let mode = if self.disk.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew };
+        let file = self.disk.open(&path, mode)?;
+        if file.len()? >= self.bytes {
+            return Ok(());
+        }
+        // Zeros would take no space on a file system that compresses.
+        let random = Random::from_seed(self.bytes);
+        let noise: Vec<u8> =
+            (0..self.bytes.div_ceil(8)).flat_map(|_| random.next_u64().to_le_bytes()).collect();
+        file.write_all_at(&mut [IoSlice::new(&noise)], 0)?;
+        file.sync_data()?;
+        self.disk.sync_dir(&self.root)
+    }
+}
