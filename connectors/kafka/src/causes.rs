@@ -94,7 +94,7 @@ causes! {
         message: "sink {sink} ({tree}) uses topic {topic}, in which its position can expire while the tree is idle",
         remedy: "set cleanup.policy=compact on the topic",
     }
-    /// Release 0.5 has found that a topic's last value differs from what the sink would send. Later releases halt instead.
+    /// Before an upgrade, a topic's last value differed from what the sink would send. See `docs/operate/upgrades.md`.
     DIFFERENT_VALUES = "kafka.different_values", LOSS_CHECK_UNAVAILABLE {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) will not match the last value in topic {topic}: {difference}",

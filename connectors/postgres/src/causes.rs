@@ -32,8 +32,7 @@ causes! {
         remedy: "unless both definitions give the same values, define it as in the source and run `tidewire sinks reset \
                  {sink} --tree {tree} --to beginning`",
     }
-    /// A migration has changed rows without sending them. By default, only renamed columns are reported, while a site may be
-    /// older than 0.5. See `docs/connect/postgres-source.md#migrations`.
+    /// A migration has changed rows without sending them. See `docs/connect/postgres-source.md#migrations`.
     STALE_TABLE = "postgres_source.stale_table", SOURCE_DIVERGED {
         message: "source {source} ({tree}): {tables}: {problem}",
         remedy: "run `tidewire sources resync {source} --tree {tree} --table {table}` for each table, or without --table for \
@@ -91,7 +90,7 @@ causes! {
         remedy: "set on_transient_row to \"deliver\" if readers need such rows, or else to \"skip\", and reload the \
                  configuration",
     }
-    /// Release 0.3 copied these tables, so an earlier migration may have left rows outdated or missing.
+    /// A migration before an upgrade may have left rows outdated or missing. See `docs/operate/upgrades.md`.
     UNKNOWN_HISTORY = "postgres_source.unknown_history", LOSS_CHECK_UNAVAILABLE {
         message: "source {source} ({tree}): release 0.3 copied {tables} and kept no record of columns and partitions, so a \
                   migration before the upgrade may have left rows outdated or missing",

@@ -22,6 +22,7 @@ pub(super) fn findings(files: &Files) -> Vec<String> {
     findings.extend(others.flat_map(|(path, text)| mentions(files, path, text)));
     findings.extend(unexplained(files, "docs/reference/metrics.md", &metrics(files)));
     findings.extend(unexplained(files, "tests/README.md", &faults(files)));
+    findings.extend(unexplained(files, "scripts/README.md", &scripts(files)));
     findings.extend(log_lines(files, "docs/reference/logs.md"));
     findings
 }
@@ -167,6 +168,15 @@ fn metrics(files: &Files) -> BTreeSet<String> {
     names.filter(|name| name.starts_with("tidewire_")).collect()
 }
 
+/// The files and folders in `scripts/`, in backquotes as its index names them.
+fn scripts(files: &Files) -> BTreeSet<String> {
+    let names = files.iter().filter_map(|(path, _)| path.strip_prefix("scripts/")?.split('/').next());
+    names
+        .filter(|name| *name != "README.md" && !name.starts_with('.'))
+        .map(|name| format!("`{name}`"))
+        .collect()
+}
+
 /// The numbers of faults that names of tests begin with.
 fn faults(files: &Files) -> BTreeSet<String> {
     let sources = files.iter().filter(|(path, _)| path.ends_with(".rs"));
@@ -217,6 +227,17 @@ mod tests {
         let caught = |text: &str| places(&files, "A.md", text).len();
         assert_eq!(caught("`core/src/x.rs`, `core/src/`, `wal/`, `tests/<name>`, core/no.rs"), 0);
         assert_eq!(caught("`core/src/y.rs`, `tests/z` and `x.rs`"), 3);
+    }
+
+    #[test]
+    fn a_script_that_the_index_lacks_is_caught() {
+        let files = project(&[
+            ("scripts/README.md", "`check-features`, `eslint`"),
+            ("scripts/check", ""),
+            ("scripts/check-features", ""),
+            ("scripts/eslint/package.json", ""),
+        ]);
+        assert_eq!(findings(&files), ["scripts/README.md: `check` is missing"]);
     }
 
     #[test]

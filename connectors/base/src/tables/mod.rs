@@ -1,4 +1,8 @@
 //! What a database source tells sinks about its tables and its position.
+//!
+//! To copy a whole database, a source and its sinks communicate only through the tree. The source stores its position and a
+//! description of each table there, and sinks read them in log order. The Kafka sink derives a topic and a schema from each
+//! description, and the PostgreSQL sink stages changes until the position is consistent.
 
 mod description;
 mod event_parts;

@@ -2,6 +2,8 @@
 //!
 //! The guard uses the tree's current descriptions. They are at least as new as any row that a sink reads, and list all
 //! names that a column has had. So it needs no stored state, and also covers snapshot rows that still have an old name.
+//!
+//! `Encoder` and the wrapper of every configured sink apply the guard. So must any other code that reads rows from the tree.
 
 use std::sync::Arc;
 

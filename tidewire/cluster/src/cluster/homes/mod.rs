@@ -14,6 +14,8 @@
 //! a *late* copy apart from the others when it returns.
 //!
 //! Streams and consumers have homes of their own, which `stream_homes`, `consumer_homes` and `home_checks` look after.
+//!
+//! The tree knows only the result. Its `HomeGate` checks that when a write gets its position.
 
 mod commands;
 mod consumer_homes;

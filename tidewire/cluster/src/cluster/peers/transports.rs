@@ -2,6 +2,9 @@
 //!
 //! The default transport is gRPC unless the embedding program supplies another. The configuration can define
 //! additional transports and assign peers to them.
+//!
+//! Every transport is wrapped in `supervised`, which checks the frames of its links and replaces a listener that fails.
+//! Shippers and appliers know nothing of either.
 
 mod checked_link;
 mod frame_checks;

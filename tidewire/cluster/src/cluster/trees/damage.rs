@@ -4,6 +4,8 @@
 //! exist: requests for it fail, peers keep their writes for it, and parts of batches wait for it.
 //!
 //! A node of a site in a store does not run without a tree, because its checkpoints would omit it.
+//!
+//! Code that looks a tree up, or that has to cover all trees, must ask this module too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -53,8 +53,8 @@ causes! {
         message: "node {node} took over with different settings, and waits before {change}",
         remedy: "check its configuration file, and send SIGHUP to confirm it",
     }
-    /// The node missed over 32 takeovers and moves, or release 0.3 has claimed the site. If the store lost writes that only
-    /// this node had, it has overwritten them. See `docs/operate/nodes.md`.
+    /// The node missed over 32 takeovers and moves, or an older release has claimed the site. If the store lost writes that
+    /// only this node had, it has overwritten them. See `docs/operate/nodes.md`.
     HISTORY_UNCHECKED = "store.history_unchecked", LOSS_CHECK_UNAVAILABLE {
         message: "node {node} could not check that the store has kept the writes that it saw earlier, because it missed more \
             than 32 takeovers and moves, or a node of release 0.3 has claimed the site",
