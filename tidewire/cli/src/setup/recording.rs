@@ -95,7 +95,7 @@ impl SinkChange {
                 sinks.iter().filter(|sink| sink.name == name && tree.is_none_or(|tree| sink.tree == tree));
             found.next().filter(|_| found.next().is_none()).cloned()
         };
-        let before = added_sinks(&client)?.unwrap_or_default();
+        let before = if site.is_some() { added_sinks(&client)? } else { None }.unwrap_or_default();
         let result = command(&mut output);
         let is_repeated = result.as_ref().is_err_and(|failure| {
             self == Self::Add && failure.is_conflict() || self == Self::Remove && failure.is_missing()
@@ -114,7 +114,9 @@ impl SinkChange {
                 set_sink(members, &sink, current.as_ref());
                 files.save().map(|()| is_changed = true)
             });
-        } else if result.is_ok() && before.has_members_file {
+        } else if result.is_ok()
+            && added_sinks(&client).ok().flatten().is_some_and(|site| site.has_members_file)
+        {
             warn(
                 "no members.toml was updated, so a recovery could undo this; run `tidewire doctor --fix` with the profile",
             );
