@@ -206,7 +206,7 @@ async fn an_undecodable_item_holds_up_only_its_stream() -> Result<(), BoxError> 
     sleep(60 * SECOND).await;
     assert_eq!(revenue(&sites["eu"]).await?, 2);
     let reported = problems(&sites["eu"]);
-    assert!(reported.contains("cannot decode") && reported.contains("Consumer::skip_in"), "{reported}");
+    assert!(reported.contains("cannot decode") && reported.contains("tidewire consumers skip"), "{reported}");
     shop.consumer("billing").skip_in("paid/eu", "malformed").await?;
     sites.settle().await?;
     assert_eq!(revenue(&sites["eu"]).await?, 3);
