@@ -25,7 +25,12 @@ fn without_snapshots() -> Limits {
 /// Starts two sites on small disks, and then cuts them off from each other.
 async fn partitioned(limits: &Limits) -> World {
     let mut world = World::with_limits(1, 2, limits);
-    world.sites.iter().for_each(|site| site.disk().set_quota(DISK_BYTES));
+    // Disks and values grow with the segments.
+    let scale = limits.segment_bytes_min / Limits::tiny().segment_bytes_min;
+    for site in &mut world.sites {
+        site.disk().set_quota(DISK_BYTES * scale);
+        site.value_width = 1_000 * usize::try_from(scale).expect("small");
+    }
     world.start_all().await;
     world.tree(0).put("cold", "first").await.expect("written");
     sleep(10 * SECOND).await;
@@ -35,7 +40,8 @@ async fn partitioned(limits: &Limits) -> World {
 
 /// Overwrites one of ten keys with a value that does not compress.
 async fn overwrite(world: &World, at: usize, number: u32) -> bool {
-    let value: Vec<u8> = (0..1_000).map(|_| world.random.next_u64().to_le_bytes()[0]).collect();
+    let words = world.sites[at].value_width / 8;
+    let value: Vec<u8> = (0..words).flat_map(|_| world.random.next_u64().to_le_bytes()).collect();
     let written = world.tree(at).put(format!("key {}", number % 10), value).await;
     written.inspect_err(|error| assert!(error.is_disk_full(), "{error}")).is_ok()
 }
@@ -94,7 +100,11 @@ fn a_log_that_is_held_is_reported_early_and_released_without_a_command() {
                 written > 150 && more > 20,
                 "warned after {written} writes, and refused after {more} more"
             );
-            sleep(2 * SECOND).await;
+            // Giving up the older snapshot makes room for a few more.
+            for _ in 0..3 {
+                sleep(2 * SECOND).await;
+                fill_log(&world, 0).await;
+            }
             cluster.demand_problem(LOG_FAILING, &hints);
             assert!(!cluster.has_problem(DISK_LOW) && cluster.readiness().is_err());
             let metric = |name: &str| world.sites[0].counter(&format!("tidewire_disk_{name}_bytes"));
@@ -132,8 +142,10 @@ fn a_small_disk_raises_no_alarm_while_the_peer_keeps_up() {
 
 #[test]
 fn two_sites_that_have_filled_up_for_each_other_free_each_other() {
-    for limits in [Limits::tiny(), without_snapshots()] {
+    for snapshot_log_bytes in [1 << 20, u64::MAX] {
         virtual_time(async {
+            // A peer's position moves by whole pages, which are larger than the reserve of a tiny disk.
+            let limits = Limits { segment_bytes_min: 256 << 10, snapshot_log_bytes, ..Limits::default() };
             let mut world = partitioned(&limits).await;
             for at in 0..2 {
                 assert!(fill_log(&world, at).await > 200);
@@ -204,15 +216,17 @@ fn a_partial_snapshot_and_the_rest_of_the_log_give_the_same_state() {
             }
             world.demand_convergence(120 * SECOND).await;
             sleep(60 * SECOND).await;
-            let disk = world.sites[0].disk();
-            let tree = world.tree(0);
-            tree.trim(tree.checkpoint()).await.expect("trimmed");
-            disk.set_quota(disk.used() + 6_000);
-            drop(tree);
-            let (last, report) =
-                (world.tree(0).last_snapshot(), world.cluster(0).gc("t", false).await.expect("a pass"));
-            assert_ne!(world.tree(0).last_snapshot(), last, "seed {seed}");
-            assert!(report.snapshots == 0 && report.trimmed_records > 0, "seed {seed}: {report:?}");
+            let (disk, full_snapshot) = (world.sites[0].disk(), world.tree(0).last_snapshot());
+            // The first passes may find something that the full snapshots free.
+            for pass in 0.. {
+                disk.set_quota(disk.used() + 6_000);
+                let report = world.cluster(0).gc("t", false).await;
+                if world.tree(0).last_snapshot() != full_snapshot {
+                    assert!(report.is_ok_and(|report| report.snapshots == 0 && report.trimmed_records > 0));
+                    break;
+                }
+                assert!(pass < 2, "seed {seed}: {report:?}");
+            }
 
             let before = world.tree(0).digest().digest;
             world.sites[0].crash().await;
