@@ -4,6 +4,7 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::time::Duration;
 
+use tidewire_cluster::Batch;
 use tidewire_cluster::config::ValueStorage;
 use tidewire_cluster::status::problem_kinds::{DISK_LOW, LOG_FAILING};
 use tidewire_core::disk::{Disk, MemDisk, OpenMode};
@@ -320,4 +321,59 @@ fn disks_that_fill_at_random_lose_nothing_and_accept_writes_again() {
         });
     }
     assert!(!enough_seeds(8) || refusals >= 5 && backups > 0, "{refusals} refusals, {backups} backups");
+}
+
+#[test]
+fn a_seed_that_does_not_fit_leaves_the_reserve_alone() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.start_all().await;
+        world.demand_convergence(60 * SECOND).await;
+        world.sites[0].stop().await;
+        for number in 0..250 {
+            let value: Vec<u8> = (0..125).flat_map(|_| world.random.next_u64().to_le_bytes()).collect();
+            world.tree(1).put(format!("key {number}"), value).await.expect("written");
+        }
+        world.sites[1].configure(|tree| tree.wal_retention = Some((60 * SECOND).into()));
+        world.sites[1].reload().await.expect("reloaded");
+        sleep(70 * SECOND).await;
+        assert!(world.cluster(1).gc("t", false).await.is_ok() && world.tree(1).bounds().trimmed_records > 0);
+        world.sites[0].disk().set_quota(DISK_BYTES);
+        world.start(0).await;
+        let mut most = 0;
+        for _ in 0..3_000 {
+            sleep(Duration::from_millis(5)).await;
+            most = most.max(world.sites[0].disk().used());
+        }
+        assert!((100_000..DISK_BYTES - 16_384).contains(&most), "the seed took up to {most} bytes");
+        world.sites[0].disk().set_quota(4 * DISK_BYTES);
+        world.demand_convergence(300 * SECOND).await;
+    });
+}
+
+#[test]
+fn trees_that_share_a_full_disk_take_turns_with_the_reserve() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 2, &without_snapshots());
+        world.add_trees(&["u", "v"]);
+        world.sites[0].disk().set_quota(DISK_BYTES);
+        world.start_all().await;
+        sleep(10 * SECOND).await;
+        world.isolate(0);
+        let cluster = world.cluster(0);
+        let write = async |number: u32| {
+            let mut part = Batch::new();
+            part.put(format!("key {}", number % 20), vec![7; 1_000]);
+            cluster.batch([("t", part.clone()), ("u", part.clone()), ("v", part)]).await
+        };
+        let mut written = 0;
+        while write(written).await.inspect_err(|error| assert!(error.is_disk_full(), "{error}")).is_ok() {
+            written += 1;
+        }
+        assert!(written > 60 && world.sites[0].disk().used() < DISK_BYTES - 20_000, "{written} batches");
+        world.heal().await;
+        sleep(60 * SECOND).await;
+        write(0).await.expect("writes resume");
+        assert_eq!(cluster.problems(), []);
+    });
 }

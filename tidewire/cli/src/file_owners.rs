@@ -24,6 +24,8 @@ pub struct OwnerHandover {
     /// The data directory, or the highest directory that has to be created for it.
     top: PathBuf,
     owner: Option<(Uid, Gid)>,
+    /// Whether the owner is only that of the directory above.
+    is_new: bool,
     /// The identities of the files that root had there before.
     earlier: BTreeSet<[i128; 3]>,
 }
@@ -45,17 +47,20 @@ impl OwnerHandover {
                 }
             });
         }
-        Self { top: top.to_owned(), owner, earlier }
+        Self { top: top.to_owned(), owner, is_new: !top.exists(), earlier }
     }
 
-    /// Returns what to run if the files stay with root, because nothing tells which user runs the server.
+    /// Returns what to run if the files may belong to the wrong user, because nothing tells which one runs the server.
     pub(crate) fn advice(&self) -> Option<String> {
-        (geteuid().is_root() && self.owner.is_none()).then(|| {
-            format!(
-                "The files belong to root. If the server runs as another user, such as tidewire, run `{}`.",
-                chown_command("tidewire:", &self.top)
-            )
-        })
+        let owner = match self.owner {
+            None if geteuid().is_root() => "root",
+            Some(_) if self.is_new => "the owner of the directory above them",
+            _ => return None,
+        };
+        Some(format!(
+            "The files belong to {owner}. If the server runs as another user, such as tidewire, run `{}`.",
+            chown_command("tidewire:", &self.top)
+        ))
     }
 }
 

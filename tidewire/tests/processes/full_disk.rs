@@ -71,3 +71,33 @@ fn a_full_disk_refuses_writes_until_there_is_room_and_reads_go_on() {
     assert_eq!(api.value("key-0").map(|found| found.len()), Some(VALUE));
     println!("full after {number} writes of {VALUE} bytes");
 }
+
+#[test]
+fn a_tree_on_another_volume_has_a_reserve_of_its_own() {
+    let mut server = Server::new("a");
+    let (data, other) = (server.data_dir(), server.data_dir().with_file_name("other"));
+    for dir in [&data, &other] {
+        std::fs::create_dir_all(dir).expect("created");
+    }
+    if let Some(reason) = impossible(&data) {
+        println!("skipped: no small file system can be mounted here: {reason}");
+        return;
+    }
+    let script = "mount -t tmpfs -o size=10m tidewire \"$1\" && mount -t tmpfs -o size=50m tidewire \"$4\" \
+                  && mkdir \"$1/trees\" && ln -s \"$4\" \"$1/trees/t\" && exec \"$2\" serve -c \"$3\"";
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", script, "sh"]);
+    command.arg(data).arg(env!("CARGO_BIN_EXE_tidewire")).arg(server.config()).arg(other);
+    server.start_with(command);
+
+    // Each value has its own noise, so that snapshots cannot be compressed.
+    let (api, random) = (server.api(), tidewire_core::random::Random::from_seed(1));
+    let refusal = (0..200).find_map(|number| {
+        let value: Vec<u8> = (0..VALUE / 2).flat_map(|_| random.next_u64().to_le_bytes()).collect();
+        let (status, body) = api.put(&format!("key-{number}"), &value).expect("an answer");
+        (status != 200).then_some((number, body))
+    });
+    let (number, body) = refusal.expect("50 MiB of values leave no reserve");
+    assert!(number > 48, "only {number} values of 256 KiB fit: {body}");
+    assert!(body.contains("nearly full"), "{body}");
+}

@@ -146,6 +146,11 @@ pub trait Disk: Send + Sync + 'static {
     fn capacity(&self, _dir: &Path) -> Option<u64> {
         None
     }
+
+    /// Returns a number that identifies the file system that holds `dir`. The default, `None`, means that it is unknown.
+    fn volume(&self, _dir: &Path) -> Option<u64> {
+        None
+    }
 }
 
 /// An open file. Offsets count bytes from the start of the file, and concurrent calls do not interfere with each other.

@@ -141,6 +141,10 @@ impl Disk for RealDisk {
         Ok((stat.f_blocks > 0).then(|| stat.f_bavail.saturating_mul(stat.f_frsize)))
     }
 
+    fn volume(&self, dir: &Path) -> Option<u64> {
+        std::fs::metadata(spell(dir)).ok().map(|dir| std::os::unix::fs::MetadataExt::dev(&dir))
+    }
+
     fn capacity(&self, dir: &Path) -> Option<u64> {
         rustix::fs::statvfs(spell(dir)).ok().map(|stat| stat.f_blocks.saturating_mul(stat.f_frsize))
     }

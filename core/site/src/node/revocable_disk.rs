@@ -113,6 +113,10 @@ impl Disk for RevocableDisk {
         self.inner.available(dir)
     }
 
+    fn volume(&self, dir: &Path) -> Option<u64> {
+        self.inner.volume(dir)
+    }
+
     fn capacity(&self, dir: &Path) -> Option<u64> {
         self.inner.capacity(dir)
     }

@@ -10,6 +10,7 @@ use crate::contract::Progress;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::id::Lsn;
+use crate::limits::DiskSpace;
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::snapshot::{ChunkBuilder, ENTRY_BYTES, SnapshotHeader, SnapshotInfo, ValueLoader, load};
@@ -58,6 +59,12 @@ fn partial_bytes(state: &State, covered: Lsn) -> u64 {
 }
 
 impl Tree {
+    /// Returns the account of the disk that holds the tree.
+    #[doc(hidden)]
+    pub fn disk_space(&self) -> &Arc<DiskSpace> {
+        &self.0.limits.disk
+    }
+
     /// Returns the uncompressed size of the next snapshot, and the part of it that exceeds the log before the newest one.
     #[doc(hidden)]
     pub fn snapshot_needs(&self) -> (u64, u64) {

@@ -97,6 +97,7 @@ pub(super) struct Inner {
     pub(super) stopping: StopState,
     pub(super) shutdowns: ShutdownHistory,
     pub(super) log_ends: LogEnds,
+    pub(super) volumes: Mutex<Vec<super::trees::disk_space::Volume>>,
     pub(super) pending_interests: PendingInterests,
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
     pub(super) started: Instant,
@@ -214,6 +215,7 @@ impl Cluster {
             }
             let members = self.restoration().rejoin().await?;
             self.restoration().adopt_named_trees().await?;
+            self.recover_sinks(&members).await?;
             self.restoration().find_lost_trees().await?;
             self.0.links.end_early_offers().await;
             let config = self.0.config();
@@ -249,7 +251,7 @@ impl Cluster {
             for tree in self.trees() {
                 self.0.homes.start(self, &tree).await;
             }
-            self.recover_sinks(&members).await?;
+            self.remove_former_sinks(&members).await?;
             self.restoration().catch_up();
             self.watch_refused_logs();
             self.watch_unread_mail();

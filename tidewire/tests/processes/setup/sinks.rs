@@ -135,3 +135,28 @@ fn doctor_notices_commands_that_ran_without_the_folder() {
     operator.until("tidewire peers retire a --at b", "retired a");
     operator.until("tidewire doctor", "the sink orphan has ended with the retired site a");
 }
+
+#[test]
+fn the_rejoin_of_one_tree_leaves_the_sinks_of_the_others_alone() {
+    let mut sites = Deployment::new();
+    sites.operator.run("tidewire trees create u --all");
+    sites.operator.share("u", "a", "b");
+    sites.operator.run("add removed; copy a; tidewire sinks remove removed; crash a");
+    sites.operator.run(
+        "rm -r machines/a/data/trees/u; tidewire serve -c machines/a/tidewire.toml --rejoin >> a.log 2>&1 & pid[a]=$!",
+    );
+    sites.delivers("later-key", &[]);
+    assert!(!sites.operator.run("tidewire sinks list").contains("removed"));
+}
+
+#[test]
+fn a_first_start_that_fails_does_not_forget_the_sinks() {
+    let mut sites = Deployment::new();
+    sites.operator.run("add kept; crash a; rm -r machines/a; copy a");
+    let address = sites.operator.run("echo $a");
+    let occupied = TcpListener::bind(address.trim()).expect("the site has stopped");
+    sites.operator.run("if tidewire serve -c machines/a/tidewire.toml; then false; fi");
+    drop(occupied);
+    sites.operator.run("start a");
+    sites.operator.until("tidewire sinks list", "kept");
+}

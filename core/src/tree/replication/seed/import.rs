@@ -27,6 +27,7 @@ use super::survey::SeedSummary;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Lsn, PartitionId};
+use crate::limits::DiskUse;
 use crate::logging::{RetryLog, log_at};
 use crate::record::merged::is_merged_key;
 use crate::tree::replication::partners::EarlierSeeds;
@@ -325,8 +326,12 @@ impl Seeds<'_> {
         let ranges = Arc::new(ranges);
         loop {
             let (applied, rules, ranges) = (self.applied.clone(), rules.clone(), ranges.clone());
+            let space = self.limits.disk.clone();
             let step = tasks.blocking(move || {
                 let (pairs, bytes) = join.some(&applied, chunk * CHUNKS_PER_STEP)?;
+                if space.measure().is_some() && space.refuses(DiskUse::Removal, bytes).is_some() {
+                    return Err(std::io::Error::from(std::io::ErrorKind::StorageFull).into());
+                }
                 pairs.iter().for_each(|pair| add(&mut writer, &rules, &ranges, pair));
                 writer.write()?;
                 review.examine(&rules, &pairs);

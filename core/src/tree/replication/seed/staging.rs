@@ -266,7 +266,9 @@ impl TreeStaging {
         let point = self.point.take().filter(|point| (self.resumed_at + 1..=self.at).contains(&point.bytes));
         let partial = self.sender.clone().zip(point).map(|(sender, point)| PartialSeed { sender, point });
         let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seeds().seed_dir());
-        let room_left = room_left(&self.tree.0.limits);
+        // The merge writes the rows once more, so a seed that is too large stops before all of it has been sent.
+        let limits = &self.tree.0.limits;
+        let room_left = room_left(limits) + self.at.saturating_sub(self.tree.bytes_of_entries());
         let written = self.tree.0.tasks.blocking(move || {
             let free = seeds.disk().available(&dir).ok().flatten();
             if let Some(free) = free.filter(|free| *free < slice.len() as u64 + room_left) {

@@ -83,8 +83,9 @@ impl Rejoin {
 impl Restoration<'_> {
     /// Adds the peers and trees that a new, restored or rejoining site lacks. Also prepares the trees that have no files,
     /// or whose empty log the peers refuse, if an operator has confirmed that. Must run before the trees open. An
-    /// interrupted call can be repeated. Returns the entries of the file, whose sinks have to wait for their trees.
+    /// interrupted call can be repeated. Returns the entries of the file with the sinks that the site may have forgotten.
     pub(in crate::cluster) async fn rejoin(self) -> Result<Members, Error> {
+        let is_restored = self.catching_up().is_some() && self.state.lost.lock().incarnations.is_empty();
         let (missing, lost) = if self.cluster.0.rejoin.is_confirmed {
             self.wait_for_answers().await?
         } else if self.cluster.0.rejoin.file.is_none() {
@@ -118,9 +119,13 @@ impl Restoration<'_> {
         } else if self.cluster.0.rejoin.is_confirmed {
             tracing::info!("no tree needs to rejoin");
         }
-        // After a needless `--rejoin`, the site knows its sinks better than the file does.
-        let has_forgotten = self.catching_up().is_some() || self.cluster.0.stored_trees().is_empty();
-        self.adopt_members(missing.clone()).await?;
+        let mut forgotten = missing.clone();
+        // The site knows the sinks of the trees that it has kept better than the file does.
+        if !is_restored && !self.cluster.0.stored_trees().is_empty() {
+            forgotten.sinks.retain(|sink| lost.iter().any(|(tree, _)| tree.name == sink.tree));
+            forgotten.former_sinks.clear();
+        }
+        self.adopt_members(missing).await?;
         for (settings, incarnation) in lost {
             self.clear_closed_tree(&settings).await?;
             tracing::info!(
@@ -128,7 +133,7 @@ impl Restoration<'_> {
                 "rejoining; writes that no peer has received are lost"
             );
         }
-        Ok(if has_forgotten { missing } else { Members::default() })
+        Ok(forgotten)
     }
 
     /// Asks until the peers have answered for every tree. An operator can supply other peers meanwhile, by replacing

@@ -205,7 +205,7 @@ impl Cluster {
         let find_all = || {
             let of_node = self.0.tenure.iter().flat_map(Tenure::problems).collect();
             let mut problems = self.serving_problems(links, of_node);
-            problems.extend(self.retention().disk_problem().filter(|problem| problem.is(problem_kinds::DISK_LOW)));
+            problems.extend(self.retention().disk_problems(false));
             problems.extend(self.retention().alarms());
             problems.extend(self.certificate_troubles());
             problems.extend(self.damage().damage_problems());
@@ -287,10 +287,11 @@ impl Cluster {
         let unstored =
             || Some(of_site(&causes::site::CLOCK_NOT_STORED, clock.renewal_failure()?.to_string()));
         let mut problems = Vec::from_iter(doubt.or_else(unstored));
-        let full_disk = self.0.limits.disk.is_full().then(|| self.retention().disk_problem()).flatten();
-        let is_explained = |tree: &&Tree| full_disk.is_some() && tree.failure().is_some_and(|error| error.is_disk_full());
+        let is_explained = |tree: &&Tree| {
+            tree.disk_space().is_full() && tree.failure().is_some_and(|error| error.is_disk_full())
+        };
         problems.extend(self.trees().iter().filter(|tree| !is_explained(tree)).filter_map(failing_log));
-        problems.extend(full_disk);
+        problems.extend(self.retention().disk_problems(true));
         problems.extend(self.stuck_batch());
         problems.extend(memory.refuses(0).map(|error| self.full_memory_problem(&error)));
         problems.extend(self.retirement().own_retirement());

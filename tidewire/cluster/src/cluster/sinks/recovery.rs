@@ -12,9 +12,10 @@ use crate::cluster::handle::Cluster;
 use crate::config::members::Members;
 
 impl Cluster {
-    /// Corrects the stored sinks. Must run after the trees have opened, and before the sinks start.
+    /// Adds and corrects the stored sinks. Must run before the trees are created, because after a start that fails later,
+    /// the directory is no longer new.
     pub(in crate::cluster) async fn recover_sinks(&self, file: &Members) -> Result<(), Error> {
-        if file.sinks.is_empty() && file.former_sinks.is_empty() {
+        if file.sinks.is_empty() {
             return Ok(());
         }
         let (stored, config) = (self.kept_sinks().await?, self.0.config());
@@ -33,6 +34,15 @@ impl Cluster {
             self.store_kept(sink).await?;
             tracing::info!(tree = sink.tree, sink = sink.name, "took a sink from {}", Members::FILE);
         }
+        Ok(())
+    }
+
+    /// Removes the sinks that a backup has brought back. Must run after the trees have opened, and before the sinks start.
+    pub(in crate::cluster) async fn remove_former_sinks(&self, file: &Members) -> Result<(), Error> {
+        if file.former_sinks.is_empty() {
+            return Ok(());
+        }
+        let (stored, config) = (self.kept_sinks().await?, self.0.config());
         for sink in stored.iter().filter(|own| file.former_sinks.contains(own)) {
             if file.sinks.iter().chain(&config.sinks).any(|current| current.is_same_sink(sink)) {
                 continue;

@@ -377,8 +377,7 @@ impl ClusterBuilder {
         let (runner, metrics) = (commit_runner(self.commit_latency, &tasks, &random), new_metrics(node));
         let (transports, certificates) = transports(self.transport, &config, &types)?;
         let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
-        let links = Links::new(&id, link_boot, meta.store(), transports, wall.clone(), &metrics, flows);
-        let mut links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
+        let mut links = Links::new(&id, link_boot, meta.store(), transports, wall.clone(), &metrics, flows);
         links.mailboxes = Mailboxes::new(&types, &config);
         let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
         let coordinator =
@@ -403,7 +402,7 @@ impl ClusterBuilder {
             disk,
             directory,
             meta,
-            clock,
+            clock: clock.clone(),
             runner,
             coordinator,
             saga_locks: Default::default(),
@@ -412,7 +411,7 @@ impl ClusterBuilder {
             opening: tokio::sync::Mutex::default(),
             tree_roll: Mutex::default(),
             types,
-            links,
+            links: links.dialling_urls(dials_urls).declaring_peers_to(clock),
             sources: Default::default(),
             certificates,
             #[cfg(feature = "server")]
@@ -428,6 +427,7 @@ impl ClusterBuilder {
             stopping: Default::default(),
             shutdowns: Default::default(),
             log_ends: Default::default(),
+            volumes: Mutex::default(),
             pending_interests: Default::default(),
             webhooks: Mutex::default(),
             started: Instant::now(),

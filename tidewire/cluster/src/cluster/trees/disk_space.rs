@@ -1,14 +1,15 @@
-//! Watches the free space of a site's disk, trims the logs as soon as it is tight, and reports what holds them.
+//! Watches the free space of a site's disks, trims the logs as soon as it is tight, and reports what holds them.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::cursors::{PEER, READER, SINK};
 use tidewire_core::error::Error;
 use tidewire_core::gc::{self, Holder, PassOptions};
-use tidewire_core::limits::{DiskNeeds, DiskSpace};
+use tidewire_core::limits::{DiskNeeds, DiskSpace, Limits};
 use tidewire_core::logging::{RetryLog, log_at};
-use tidewire_core::tree::LogView;
+use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
 
 use super::gc::LogRetention;
@@ -65,26 +66,72 @@ fn mebibytes(bytes: u64) -> u64 {
     bytes >> 20
 }
 
+/// A file system that holds trees. Usually there is only that of the data directory, but a tree can be a link to another.
+#[derive(Clone)]
+pub(in crate::cluster) struct Volume {
+    id: Option<u64>,
+    dir: PathBuf,
+    space: Arc<DiskSpace>,
+    reserve_file: Option<Arc<ReserveFile>>,
+}
+
 impl LogRetention<'_> {
-    /// Measures the disk, and starts the task that keeps doing so.
+    /// Returns the limits for a tree in `dir`, and starts to watch its volume if no other tree is on it.
+    pub(super) async fn limits_on_volume(self, dir: &Path) -> Result<Limits, Error> {
+        let site = &self.cluster.0;
+        // The logs of a node use the limits of the node.
+        if site.tenure.is_some() || site.is_isolated {
+            return Ok(self.limits.clone());
+        }
+        let (disk, root, dir) = (site.disk.clone(), site.directory.root.clone(), dir.to_owned());
+        let identify = move || {
+            let found = dir.ancestors().take(2).find_map(|dir| Some((disk.volume(dir)?, dir.to_owned())));
+            found.filter(|(id, _)| Some(*id) != disk.volume(&root))
+        };
+        let Some((id, dir)) = site.tasks.blocking(identify).await? else { return Ok(self.limits.clone()) };
+        let mut volumes = site.volumes.lock();
+        let volume = match volumes.iter().find(|volume| volume.id == Some(id)) {
+            Some(known) => known.clone(),
+            None => {
+                let volume = Volume { id: Some(id), dir, space: Arc::default(), reserve_file: None };
+                volumes.push(volume.clone());
+                self.watch(volume.clone());
+                volume
+            }
+        };
+        Ok(Limits { disk: volume.space, ..self.limits.clone() })
+    }
+
+    /// Starts to watch the volume of the data directory, and measures all volumes before the first write.
     pub(in crate::cluster) async fn watch_disk_space(self) -> Result<(), Error> {
         let site = &self.cluster.0;
-        let (disk, root) = (site.disk.clone(), site.directory.root.clone());
+        let dir = site.directory.root.clone();
         // A node's directory holds only what its store has too, and a standby is its way out.
-        let file =
-            site.tenure.is_none().then(|| Arc::new(ReserveFile::new(disk.clone(), &root, self.limits)));
-        self.limits.disk.watch(move || disk.available(&root).ok().flatten());
-        self.measure_disk(file.clone()).await?;
-        let (inner, space) = (Arc::downgrade(site), self.limits.disk.clone());
+        let reserve_file =
+            site.tenure.is_none().then(|| Arc::new(ReserveFile::new(site.disk.clone(), &dir, self.limits)));
+        let own = Volume { id: None, dir, space: self.limits.disk.clone(), reserve_file };
+        site.volumes.lock().insert(0, own.clone());
+        self.watch(own);
+        let volumes = site.volumes.lock().clone();
+        for volume in &volumes {
+            self.measure(volume).await?;
+        }
+        Ok(())
+    }
+
+    fn watch(self, volume: Volume) {
+        let site = &self.cluster.0;
+        let (inner, disk, dir) = (Arc::downgrade(site), site.disk.clone(), volume.dir.clone());
+        volume.space.watch(move || disk.available(&dir).ok().flatten());
         site.tasks.spawn_until_stopped("disk space", async move {
             let retries = RetryLog::default();
             loop {
                 tokio::select! { biased;
-                    () = space.tightened() => {}
-                    () = sleep(if space.is_tight() { TIGHT_INTERVAL } else { INTERVAL }) => {}
+                    () = volume.space.tightened() => {}
+                    () = sleep(if volume.space.is_tight() { TIGHT_INTERVAL } else { INTERVAL }) => {}
                 }
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let freed = cluster.retention().free_disk(file.clone()).await;
+                let freed = cluster.retention().free(&volume).await;
                 drop(cluster);
                 let pause = retries.error_of(freed).map_or(PAUSE, |error| {
                     log_at!(retries.failed(), %error, "cannot trim a log to free disk space; retrying");
@@ -93,35 +140,41 @@ impl LogRetention<'_> {
                 sleep(pause).await;
             }
         });
-        Ok(())
     }
 
-    async fn measure_disk(self, file: Option<Arc<ReserveFile>>) -> Result<(), Error> {
-        let (site, mut needs) = (&self.cluster.0, DiskNeeds::default());
-        for tree in self.cluster.trees() {
+    fn trees_on(self, volume: &Volume) -> impl Iterator<Item = Tree> {
+        self.cluster.trees().into_iter().filter(|tree| Arc::ptr_eq(tree.disk_space(), &volume.space))
+    }
+
+    fn has_log_in_files(self, tree: &Tree) -> bool {
+        self.cluster.0.logs.provider_of(tree.identity().tree.as_str()).is_none()
+    }
+
+    async fn measure(self, volume: &Volume) -> Result<(), Error> {
+        let mut needs = DiskNeeds::default();
+        for tree in self.trees_on(volume) {
             let (snapshot, uncovered) = tree.snapshot_needs();
             needs.snapshot = needs.snapshot.max(snapshot);
             needs.uncovered_snapshot = needs.uncovered_snapshot.max(uncovered);
-            if site.logs.provider_of(tree.identity().tree.as_str()).is_none() {
-                needs.logs += tree.bounds().retained_bytes;
-            }
+            needs.logs += if self.has_log_in_files(&tree) { tree.bounds().retained_bytes } else { 0 };
         }
-        let (disk, root, limits) = (site.disk.clone(), site.directory.root.clone(), self.limits.clone());
+        let (disk, limits) = (self.cluster.0.disk.clone(), self.limits.clone());
+        let Volume { dir, space, reserve_file, .. } = volume.clone();
         let measure = move || {
-            needs.margin = disk.capacity(&root).map_or(0, |capacity| (capacity / 10).min(LARGEST_MARGIN));
-            limits.disk.update(needs, &limits);
-            if file.is_some_and(|file| file.tend(&limits.disk)) {
-                limits.disk.update(needs, &limits);
+            needs.margin = disk.capacity(&dir).map_or(0, |capacity| (capacity / 10).min(LARGEST_MARGIN));
+            space.update(needs, &limits);
+            if reserve_file.is_some_and(|file| file.tend(&space)) {
+                space.update(needs, &limits);
             }
         };
-        site.tasks.blocking(measure).await
+        self.cluster.0.tasks.blocking(measure).await
     }
 
     /// Collects the logs that can release space. They take turns, because the reserve has room for one snapshot.
-    async fn free_disk(self, file: Option<Arc<ReserveFile>>) -> Result<(), Error> {
-        self.measure_disk(file.clone()).await?;
-        let (space, mut outcome) = (&self.limits.disk, Ok(()));
-        for LogOutlook { log, freed_bytes, covered_bytes, .. } in self.outlooks() {
+    async fn free(self, volume: &Volume) -> Result<(), Error> {
+        self.measure(volume).await?;
+        let (space, mut outcome) = (&volume.space, Ok(()));
+        for LogOutlook { log, freed_bytes, covered_bytes, .. } in self.outlooks(volume) {
             // Until writes stop, snapshots have to free about as much as they write.
             let may_snapshot = freed_bytes > covered_bytes
                 && (space.is_full() || freed_bytes >= log.tree.snapshot_needs().0);
@@ -136,14 +189,14 @@ impl LogRetention<'_> {
             if log.tree.bounds().first == first {
                 outcome = outcome.and(collected.map(drop));
             }
-            self.measure_disk(file.clone()).await?;
+            self.measure(volume).await?;
         }
         outcome
     }
 
     /// Examines the logs on the disk, unless there is plenty of space.
-    fn outlooks(self) -> Vec<LogOutlook> {
-        if !self.limits.disk.is_tight() {
+    fn outlooks(self, volume: &Volume) -> Vec<LogOutlook> {
+        if !volume.space.is_tight() {
             return Vec::new();
         }
         let examine = |log: LogConsumers| {
@@ -155,14 +208,20 @@ impl LogRetention<'_> {
             let held_bytes = tree.bytes_after(wanted.keep);
             LogOutlook { holder: wanted.holder, held_bytes, freed_bytes, covered_bytes, log }
         };
-        let names = self.cluster.trees().into_iter().map(|tree| tree.identity().tree.clone());
-        let local = names.filter(|name| self.cluster.0.logs.provider_of(name.as_str()).is_none());
-        local.filter_map(|name| self.links.consumers_of(name.as_str())).map(examine).collect()
+        let local = self.trees_on(volume).filter(|tree| self.has_log_in_files(tree));
+        local.filter_map(|tree| self.links.consumers_of(tree.identity().tree.as_str())).map(examine).collect()
     }
 
-    /// Returns a problem if writes are refused for lack of space, or will be unless somebody acts.
-    pub(in crate::cluster) fn disk_problem(self) -> Option<HealthProblem> {
-        let (space, outlooks) = (&self.limits.disk, self.outlooks());
+    /// Returns a problem for each volume on which writes are refused if `is_full` is set, and otherwise for each on which
+    /// they will be unless somebody acts.
+    pub(in crate::cluster) fn disk_problems(self, is_full: bool) -> Vec<HealthProblem> {
+        let volumes = self.cluster.0.volumes.lock().clone();
+        let selected = volumes.iter().filter(|volume| volume.space.is_full() == is_full);
+        selected.filter_map(|volume| self.problem_of(volume, is_full)).collect()
+    }
+
+    fn problem_of(self, volume: &Volume, is_full: bool) -> Option<HealthProblem> {
+        let (space, outlooks) = (&volume.space, self.outlooks(volume));
         let (free, reserved) = (space.free().filter(|_| space.is_tight())?, space.reserved());
         let (uncollected, collected): (Vec<_>, Vec<_>) =
             outlooks.iter().partition(|outlook| self.is_collector_off(&outlook.log.tree));
@@ -171,7 +230,7 @@ impl LogRetention<'_> {
         let held: u64 = outlooks.iter().map(|outlook| outlook.held_bytes).sum();
         // The log that stays has taken three quarters of its room, or something else has left little.
         let wanted_room = ((held + uncollected_bytes) / 3).max(space.margin());
-        if !space.is_full() && free + freed_soon >= reserved + wanted_room {
+        if !is_full && free + freed_soon >= reserved + wanted_room {
             return None;
         }
         let held_logs = outlooks.iter().filter_map(|outlook| {
@@ -183,23 +242,33 @@ impl LogRetention<'_> {
             (outlook.freed_bytes, outlook, "is kept because gc_interval is 0s".to_owned(), release)
         });
         // Nobody should give up a peer for the sake of a few bytes.
-        let least = DiskSpace::unit_of(self.limits).max(reserved / 8);
+        let unit = DiskSpace::unit_of(self.limits);
+        let least = unit.max(reserved / 8);
         let largest = held_logs.chain(uncollected_logs).filter(|log| log.0 >= least).max_by_key(|log| log.0);
         let (holder, release) = match largest {
             Some((bytes, outlook, reason, release)) => {
                 let tree = &outlook.log.tree.identity().tree;
                 (format!("{} MiB of the log of tree {tree} {reason}", mebibytes(bytes)), release)
             }
+            None if free < 2 * unit => ("nothing holds the log".to_owned(), "remove other files".to_owned()),
             None => ("nothing holds the log".to_owned(), "remove other files or delete keys".to_owned()),
         };
+        let disk = volume
+            .id
+            .map_or_else(|| "the disk".to_owned(), |_| format!("the disk of {}", volume.dir.display()));
         let facts: Facts<'_> = &[
+            ("disk", &disk),
             ("free", &mebibytes(free)),
             ("reserved", &reserved.div_ceil(1 << 20)),
             ("holder", &holder),
             ("release", &release),
         ];
-        let cause = if space.is_full() { &causes::site::DISK_FULL } else { &causes::site::DISK_LOW };
-        Some(cause.problem(ProblemSubject::site(), facts))
+        let cause = if is_full { &causes::site::DISK_FULL } else { &causes::site::DISK_LOW };
+        let subject = match volume.id {
+            None => ProblemSubject::site(),
+            Some(_) => ProblemSubject::of_tree(&self.trees_on(volume).next()?.identity().tree),
+        };
+        Some(cause.problem(subject, facts))
     }
 
     pub(in crate::cluster) fn show_disk_space(self) {

@@ -4,7 +4,7 @@ mod api;
 mod damage;
 #[cfg(feature = "server")]
 mod dead_letters;
-mod disk_space;
+pub(super) mod disk_space;
 mod eviction;
 mod features;
 pub(super) mod gauges;

@@ -106,7 +106,8 @@ impl<'a> TreeCatalog<'a> {
             let letters = TreeLetters::open(self.meta.store(), &name, most).await?;
             let disk = Arc::new(FencedDisk::new(self.cluster.0.disk.clone()));
             let (dir, tasks) = (self.directory.tree(&settings.name), self.tasks.part());
-            let files = FileSource::new(disk.clone(), &dir, self.cluster.0.limits.clone(), tasks.clone());
+            let limits = self.cluster.retention().limits_on_volume(&dir).await?;
+            let files = FileSource::new(disk.clone(), &dir, limits.clone(), tasks.clone());
             let log = match &self.cluster.0.tenure {
                 Some(tenure) => tenure.ownership.journaled().log_source(),
                 None => self.cluster.0.log_source(settings, files).await?,
@@ -126,7 +127,7 @@ impl<'a> TreeCatalog<'a> {
                 interest: settings.interest().map_err(|error| {
                     Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", settings.name))
                 })?,
-                limits: settings.limits(&self.cluster.0.limits),
+                limits: settings.limits(&limits),
                 disk: disk.clone(),
                 log,
                 clock: self.cluster.0.clock.clone(),

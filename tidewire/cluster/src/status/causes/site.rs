@@ -31,14 +31,14 @@ causes! {
     /// The disk is running out of space. The problem names the peer, sink or reader that holds the log, if there is one. See
     /// `docs/operate/runbook.md`.
     DISK_LOW = "disk.low", DISK_LOW {
-        message: "the disk has {free} MiB free, and writes stop at {reserved} MiB; {holder}",
+        message: "{disk} has {free} MiB free, and writes stop at {reserved} MiB; {holder}",
         remedy: "{release}; otherwise enlarge the disk",
     }
-    /// Writes of values are refused, so that there is room to trim the log. Reads and deletes work. See
-    /// `docs/operate/runbook.md`.
+    /// Writes of values are refused, so that there is room to trim the log. Reads work, and so do deletes
+    /// until 2 MiB are left. See `docs/operate/runbook.md`.
     DISK_FULL = "disk.full", LOG_FAILING {
         explains: &[kinds::SNAPSHOTS_FAILING, kinds::STREAM_RULE_FAILING, kinds::STREAM_TRIM_STALLED, kinds::WRITES_STALLED],
-        message: "writes are refused, because the disk is nearly full: it has {free} MiB free, and {reserved} MiB are \
+        message: "writes are refused, because {disk} is nearly full: it has {free} MiB free, and {reserved} MiB are \
             reserved; {holder}",
         remedy: "{release}; otherwise enlarge the disk. Writes then resume by themselves",
     }
