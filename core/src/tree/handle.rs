@@ -242,11 +242,12 @@ impl Tree {
         self.0.writer.abandoned_records()
     }
 
-    /// Updates the metrics of the tree's buffers.
+    /// Updates the metrics of the tree's buffers, and of its failing writes.
     #[doc(hidden)]
     pub fn show_buffers(&self, buffers: &BufferMetrics) {
         let TreeInner { limits, writer, applied, identity, .. } = &**self.0;
         let tree = identity.tree.as_str();
+        writer.show_failing();
         // A single record, or a single group from another site, may exceed the limit.
         let pending = limits.pending_bytes.max(limits.max_record_bytes) as u64;
         buffers.show(tree, "pending", writer.pending_bytes(), pending);

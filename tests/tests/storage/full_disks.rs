@@ -110,6 +110,7 @@ fn a_log_that_is_held_is_reported_early_and_released_without_a_command() {
             assert!(!cluster.has_problem(DISK_LOW) && cluster.readiness().is_err());
             let metric = |name: &str| world.sites[0].counter(&format!("tidewire_disk_{name}_bytes"));
             assert!(0 < metric("free") && metric("free") < metric("reserved") + 4_096);
+            assert_eq!(world.sites[0].counter("tidewire_wal_failing"), 1);
             assert!(world.tree(0).increment("count", 1).await.is_err());
             world.tree(0).delete("key 9").await.expect("deletes continue");
 
@@ -345,7 +346,9 @@ fn a_seed_that_does_not_fit_leaves_the_reserve_alone() {
             sleep(Duration::from_millis(5)).await;
             most = most.max(world.sites[0].disk().used());
         }
-        assert!((100_000..DISK_BYTES - 16_384).contains(&most), "the seed took up to {most} bytes");
+        assert!(most < DISK_BYTES - 16_384, "the seed took up to {most} bytes");
+        let problems = format!("{:?}", [world.cluster(0).problems(), world.cluster(1).problems()]);
+        assert!(problems.contains("not enough space for a seed"), "{problems}");
         world.sites[0].disk().set_quota(4 * DISK_BYTES);
         world.demand_convergence(300 * SECOND).await;
     });

@@ -46,7 +46,7 @@ impl Answer {
             Self::Refused { .. } => (SinkErrorKind::Record, String::new()),
             Self::Forbidden => (
                 SinkErrorKind::Config,
-                ": it refuses this sink's requests; check url, headers_file and secret_file, and send SIGHUP"
+                ": it refuses this sink's requests; check url, headers_file and secret_file, and then restart the sink"
                     .to_owned(),
             ),
             Self::Redirected => (

@@ -144,6 +144,9 @@ fn rotated(original: &Path, args: &RotateArgs) -> Result<String, CommandFailure>
     let mut lines = if args.overlap || args.finish { secrets(original)? } else { Vec::new() };
     if args.finish {
         lines = vec![lines.pop().ok_or_else(|| whole_file::failed(original, &"has no token"))?];
+    } else if lines.len() > 1 {
+        // --finish would revoke the second token, which the clients may just have received.
+        return Err(whole_file::failed(original, &"already has an overlap; end it with --finish first"));
     } else {
         lines.push(random_token(original)?);
     }

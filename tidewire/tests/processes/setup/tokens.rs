@@ -22,6 +22,8 @@ fn a_rotation_with_overlap_locks_nobody_out_and_survives_a_rejoin() {
     let mut operator = Operator::with_two_sites();
     operator.run(FUNCTIONS);
     operator.run("cp shop/app.token old; tidewire tokens rotate app --overlap; tail -1 shop/app.token > new");
+    operator
+        .run("if tidewire tokens rotate app --overlap; then false; fi; tail -1 shop/app.token | cmp - new");
     operator.run("reload a");
     operator.until("accepts a new", "");
     operator.reports("b refuses a token of shop/app.token");

@@ -346,6 +346,14 @@ impl Writer {
         self.0.metrics.latched.set(1);
     }
 
+    /// Updates the gauge of failing writes, which also covers those that are refused for lack of disk space.
+    #[doc(hidden)]
+    pub fn show_failing(&self) {
+        let state = self.0.state.lock();
+        let is_failing = state.failure.is_some() || state.halted.is_some() || self.0.limits.disk.is_full();
+        self.0.metrics.latched.set(i64::from(is_failing));
+    }
+
     /// Returns whether the log accepts writes and, if it does not, the cause and the progress of the repair.
     pub fn log_state(&self) -> LogState {
         self.0.state.lock().log_state()

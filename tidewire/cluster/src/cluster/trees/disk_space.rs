@@ -124,7 +124,7 @@ impl LogRetention<'_> {
         let (inner, disk, dir) = (Arc::downgrade(site), site.disk.clone(), volume.dir.clone());
         volume.space.watch(move || disk.available(&dir).ok().flatten());
         site.tasks.spawn_until_stopped("disk space", async move {
-            let retries = RetryLog::default();
+            let (retries, mut logged) = (RetryLog::default(), None);
             loop {
                 tokio::select! { biased;
                     () = volume.space.tightened() => {}
@@ -132,6 +132,7 @@ impl LogRetention<'_> {
                 }
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let freed = cluster.retention().free(&volume).await;
+                cluster.retention().log_change(&volume, &mut logged);
                 drop(cluster);
                 let pause = retries.error_of(freed).map_or(PAUSE, |error| {
                     log_at!(retries.failed(), %error, "cannot trim a log to free disk space; retrying");
@@ -140,6 +141,21 @@ impl LogRetention<'_> {
                 sleep(pause).await;
             }
         });
+    }
+
+    /// Logs that a volume has become low or full, or has recovered. `logged` is whether it was full at the last line.
+    fn log_change(self, volume: &Volume, logged: &mut Option<bool>) {
+        let is_full = volume.space.is_full();
+        let problem = self.problem_of(volume, is_full);
+        let state = problem.as_ref().map(|_| is_full);
+        if std::mem::replace(logged, state) == state {
+            return;
+        }
+        match problem {
+            Some(problem) if is_full => tracing::error!(%problem, "the disk is too full for writes"),
+            Some(problem) => tracing::warn!(%problem, "the disk is running out of space"),
+            None => tracing::info!(dir = %volume.dir.display(), "the disk has enough space again"),
+        }
     }
 
     fn trees_on(self, volume: &Volume) -> impl Iterator<Item = Tree> {
