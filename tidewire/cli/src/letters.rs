@@ -153,10 +153,7 @@ fn replay(args: &ReplayArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         dots if sink.is_some() => {
             format!("replayed {}: the destination has the keys' current values", dots.join(", "))
         }
-        dots => format!(
-            "replayed {}; sinks that are already past these records will not receive them",
-            dots.join(", ")
-        ),
+        dots => format!("replayed {}; sinks and readers receive the keys as snapshot rows", dots.join(", ")),
     };
     tell(args.connection.json, &serde_json::json!({"replayed": dots}), &said, out)
 }

@@ -28,14 +28,14 @@ causes! {
         message: "this site's clock is behind that of {peers}, so their writes are refused",
         remedy: "correct the clock",
     }
-    /// The disk is running out of space. The problem names the peer, sink or reader that holds the log, if there is one. See
-    /// `docs/operate/runbook.md`.
+    /// The disk is running out of space. HOLDER is the peer, sink or reader that holds the log, and RELEASE is the command
+    /// that releases it. See `docs/operate/runbook.md#a-disk-is-full`.
     DISK_LOW = "disk.low", DISK_LOW {
         message: "{disk} has {free} MiB free, and writes stop at {reserved} MiB; {holder}",
         remedy: "{release}; otherwise enlarge the disk",
     }
     /// Writes of values are refused, so that there is room to trim the log. Reads work, and so do deletes
-    /// until 2 MiB are left. See `docs/operate/runbook.md`.
+    /// until 2 MiB are left. RELEASE is the command that releases the log. See `docs/operate/runbook.md#a-disk-is-full`.
     DISK_FULL = "disk.full", LOG_FAILING {
         explains: &[kinds::SNAPSHOTS_FAILING, kinds::STREAM_RULE_FAILING, kinds::STREAM_TRIM_STALLED, kinds::WRITES_STALLED],
         message: "writes are refused, because {disk} is nearly full: it has {free} MiB free, and {reserved} MiB are \
