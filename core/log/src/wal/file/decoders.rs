@@ -156,9 +156,9 @@ fn groups() -> Vec<Vec<u8>> {
 }
 
 fn contents() -> Contents {
-    let mut contents = Contents::new(&header());
+    let (mut contents, limits) = (Contents::new(&header()), Limits::default());
     for group in sample_groups() {
-        contents.push(&group, Limits::default().index_interval_bytes);
+        contents.push(&group, limits.index_interval_bytes);
     }
     contents
 }
