@@ -95,7 +95,7 @@ fn check_status(server: &Server) {
     let step = file(server, "step.json", &order("order-9").to_string());
     assert_eq!(run(server, "shop", &["sagas", "prepare", "checkout-9", &step, "--timeout", "1h"]).0, Some(0));
     let text = run(server, "admin", &["status"]).1;
-    assert!(text.contains("1 open saga") && text.contains("cannot receive: orders, stock"), "{text}");
+    assert!(text.contains("1 open saga") && text.contains("or sagas: orders, stock"), "{text}");
     for (token, is_shown) in [("shop", true), ("clerk", false)] {
         let json = run(server, token, &["status", "--json"]).1;
         assert_eq!([json.contains("checkout-9"), json.contains("stock")], [is_shown; 2], "{token}: {json}");
