@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+import time
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -49,7 +50,15 @@ def site(binary, folder, settings=""):
         yield port, lambda *arguments: execute(binary, *arguments, "--url", url)
 
 
+def has_wall_time(port):
+    """After a crash, a site counts from the stored bound of its timestamps, which the wall clock has yet to reach."""
+    with Connection(port) as server:
+        remaining = server("PTTL", "stream")
+    return 2**36 * 1000 - remaining <= time.time() * 1000
+
+
 def compare(what, redis, port):
+    servers.eventually("the wall clock", lambda: has_wall_time(port))
     with Pair(redis, port) as pair:
         pair.inspectors = pair.connect()
         mismatch = pair.compare_contents([to_bytes(what)])
