@@ -194,7 +194,7 @@ fn a_gap_that_a_sink_finds_in_its_destination_is_reported_until_it_is_accepted()
         sleep(10 * SECOND).await;
         assert!(!cluster.has_problem(problem_kinds::SINK_INCOMPLETE), "{:?}", cluster.problems());
         cluster.demand_problem(problem_kinds::SINK_CANNOT_READ, &["sink out", "grant Read"]);
-        cluster.demand_problem(problem_kinds::LOSS_CHECK_UNAVAILABLE, &["sink out", "StatefulSink"]);
+        cluster.demand_problem(problem_kinds::LOSS_CHECK_UNAVAILABLE, &["sink out", "author of the plugin"]);
     });
 }
 

@@ -21,7 +21,7 @@ fn f30_a_full_disk_is_reported_for_as_long_as_it_is_full() {
         world.sites[0].faults.fill();
         write_for(&world, &[0], STUCK_SECONDS).await;
         let of_log = ProblemFilter::any_of(&[problem_kinds::LOG_FAILING, problem_kinds::WRITES_STALLED]);
-        demand_stall(&world, 0, WorkKind::Writer, of_log, &["the disk is full", "free some space"]);
+        demand_stall(&world, 0, WorkKind::Writer, of_log, &["the disk is nearly full", "remove other files"]);
         demand_recovery(&mut world).await;
     });
 }
