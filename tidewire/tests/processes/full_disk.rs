@@ -1,10 +1,11 @@
 //! A server whose disk is full.
 #![expect(clippy::disallowed_methods, reason = "fills and empties a real file system")]
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
+use tidewire_core::meta::{MetaChange, MetaStore, RedbMeta};
 
 use super::eventually;
 use super::server::Server;
@@ -100,4 +101,33 @@ fn a_tree_on_another_volume_has_a_reserve_of_its_own() {
     let (number, body) = refusal.expect("50 MiB of values leave no reserve");
     assert!(number > 48, "only {number} values of 256 KiB fit: {body}");
     assert!(body.contains("nearly full"), "{body}");
+}
+
+#[tokio::test]
+async fn the_metadata_recovers_from_a_failed_write_without_room_for_a_copy() {
+    let dir = tempfile::tempdir().expect("a directory");
+    if let Some(reason) = impossible(dir.path()) {
+        println!("skipped: no small file system can be mounted here: {reason}");
+        return;
+    }
+    // The mount lasts until this process reads the end of its input.
+    let mut command = Command::new("unshare");
+    let script = "mount -t tmpfs -o size=2m tidewire \"$1\" && touch \"$1/ballast\" && exec cat";
+    command.args(["--mount", "sh", "-c", script, "sh"]).arg(dir.path()).stdin(Stdio::piped());
+    let mut holder = command.spawn().expect("started");
+    let mounted = PathBuf::from(format!("/proc/{}/root{}", holder.id(), dir.path().display()));
+    eventually("the file system is mounted", 30, || mounted.join("ballast").exists().then_some(()));
+
+    let store = RedbMeta::open(&mounted.join("meta.redb")).expect("opens");
+    let put = async |bytes: usize| store.commit(vec![MetaChange::put("key", vec![7; bytes])]).await;
+    for _ in 0..10 {
+        put(1).await.expect("stored");
+    }
+    std::fs::write(mounted.join("ballast"), vec![1; 2 << 20]).expect_err("it fills the disk");
+    put(100_000).await.expect_err("it does not fit");
+    assert_eq!(store.get("key").await.expect("read").map(|value| value.len()), Some(1));
+    put(2).await.expect("it fits into the pages that the file has");
+    assert!(!mounted.join("meta.redb.new").exists());
+    drop(holder.stdin.take());
+    holder.wait().expect("it ends");
 }

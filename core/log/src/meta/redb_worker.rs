@@ -1,8 +1,8 @@
 //! [`RedbWorker`]: the thread that owns the redb file.
 
 use std::ffi::OsString;
-use std::io::ErrorKind;
-use std::path::Path;
+use std::io::{ErrorKind, IoSlice};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::contract::MetaChange;
 use super::meta_file::MetaFile;
-use crate::disk::{Disk, RealDisk};
+use crate::disk::{Disk, OpenMode, RealDisk, read_whole};
 use crate::error::{MetaError, MetaErrorKind};
 
 const ENTRIES: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("entries");
@@ -19,6 +19,9 @@ const ENTRIES: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("entries"
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
 /// Most requests that are served together, so that the first one never waits long.
 const MAX_ROUND: usize = 64;
+/// With less free space than this, a copy of the file is assumed to have failed for lack of space.
+const ROOM_FOR_A_COPY: u64 = 1024 * 1024;
+const PAGE_BYTES: usize = 4096;
 
 /// Opens the file, at the start and after each failure.
 pub(super) type Opener = Box<dyn FnMut() -> Result<Database, MetaError> + Send>;
@@ -139,12 +142,38 @@ pub(super) fn open_file(path: &Path) -> Result<Database, MetaError> {
 /// Reopens a file after a failure, by copying its entries to a new file.
 ///
 /// After a failed sync, the kernel may treat pages as written although they are not on the disk. Data read from the
-/// file is therefore not durable until it has been written to another file and synced.
+/// file is therefore not durable until it has been written and synced again. If the disk has no room for a copy, that
+/// happens in place.
 pub(super) fn reopen_file(path: &Path) -> Result<Database, MetaError> {
     let entries = list(&open_existing(path)?, "").map_err(|error| failed("cannot read metadata", error))?;
-    write_whole(path, &entries)?;
+    if let Err(error) = write_whole(path, &entries) {
+        let _ = RealDisk.remove(&incomplete_path(path));
+        if !RealDisk.available(path).is_ok_and(|free| free.is_some_and(|free| free < ROOM_FOR_A_COPY)) {
+            return Err(error);
+        }
+        write_in_place(path).map_err(disk_failed)?;
+    }
     tracing::warn!(path = %path.display(), entries = entries.len(), "the metadata file was rewritten after a failure");
     open_existing(path)
+}
+
+/// Overwrites each page with its own contents, and syncs. Pages of zeros are skipped, because they may be holes.
+fn write_in_place(path: &Path) -> std::io::Result<()> {
+    let (file, contents) = (RealDisk.open(path, OpenMode::Write)?, read_whole(&RealDisk, path)?);
+    for (page, at) in contents.chunks(PAGE_BYTES).zip((0..).step_by(PAGE_BYTES)) {
+        if page.iter().any(|byte| *byte != 0) {
+            file.write_all_at(&mut [IoSlice::new(page)], at)?;
+        }
+    }
+    file.sync_data()?;
+    // The failure may have come between a rename and its sync.
+    RealDisk.sync_dir(path.parent().unwrap_or(Path::new("")))
+}
+
+fn incomplete_path(path: &Path) -> PathBuf {
+    let mut name = OsString::from(path);
+    name.push(".new");
+    name.into()
 }
 
 fn disk_failed(error: std::io::Error) -> MetaError {
@@ -166,9 +195,7 @@ fn open_existing(path: &Path) -> Result<Database, MetaError> {
 /// it is complete and durable.
 fn write_whole(path: &Path, entries: &[(String, Bytes)]) -> Result<(), MetaError> {
     let said = |error| failed(format!("cannot write metadata {}", path.display()), error);
-    let mut name = OsString::from(path);
-    name.push(".new");
-    let incomplete = Path::new(&name);
+    let incomplete = &incomplete_path(path);
     if RealDisk.exists(incomplete).map_err(disk_failed)? {
         RealDisk.remove(incomplete).map_err(disk_failed)?;
     }
