@@ -50,7 +50,9 @@ impl LogOutlook {
             _ => return None,
         };
         if let Some(sink) = consumer.strip_prefix(SINK) {
-            return Some(format!("let the sink catch up, or give it up with `tidewire sinks remove {sink}`"));
+            return Some(format!(
+                "let the sink catch up, or give it up with `tidewire sinks remove {sink} --tree {tree}`"
+            ));
         }
         if let Some(reader) = consumer.strip_prefix(READER) {
             return Some(format!(
@@ -70,7 +72,6 @@ fn mebibytes(bytes: u64) -> u64 {
 #[derive(Clone)]
 pub(in crate::cluster) struct Volume {
     id: Option<u64>,
-    dir: PathBuf,
     space: Arc<DiskSpace>,
     reserve_file: Option<Arc<ReserveFile>>,
 }
@@ -85,15 +86,17 @@ impl LogRetention<'_> {
         }
         let (disk, root, dir) = (site.disk.clone(), site.directory.root.clone(), dir.to_owned());
         let identify = move || {
-            let found = dir.ancestors().take(2).find_map(|dir| Some((disk.volume(dir)?, dir.to_owned())));
-            found.filter(|(id, _)| Some(*id) != disk.volume(&root))
+            dir.ancestors()
+                .take(2)
+                .find_map(|dir| disk.volume(dir))
+                .filter(|id| Some(*id) != disk.volume(&root))
         };
-        let Some((id, dir)) = site.tasks.blocking(identify).await? else { return Ok(self.limits.clone()) };
+        let Some(id) = site.tasks.blocking(identify).await? else { return Ok(self.limits.clone()) };
         let mut volumes = site.volumes.lock();
         let volume = match volumes.iter().find(|volume| volume.id == Some(id)) {
             Some(known) => known.clone(),
             None => {
-                let volume = Volume { id: Some(id), dir, space: Arc::default(), reserve_file: None };
+                let volume = Volume { id: Some(id), space: Arc::default(), reserve_file: None };
                 volumes.push(volume.clone());
                 self.watch(volume.clone());
                 volume
@@ -105,11 +108,11 @@ impl LogRetention<'_> {
     /// Starts to watch the volume of the data directory, and measures all volumes before the first write.
     pub(in crate::cluster) async fn watch_disk_space(self) -> Result<(), Error> {
         let site = &self.cluster.0;
-        let dir = site.directory.root.clone();
+        let dir = &site.directory.root;
         // A node's directory holds only what its store has too, and a standby is its way out.
         let reserve_file =
-            site.tenure.is_none().then(|| Arc::new(ReserveFile::new(site.disk.clone(), &dir, self.limits)));
-        let own = Volume { id: None, dir, space: self.limits.disk.clone(), reserve_file };
+            site.tenure.is_none().then(|| Arc::new(ReserveFile::new(site.disk.clone(), dir, self.limits)));
+        let own = Volume { id: None, space: self.limits.disk.clone(), reserve_file };
         site.volumes.lock().insert(0, own.clone());
         self.watch(own);
         let volumes = site.volumes.lock().clone();
@@ -121,8 +124,7 @@ impl LogRetention<'_> {
 
     fn watch(self, volume: Volume) {
         let site = &self.cluster.0;
-        let (inner, disk, dir) = (Arc::downgrade(site), site.disk.clone(), volume.dir.clone());
-        volume.space.watch(move || disk.available(&dir).ok().flatten());
+        let inner = Arc::downgrade(site);
         site.tasks.spawn_until_stopped("disk space", async move {
             let (retries, mut logged) = (RetryLog::default(), None);
             loop {
@@ -154,12 +156,24 @@ impl LogRetention<'_> {
         match problem {
             Some(problem) if is_full => tracing::error!(%problem, "the disk is too full for writes"),
             Some(problem) => tracing::warn!(%problem, "the disk is running out of space"),
-            None => tracing::info!(dir = %volume.dir.display(), "the disk has enough space again"),
+            None => {
+                let dir = self.dir_on(volume).unwrap_or_default();
+                tracing::info!(dir = %dir.display(), "the disk has enough space again");
+            }
         }
     }
 
     fn trees_on(self, volume: &Volume) -> impl Iterator<Item = Tree> {
         self.cluster.trees().into_iter().filter(|tree| Arc::ptr_eq(tree.disk_space(), &volume.space))
+    }
+
+    /// Returns a directory on the volume. It is chosen again each time, because trees come and go.
+    fn dir_on(self, volume: &Volume) -> Option<PathBuf> {
+        let directory = &self.cluster.0.directory;
+        match volume.id {
+            None => Some(directory.root.clone()),
+            Some(_) => Some(directory.tree(self.trees_on(volume).next()?.identity().tree.as_str())),
+        }
     }
 
     fn has_log_in_files(self, tree: &Tree) -> bool {
@@ -175,9 +189,14 @@ impl LogRetention<'_> {
             needs.logs += if self.has_log_in_files(&tree) { tree.bounds().retained_bytes } else { 0 };
         }
         let (disk, limits) = (self.cluster.0.disk.clone(), self.limits.clone());
-        let Volume { dir, space, reserve_file, .. } = volume.clone();
+        let (Volume { id, space, reserve_file }, dir) = (volume.clone(), self.dir_on(volume));
         let measure = move || {
-            needs.margin = disk.capacity(&dir).map_or(0, |capacity| (capacity / 10).min(LARGEST_MARGIN));
+            // A tree whose log is elsewhere may not have a directory yet.
+            let mut nearest = dir.iter().flat_map(|dir| dir.ancestors().take(2));
+            let dir = nearest.find(|dir| id.is_none() || disk.volume(dir) == id).map(Path::to_owned);
+            let capacity = dir.as_ref().and_then(|dir| disk.capacity(dir));
+            needs.margin = capacity.map_or(0, |capacity| (capacity / 10).min(LARGEST_MARGIN));
+            space.watch(move || disk.available(dir.as_ref()?).ok().flatten());
             space.update(needs, &limits);
             if reserve_file.is_some_and(|file| file.tend(&space)) {
                 space.update(needs, &limits);
@@ -269,9 +288,10 @@ impl LogRetention<'_> {
             None if free < 2 * unit => ("nothing holds the log".to_owned(), "remove other files".to_owned()),
             None => ("nothing holds the log".to_owned(), "remove other files or delete keys".to_owned()),
         };
-        let disk = volume
-            .id
-            .map_or_else(|| "the disk".to_owned(), |_| format!("the disk of {}", volume.dir.display()));
+        let disk = match volume.id {
+            None => "the disk".to_owned(),
+            Some(_) => format!("the disk of {}", self.dir_on(volume)?.display()),
+        };
         let facts: Facts<'_> = &[
             ("disk", &disk),
             ("free", &mebibytes(free)),
