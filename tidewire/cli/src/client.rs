@@ -307,7 +307,13 @@ impl Client {
     /// Returns the error for a failed or broken connection.
     pub(crate) fn lost(&self, error: &dyn std::fmt::Display) -> CommandFailure {
         if let Some(site) = &self.site {
-            let mut message = format!("{}: {error}; is {site} running?", self.route());
+            let mut message = format!("{}: {error}", self.route());
+            // A site that has shown a certificate is running.
+            message += &if message.contains("peer certificate") {
+                ".".to_owned()
+            } else {
+                format!("; is {site} running?")
+            };
             if !self.other_sites.is_empty() {
                 message += &format!(" To use another site, add --at {}", self.other_sites.join(" or --at "));
             }
