@@ -44,6 +44,10 @@ fn collect_boxed<'a>(
     Box::pin(async move {
         let report = pass(tree, registry, options).await;
         if !options.dry_run {
+            // The next pass uses that room. The error of this one says what is wrong.
+            if report.is_err() {
+                let _ = tree.make_room_for_a_trim().await;
+            }
             count_pass(tree, report.as_ref().ok());
             tree.snapshot_if_wasteful();
         }

@@ -184,6 +184,35 @@ fn a_disk_that_another_program_has_filled_recovers_with_any_number_of_snapshots(
     }
 }
 
+/// Earlier releases kept no reserve file.
+#[test]
+fn a_disk_without_a_free_byte_or_a_reserve_file_recovers() {
+    // A running site has its older snapshot to give up, and a starting one the footers of its segments.
+    for (snapshots, restarts) in [(&[][..], true), (&[70], true), (&[30, 70], true), (&[30, 70], false)] {
+        virtual_time(async {
+            println!("snapshots after the writes {snapshots:?}, restart: {restarts}");
+            let mut world = partitioned(&without_snapshots()).await;
+            for number in 0..150 {
+                assert!(overwrite(&world, 0, number).await);
+                if snapshots.contains(&number) {
+                    world.tree(0).snapshot().await.expect("written");
+                }
+            }
+            if restarts {
+                world.sites[0].crash().await;
+            }
+            let (disk, data) = (world.sites[0].disk(), Path::new("/data/a"));
+            disk.remove(&data.join("RESERVE")).and_then(|()| disk.sync_dir(data)).expect("removed");
+            fill_with_other_file(disk);
+            world.start_all().await;
+            sleep(10 * SECOND).await;
+            assert!(!overwrite(&world, 0, 0).await);
+            demand_recovery(&mut world).await;
+            assert_eq!(world.tree(0).get("cold").expect("it is kept").value, "first");
+        });
+    }
+}
+
 /// The partial snapshot is only a step to a full one, so this stops the collector in order to start from it.
 #[test]
 fn a_partial_snapshot_and_the_rest_of_the_log_give_the_same_state() {

@@ -118,6 +118,11 @@ impl DiskSpace {
         limits.segment_bytes_min().min(MIB)
     }
 
+    /// Returns the space that the small files of one trim take at most.
+    pub fn room_for_a_trim(limits: &Limits) -> u64 {
+        Self::unit_of(limits) / 16
+    }
+
     /// Sets the function that returns the free space.
     pub fn watch(&self, probe: impl Fn() -> Option<u64> + Send + 'static) {
         self.lock().probe = Some(Box::new(probe));

@@ -91,6 +91,19 @@ impl Tree {
         self.rely_on_snapshot(newest.number).await.map(|()| true)
     }
 
+    /// Gives up the older of two snapshots if the disk has no room even for the small files of a trim.
+    pub(crate) async fn make_room_for_a_trim(&self) -> Result<(), Error> {
+        let (space, wanted) = (self.0.limits.disk.clone(), DiskSpace::room_for_a_trim(&self.0.limits));
+        if self.0.tasks.blocking(move || space.measure()).await?.is_none_or(|free| free >= wanted) {
+            return Ok(());
+        }
+        let _one = self.0.snapshots.writing.lock().await;
+        match self.last_snapshot().filter(|_| self.0.snapshots.count() > 1) {
+            Some(newest) => self.rely_on_snapshot(newest.number).await,
+            None => Ok(()),
+        }
+    }
+
     /// Writes the latest partial snapshot that fits into `free` bytes, if there is one.
     async fn write_partial_snapshot(&self, free: u64) -> Result<(), Error> {
         let data_bytes = self.bytes_of_entries() + self.0.applied.read().spilled_bytes();

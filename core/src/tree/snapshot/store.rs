@@ -174,6 +174,11 @@ impl Snapshots {
         self.kept.lock().usable.last().copied()
     }
 
+    /// Returns the number of usable snapshots.
+    pub(in crate::tree) fn count(&self) -> usize {
+        self.kept.lock().usable.len()
+    }
+
     /// Returns the older of the two kept snapshots, or the only one if the tree [relies on](Self::rely_on) it.
     pub(super) fn older(&self) -> Option<SnapshotInfo> {
         let kept = self.kept.lock();

@@ -20,6 +20,7 @@ use super::store::{SnapshotInfo, Snapshots};
 use super::writer::SnapshotWriter;
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::Lsn;
+use crate::limits::DiskSpace;
 use crate::tree::Tree;
 use crate::tree::store::{ReapGuard, State};
 use crate::tree::write::applied_state::AppliedState;
@@ -196,7 +197,9 @@ impl Tree {
         pace: u64,
         read: ReadEntries,
     ) -> Result<SnapshotInfo, Error> {
-        self.write_snapshot_of_size(header, pace, read, self.bytes_of_entries()).await
+        // A snapshot that took the last blocks would leave none for the trim that follows it.
+        let needed = self.bytes_of_entries() + DiskSpace::room_for_a_trim(&self.0.limits);
+        self.write_snapshot_of_size(header, pace, read, needed).await
     }
 
     /// Like [`write_snapshot_with`](Self::write_snapshot_with), for a snapshot that may take `needed` bytes.

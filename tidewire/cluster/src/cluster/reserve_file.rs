@@ -2,6 +2,8 @@
 //!
 //! Refusing writes keeps the site's own log from taking the last byte, but not other programs. Without any free space,
 //! the site could store neither the positions of its readers nor a new start of its log, and so could never trim it.
+//!
+//! A site that lacks the file, such as one that an earlier release has filled, takes that space from its logs when it starts.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -11,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tidewire_core::disk::{Disk, OpenMode};
 use tidewire_core::limits::{DiskSpace, Limits};
 use tidewire_core::random::Random;
+use tidewire_core::wal::file::LogFiles;
 
 /// The name of the file in the data directory.
 pub(super) const RESERVE_FILE: &str = "RESERVE";
@@ -28,8 +31,21 @@ impl ReserveFile {
         Self { disk, root: root.to_owned(), bytes: DiskSpace::unit_of(limits), is_complete: false.into() }
     }
 
+    /// Makes room for small files on a disk that is completely full. The logs in `log_dirs` must be closed.
+    pub(super) fn make_room_at_start(&self, log_dirs: impl Iterator<Item = PathBuf>) {
+        let free = |dir: &Path| self.disk.available(dir).ok().flatten();
+        self.release_if_needed(free(&self.root));
+        let wanted = self.bytes / 2;
+        for dir in log_dirs.filter(|dir| free(dir).is_some_and(|free| free < wanted)) {
+            // Opening the log reports what is wrong with it.
+            if LogFiles::open(self.disk.clone(), &dir).and_then(|log| log.shrink(wanted)).is_ok() {
+                tracing::info!(dir = %dir.display(), "the disk is full; removed the optional parts of the log");
+            }
+        }
+    }
+
     /// Removes the file if `free` is less than half of its size, and returns whether it did.
-    pub(super) fn release_if_needed(&self, free: Option<u64>) -> bool {
+    fn release_if_needed(&self, free: Option<u64>) -> bool {
         if free.is_none_or(|free| free >= self.bytes / 2) {
             return false;
         }

@@ -60,9 +60,15 @@ pub(super) async fn open_directory(
 ) -> Result<(DataDirectory, Arc<dyn Disk>, Meta), Error> {
     let disk = given_disk.unwrap_or_else(|| Arc::new(RealDisk));
     let mut directory = lock_directory(config, &disk, tasks).await?;
-    let (measured, root) = (disk.clone(), directory.root.clone());
-    let reserve = ReserveFile::new(disk.clone(), &root, limits);
-    tasks.blocking(move || reserve.release_if_needed(measured.available(&root).ok().flatten())).await?;
+    let reserve = ReserveFile::new(disk.clone(), &directory.root, limits);
+    let (listed, trees) = (disk.clone(), directory.root.join("trees"));
+    // A node has opened its logs already.
+    let is_node = config.site.is_some();
+    let make_room = move || {
+        let names = if is_node { Vec::new() } else { listed.list(&trees).unwrap_or_default() };
+        reserve.make_room_at_start(names.iter().map(|name| trees.join(name).join("wal")));
+    };
+    tasks.blocking(make_room).await?;
     let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
     directory.pin_cluster(&disk, &meta.store(), &ClusterId::new(&config.cluster.id)?).await?;
     // A node revokes its disk itself, after it has stored its last checkpoint.

@@ -3,3 +3,4 @@
 pub(super) mod checkup;
 pub(super) mod log_files;
 mod repair;
+mod shrinking;

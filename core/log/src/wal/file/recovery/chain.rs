@@ -17,18 +17,18 @@ use crate::wal::file::spare::{FEW_SPARES, Spare};
 pub(crate) type Headed = (SegmentHeader, Arc<dyn DiskFile>);
 
 /// The files in the directory of a log.
-pub(super) struct SegmentChain {
+pub(crate) struct SegmentChain {
     /// The segments of the log, in order.
-    pub(super) segments: Vec<Headed>,
+    pub(crate) segments: Vec<Headed>,
     /// The highest number of any segment file, in the chain or not.
     pub(super) highest: Option<SegmentNumber>,
-    pub(super) spares: Vec<Spare>,
+    pub(in crate::wal::file) spares: Vec<Spare>,
     /// Files that are not part of the log: trimmed before a crash, or never finished.
     pub(super) dead: Vec<PathBuf>,
 }
 
 impl LogRecovery<'_> {
-    pub(super) fn find_chain(&self) -> Result<SegmentChain, StorageError> {
+    pub(crate) fn find_chain(&self) -> Result<SegmentChain, StorageError> {
         let names = self.disk.list(self.dir).map_err(|error| {
             StorageError::new(StorageErrorKind::Io, format!("{} cannot be listed", self.dir.display()))
                 .with_source(error)

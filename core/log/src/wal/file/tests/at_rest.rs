@@ -175,3 +175,24 @@ fn a_log_of_which_nothing_would_be_left_is_not_cut() {
     assert_eq!(error.kind(), StorageErrorKind::Unsupported);
     assert_eq!(segments(&disk).first(), Some(&first));
 }
+
+#[tokio::test]
+async fn shrinking_frees_what_is_wanted_and_keeps_every_group() {
+    let (disk, mut rig) = filled(30);
+    rig.storage.trim(rig.next_lsn).await.expect("trims");
+    for _ in 0..40 {
+        rig.append(2, 150).expect("appends");
+    }
+    let (bounds, mut freed) = (rig.storage.bounds(), Vec::new());
+    for wanted in [1, u64::MAX] {
+        let copy = disk.copy();
+        copy.set_quota(copy.used());
+        at_rest(&copy).shrink(wanted).expect("shrinks");
+        freed.push(disk.used() - copy.used());
+        let restarted = copy.crash(1);
+        assert_eq!(check(&restarted).records(), bounds.records);
+        let opened = Rig::open_from(Arc::new(restarted), rig.next_lsn).expect("opens").storage.bounds();
+        assert_eq!((opened.first, opened.next), (bounds.first, bounds.next));
+    }
+    assert!(0 < freed[0] && freed[0] < freed[1], "{freed:?}");
+}
