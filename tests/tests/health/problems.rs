@@ -89,7 +89,7 @@ fn health_readiness_and_the_json_agree_with_the_problems() {
             "kind": "link_stalled", "subject": {"tree": "t", "peer": "b", "direction": "send"}, "severity": "degraded",
             "id": stalled.id, "cause": "link.unreachable", "actions": ["tidewire peers retire b"],
             "blocks_readiness": false, "since_ms": stalled.since_ms, "description": stalled.description,
-            "advice": "check that b is running and reachable, or run `tidewire peers retire b` if it is lost",
+            "advice": "check that b is running and reachable with a valid certificate, or run `tidewire peers retire b` if it is lost",
         });
         assert_eq!(json["problems"][at], expected);
         assert_eq!(json["health"]["reasons"][at], stalled.to_string());

@@ -202,7 +202,7 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
     }
     let sinks = reply.parse()?.sinks;
     if sinks.is_empty() {
-        writeln!(out, "no sinks: add [[sinks]] to the configuration file")?;
+        writeln!(out, "no sinks: add [[sinks]] to the configuration file, or run `tidewire sinks add`")?;
     } else {
         write!(out, "{}", table(&sinks))?;
     }

@@ -40,7 +40,8 @@ causes! {
     /// Writes are waiting for an unreachable peer. See `docs/operate/runbook.md#a-site-is-lost`.
     UNREACHABLE = "link.unreachable", LINK_STALLED {
         message: STALLED.message,
-        remedy: "check that {peer} is running and reachable, or run `tidewire peers retire {peer}` if it is lost",
+        remedy: "check that {peer} is running and reachable with a valid certificate, or run \
+            `tidewire peers retire {peer}` if it is lost",
     }
     /// The peer disconnected before sending the records that it announced.
     DISCONNECTED = "link.disconnected", LINK_STALLED {
