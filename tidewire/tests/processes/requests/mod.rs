@@ -24,8 +24,8 @@ const REQUESTS: usize = 100;
 /// No answer may take longer.
 const PATIENCE_SECONDS: usize = 5;
 /// The limit for retiring a site, which waits up to 40 s for peers that earlier requests have made unreachable.
-/// Completing its return waits 8 s for them.
-const RETIREMENT_PATIENCE_SECONDS: usize = 45;
+/// Completing its return waits 8 s for them. A comparison waits up to 20 s for its turn, and 10 s for writes in transit.
+const PEER_PATIENCE_SECONDS: usize = 45;
 /// What one server and a sink into a file never get to, with the reason.
 const OUT_OF_REACH: [(&str, &str); 20] = [
     ("acceptProblem", "no example knows the ID of a problem"),
@@ -88,8 +88,9 @@ fn letter(server: &Server) -> Option<[String; 3]> {
 /// Checks what holds of every answer.
 fn check(call: &Call, answer: &Answer, kinds: &BTreeSet<String>) {
     let shown = || format!("{call}\n{} {}", answer.status, String::from_utf8_lossy(&answer.body));
-    let waits_for_peers = call.target.contains("/retire") || call.target.contains("/complete");
-    let patience = time_limit(if waits_for_peers { RETIREMENT_PATIENCE_SECONDS } else { PATIENCE_SECONDS });
+    let waits_for_peers =
+        ["/retire", "/complete", "/verify", "/repair"].iter().any(|verb| call.target.contains(verb));
+    let patience = time_limit(if waits_for_peers { PEER_PATIENCE_SECONDS } else { PATIENCE_SECONDS });
     assert!(answer.took < patience, "{:?}: {}", answer.took, shown());
     assert_ne!(answer.status, 500, "{}", shown());
     if answer.status >= 400 && call.method != "HEAD" && !call.target.starts_with("/readyz") {
