@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::cursors::{PEER, READER, SINK};
+use tidewire_core::disk::Disk;
 use tidewire_core::error::Error;
 use tidewire_core::gc::{self, Holder, PassOptions};
 use tidewire_core::limits::{DiskNeeds, DiskSpace, Limits};
@@ -66,6 +67,12 @@ impl LogOutlook {
 
 fn mebibytes(bytes: u64) -> u64 {
     bytes >> 20
+}
+
+/// Returns a directory on the volume `id`. A tree may just have been deleted, and one whose log is elsewhere may not have a
+/// directory yet.
+fn existing_dir<'a>(disk: &dyn Disk, id: Option<u64>, dirs: &'a [PathBuf]) -> Option<&'a Path> {
+    dirs.iter().flat_map(|dir| dir.ancestors().take(2)).find(|dir| id.is_none() || disk.volume(dir) == id)
 }
 
 /// A file system that holds trees. Usually there is only that of the data directory, but a tree can be a link to another.
@@ -157,7 +164,7 @@ impl LogRetention<'_> {
             Some(problem) if is_full => tracing::error!(%problem, "the disk is too full for writes"),
             Some(problem) => tracing::warn!(%problem, "the disk is running out of space"),
             None => {
-                let dir = self.dir_on(volume).unwrap_or_default();
+                let dir = self.dirs_on(volume).into_iter().next().unwrap_or_default();
                 tracing::info!(dir = %dir.display(), "the disk has enough space again");
             }
         }
@@ -167,12 +174,14 @@ impl LogRetention<'_> {
         self.cluster.trees().into_iter().filter(|tree| Arc::ptr_eq(tree.disk_space(), &volume.space))
     }
 
-    /// Returns a directory on the volume. It is chosen again each time, because trees come and go.
-    fn dir_on(self, volume: &Volume) -> Option<PathBuf> {
+    /// Returns the site's directories on the volume.
+    fn dirs_on(self, volume: &Volume) -> Vec<PathBuf> {
         let directory = &self.cluster.0.directory;
         match volume.id {
-            None => Some(directory.root.clone()),
-            Some(_) => Some(directory.tree(self.trees_on(volume).next()?.identity().tree.as_str())),
+            None => vec![directory.root.clone()],
+            Some(_) => {
+                self.trees_on(volume).map(|tree| directory.tree(tree.identity().tree.as_str())).collect()
+            }
         }
     }
 
@@ -189,14 +198,11 @@ impl LogRetention<'_> {
             needs.logs += if self.has_log_in_files(&tree) { tree.bounds().retained_bytes } else { 0 };
         }
         let (disk, limits) = (self.cluster.0.disk.clone(), self.limits.clone());
-        let (Volume { id, space, reserve_file }, dir) = (volume.clone(), self.dir_on(volume));
+        let (Volume { id, space, reserve_file }, dirs) = (volume.clone(), self.dirs_on(volume));
         let measure = move || {
-            // A tree whose log is elsewhere may not have a directory yet.
-            let mut nearest = dir.iter().flat_map(|dir| dir.ancestors().take(2));
-            let dir = nearest.find(|dir| id.is_none() || disk.volume(dir) == id).map(Path::to_owned);
-            let capacity = dir.as_ref().and_then(|dir| disk.capacity(dir));
+            let capacity = existing_dir(disk.as_ref(), id, &dirs).and_then(|dir| disk.capacity(dir));
             needs.margin = capacity.map_or(0, |capacity| (capacity / 10).min(LARGEST_MARGIN));
-            space.watch(move || disk.available(dir.as_ref()?).ok().flatten());
+            space.watch(move || disk.available(existing_dir(disk.as_ref(), id, &dirs)?).ok().flatten());
             space.update(needs, &limits);
             if reserve_file.is_some_and(|file| file.tend(&space)) {
                 space.update(needs, &limits);
@@ -290,7 +296,7 @@ impl LogRetention<'_> {
         };
         let disk = match volume.id {
             None => "the disk".to_owned(),
-            Some(_) => format!("the disk of {}", self.dir_on(volume)?.display()),
+            Some(_) => format!("the disk of {}", self.dirs_on(volume).first()?.display()),
         };
         let facts: Facts<'_> = &[
             ("disk", &disk),
