@@ -1,17 +1,19 @@
 //! [`RedbWorker`]: the thread that owns the redb file.
 
 use std::ffi::OsString;
-use std::io::{ErrorKind, IoSlice};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use redb::{Builder, Database, ReadableDatabase, ReadableTable, Table, TableDefinition};
+use rustix::fs::{Mode, OFlags, SeekFrom, seek};
+use rustix::io::{Errno, pread, pwrite};
 use tokio::sync::{mpsc, oneshot};
 
 use super::contract::MetaChange;
 use super::meta_file::MetaFile;
-use crate::disk::{Disk, OpenMode, RealDisk, read_whole};
+use crate::disk::{Disk, OpenMode, RealDisk};
 use crate::error::{MetaError, MetaErrorKind};
 
 const ENTRIES: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("entries");
@@ -19,9 +21,8 @@ const ENTRIES: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("entries"
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
 /// Most requests that are served together, so that the first one never waits long.
 const MAX_ROUND: usize = 64;
-/// With less free space than this, a copy of the file is assumed to have failed for lack of space.
-const ROOM_FOR_A_COPY: u64 = 1024 * 1024;
-const PAGE_BYTES: usize = 4096;
+/// A new file takes at most this much space in addition to its entries.
+const NEW_FILE_BYTES: u64 = 1024 * 1024;
 
 /// Opens the file, at the start and after each failure.
 pub(super) type Opener = Box<dyn FnMut() -> Result<Database, MetaError> + Send>;
@@ -148,7 +149,7 @@ pub(super) fn reopen_file(path: &Path) -> Result<Database, MetaError> {
     let entries = list(&open_existing(path)?, "").map_err(|error| failed("cannot read metadata", error))?;
     if let Err(error) = write_whole(path, &entries) {
         let _ = RealDisk.remove(&incomplete_path(path));
-        if !RealDisk.available(path).is_ok_and(|free| free.is_some_and(|free| free < ROOM_FOR_A_COPY)) {
+        if !lacks_room_for_a_copy(path).map_err(disk_failed)? {
             return Err(error);
         }
         write_in_place(path).map_err(disk_failed)?;
@@ -157,15 +158,29 @@ pub(super) fn reopen_file(path: &Path) -> Result<Database, MetaError> {
     open_existing(path)
 }
 
-/// Overwrites each page with its own contents, and syncs. Pages of zeros are skipped, because they may be holes.
+fn lacks_room_for_a_copy(path: &Path) -> std::io::Result<bool> {
+    let needed = RealDisk.open(path, OpenMode::Read)?.len()? + NEW_FILE_BYTES;
+    Ok(RealDisk.available(path)?.is_some_and(|free| free < needed))
+}
+
+/// Overwrites the file with its own contents, and syncs it. Holes stay, because filling them would take space.
 fn write_in_place(path: &Path) -> std::io::Result<()> {
-    let (file, contents) = (RealDisk.open(path, OpenMode::Write)?, read_whole(&RealDisk, path)?);
-    for (page, at) in contents.chunks(PAGE_BYTES).zip((0..).step_by(PAGE_BYTES)) {
-        if page.iter().any(|byte| *byte != 0) {
-            file.write_all_at(&mut [IoSlice::new(page)], at)?;
+    let file = rustix::fs::open(path, OFlags::RDWR | OFlags::CLOEXEC, Mode::empty())?;
+    let (mut buffer, mut at) = (vec![0; 64 * 1024], 0);
+    loop {
+        at = match seek(&file, SeekFrom::Data(at)) {
+            Err(Errno::NXIO) => break,
+            found => found?,
+        };
+        let left =
+            usize::try_from(seek(&file, SeekFrom::Hole(at))? - at).unwrap_or(usize::MAX).min(buffer.len());
+        let read = pread(&file, &mut buffer[..left], at)?;
+        match pwrite(&file, &buffer[..read], at)? {
+            0 => return Err(ErrorKind::WriteZero.into()),
+            written => at += written as u64,
         }
     }
-    file.sync_data()?;
+    rustix::fs::fsync(&file)?;
     // The failure may have come between a rename and its sync.
     RealDisk.sync_dir(path.parent().unwrap_or(Path::new("")))
 }

@@ -49,7 +49,7 @@ pub(super) struct Walk {
 }
 
 /// The result of reading one segment.
-enum Read {
+pub(super) enum Read {
     Whole,
     /// A crash left this many bytes of a group that was never acknowledged, or a former use of the file did.
     Tail(u64),
@@ -192,7 +192,7 @@ impl LogFiles {
         Ok(Walk { segments, beyond })
     }
 
-    fn read_segment(
+    pub(super) fn read_segment(
         &self,
         segment: &mut SegmentIndex,
         valid: Option<u64>,

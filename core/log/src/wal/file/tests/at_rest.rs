@@ -196,3 +196,12 @@ async fn shrinking_frees_what_is_wanted_and_keeps_every_group() {
     }
     assert!(0 < freed[0] && freed[0] < freed[1], "{freed:?}");
 }
+
+#[test]
+fn shrinking_leaves_a_damaged_segment_its_footer() {
+    let (disk, rig) = filled(30);
+    flip(&disk, &segments(&disk)[0], 200);
+    disk.set_quota(disk.used());
+    at_rest(&disk).shrink(u64::MAX).expect("shrinks");
+    Rig::open_from(Arc::new(disk), rig.next_lsn).expect("nobody reads its groups");
+}
