@@ -112,15 +112,16 @@ async fn needs_stores_a_name_that_no_change_has_used_is_remembered() {
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_generated_column_has_only_its_own_former_names() {
-    let mut pipe =
-        Pipe::new(&format!("CREATE TABLE t (id int, g int GENERATED ALWAYS AS (id) STORED); {PUBLISH}"))
-            .await;
+    let mut pipe = Pipe::new(&format!(
+        "CREATE TABLE t (id int PRIMARY KEY, g int GENERATED ALWAYS AS (id) STORED); {PUBLISH}"
+    ))
+    .await;
     pipe.database.run(CREATE_SLOT).await;
     pipe.database.config.first_copy = false;
     pipe.start().await;
     pipe.database.run("INSERT INTO t VALUES (1)").await;
     pipe.expect(&["c t 1"]).await;
-    pipe.database.run("ALTER TABLE t RENAME g TO h; ALTER TABLE t REPLICA IDENTITY FULL").await;
+    pipe.database.run("ALTER TABLE t RENAME g TO h").await;
     for column in ["a", "b"] {
         pipe.rig.handle().resync(None).await.unwrap();
         assert_eq!(former_names(&mut pipe).await, ["g"]);
