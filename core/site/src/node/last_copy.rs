@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::disk::write_atomically;
 use tidewire_core::error::Error;
+use tidewire_core::limits::MemoryBound;
 use tokio::time::Instant;
 
 use super::audit::{objects_of, unlisted_in_checkpoint};
@@ -115,12 +116,13 @@ pub(super) async fn check_store_has_copy(
     (place, descriptor): (&Place, &Descriptor),
     checkpoint: &Checkpoint,
     mark: Mark,
+    memory: &MemoryBound,
 ) -> Result<(), Error> {
     let Some(owned) = directory.record().and_then(|record| record.owned) else { return Ok(()) };
     // The slots are read, because a damaged one is as bad as a missing one. Later journals are not in this directory.
     let mut journals = descriptor.journals.clone();
     journals.retain(|journal| journal.epoch <= owned.epoch);
-    let gap = JournalReader::unclaimed(place.clone(), &journals).requiring(mark).find_gap();
+    let gap = JournalReader::unclaimed(place.clone(), &journals).requiring(mark).within(memory).find_gap();
     let store = &checkpoint.store;
     let unlisted = unlisted_in_checkpoint(&store.place, objects_of(checkpoint).into_iter().collect());
     let (gap, unlisted) = futures::try_join!(gap, unlisted)?;

@@ -373,7 +373,8 @@ async fn download(
     let (config, stores) = (&context.config, context.stores().all());
     let checked = async {
         let checkpoint = Checkpoint::find(&seen.place, &seen.descriptor, &stores, &config.random).await?;
-        check_store_has_copy(directory, (&seen.place, &seen.descriptor), &checkpoint, mark).await?;
+        let site = (&seen.place, &*seen.descriptor);
+        check_store_has_copy(directory, site, &checkpoint, mark, &config.limits.memory).await?;
         Ok::<_, Error>(checkpoint)
     };
     let checkpoint = checked.await.map_err(|error| {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::clock::WallClock;
-use tidewire_core::limits::Limits;
+use tidewire_core::limits::{Limits, MemoryBound};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
 
@@ -21,7 +21,7 @@ pub(super) const SLOTS_IN_FLIGHT: usize = 4;
 pub(super) const JOURNAL_MEMORY_BYTES: usize = 64 * 1024 * 1024;
 /// The largest entry. Its length must fit the 32 bits that a slot has for it.
 pub(super) const MAX_ENTRY_BYTES: usize = 1024 * 1024 * 1024;
-/// The number of slots that a takeover reads concurrently from a bucket. In any store, it looks this far for a gap.
+/// The most slots that a takeover reads concurrently from a bucket. In any store, it looks this far for a gap.
 pub(super) const READ_AHEAD_SLOTS: usize = 64;
 /// The number of slots that a takeover requests from a database at once. The store limits the bytes that it returns.
 pub(super) const SLOTS_PER_QUERY: u64 = 256;
@@ -94,6 +94,16 @@ pub(super) struct Pace {
     pub(super) is_serial: bool,
     /// The time within which a slot that was sent has to be confirmed.
     pub(super) deadline: Duration,
+}
+
+/// Returns how many slots to read concurrently from a bucket, so that full ones take at most an eighth of the memory limit.
+pub(super) fn concurrent_reads(memory: &MemoryBound) -> usize {
+    match memory.most() {
+        0 => READ_AHEAD_SLOTS,
+        most => {
+            (most / 8 / SLOT_BYTES as u64).clamp(SLOTS_IN_FLIGHT as u64, READ_AHEAD_SLOTS as u64) as usize
+        }
+    }
 }
 
 /// Returns the shortest lease that an owner can renew in time on a store of this class.

@@ -10,9 +10,10 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::limits::MemoryBound;
 
 use super::claim::{Claim, confirm_loss};
-use super::config::{READ_AHEAD_SLOTS, SLOTS_IN_FLIGHT, SLOTS_PER_QUERY};
+use super::config::{READ_AHEAD_SLOTS, SLOTS_IN_FLIGHT, SLOTS_PER_QUERY, concurrent_reads};
 use super::descriptor::JournalRange;
 use super::evidence::Mark;
 use super::place::{Place, RECOVERY_FROM_NODE};
@@ -52,6 +53,7 @@ pub struct JournalReader<'a> {
     /// The index of the journal that is being read.
     index: usize,
     fetches: Option<Fetches>,
+    concurrent_reads: usize,
     size: JournalSize,
 }
 
@@ -65,7 +67,13 @@ impl<'a> JournalReader<'a> {
     /// Reads journals without a claim. The result is correct only if no owner is writing to them, as in a copy.
     pub fn unclaimed(place: Place, journals: &[JournalRange]) -> Self {
         let (journals, size) = (journals.to_vec(), JournalSize::default());
-        Self { claim: None, place, journals, mark: Mark::default(), index: 0, fetches: None, size }
+        let (mark, concurrent_reads) = (Mark::default(), READ_AHEAD_SLOTS);
+        Self { claim: None, place, journals, mark, index: 0, fetches: None, concurrent_reads, size }
+    }
+
+    /// Reads fewer slots at a time if the limit of `memory` is small.
+    pub(crate) fn within(self, memory: &MemoryBound) -> Self {
+        Self { concurrent_reads: concurrent_reads(memory), ..self }
     }
 
     /// Makes the reader fail if the open journal ends before `mark`.
@@ -74,7 +82,8 @@ impl<'a> JournalReader<'a> {
     }
 
     pub(super) fn claimed_by(self, claim: &'a mut Claim) -> Self {
-        Self { claim: Some(claim), ..self }
+        let reader = self.within(&claim.term().config.limits.memory);
+        Self { claim: Some(claim), ..reader }
     }
 
     /// Returns the next slot, or `None` after the last one.
@@ -121,7 +130,9 @@ impl<'a> JournalReader<'a> {
                     error: lost_slot(place, &place.slot_name(epoch, slot), problem),
                 })
             };
-            let fetches = self.fetches.get_or_insert_with(|| Fetches::start(place.clone(), range));
+            let fetches = self
+                .fetches
+                .get_or_insert_with(|| Fetches::start(place.clone(), range, self.concurrent_reads));
             match fetches.next().await? {
                 Some((number, Some(bytes))) => {
                     self.size.slots += 1;
@@ -160,14 +171,14 @@ struct Fetches {
 }
 
 impl Fetches {
-    fn start(place: Place, range: JournalRange) -> Self {
+    fn start(place: Place, range: JournalRange, concurrent_reads: usize) -> Self {
         let end = Arc::new(AtomicU64::new(range.end.unwrap_or(u64::MAX)));
         let limit = end.clone();
         let batches = match place.latency() {
             Latency::Bucket => stream::iter(range.first..)
                 .take_while(move |number| ready(*number < limit.load(Ordering::Relaxed)))
                 .map(move |number| fetch(place.clone(), range.epoch, number..number + 1))
-                .buffered(READ_AHEAD_SLOTS)
+                .buffered(concurrent_reads)
                 .boxed(),
             // One query at a time leaves the other connections free for the renewals of the lease.
             Latency::Database => stream::try_unfold(range.first, move |first| {

@@ -55,7 +55,9 @@ pub(super) async fn recover_from_copy(
 
     let checkpoint = Checkpoint::read(store.clone(), copy.checkpoint.clone()).await?;
     let (mut journals, mark) = (copy.journals.clone(), stored.evidence.mark(copy));
-    let read = |journals: &[JournalRange]| JournalReader::unclaimed(place.clone(), journals).requiring(mark);
+    let read = |journals: &[JournalRange]| {
+        JournalReader::unclaimed(place.clone(), journals).requiring(mark).within(&config.limits.memory)
+    };
     let gap = if options.accept_loss { read(&journals).find_gap().await? } else { None };
     let discarded = match &gap {
         Some(gap) => Some(cut_at(&place, &mut journals, gap, mark).await?),

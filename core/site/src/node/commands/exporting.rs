@@ -99,7 +99,8 @@ async fn write_directory(
 ) -> Result<(TransferSummary, String), Error> {
     let (place, descriptor) = (claim.place(), claim.previous().clone());
     let checkpoint = Checkpoint::find(&place, &descriptor, &config.stores.all(), &config.random).await?;
-    check_store_has_copy(directory, (&place, &descriptor), &checkpoint, claim.mark()).await?;
+    check_store_has_copy(directory, (&place, &descriptor), &checkpoint, claim.mark(), &config.limits.memory)
+        .await?;
     directory.adopt(&place, &descriptor).await?;
     // Afterwards there is no store to fetch a damaged file from, so verify all of them.
     directory.change(forget_stored).await?;

@@ -1,6 +1,7 @@
 //! Reading and sealing old journals, checkpoints, and stores that a node must refuse.
 
 use tidewire_core::error::ErrorKind;
+use tidewire_core::limits::MemoryBound;
 use tokio::time::{Instant, sleep};
 
 use super::rig::{TestSite, checkpoint_in, commit, is_pending_for, ms, open, replay, submit};
@@ -118,6 +119,35 @@ async fn a_replay_from_a_database_uses_one_connection_while_the_lease_is_renewed
     node.faults.hold(RequestKind::Get, "journal");
     assert!(is_pending_for(ms(2_900), replay(&mut claim)).await);
     assert_eq!((node.faults.held(), site.descriptor(0).revision), (1, revision + 2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_small_memory_limit_bounds_the_slots_that_are_read_at_a_time() {
+    for (limit_mib, slots) in [(0, 64), (32, 4), (256, 8), (4096, 64)] {
+        let site = TestSite::new().await;
+        let mut node = site.node("a");
+        node.config.limits.memory = MemoryBound::new(limit_mib << 20, || Some(0)).into();
+        commit(&node.own().await, "entry").await;
+        let mut claim = node.claim().await;
+        node.faults.hold(RequestKind::Get, "journal");
+        assert!(is_pending_for(ms(100), replay(&mut claim)).await);
+        assert_eq!(node.faults.held(), slots, "with a limit of {limit_mib} MiB");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gap_that_is_longer_than_the_concurrent_reads_is_found() {
+    let site = TestSite::new().await;
+    let owner = site.node("a").own().await;
+    for _ in 0..32 {
+        commit(&owner, "entry").await;
+    }
+    for missing in 1..31 {
+        site.stores[0].remove(&site.place(0).slot_name(owner.epoch(), missing)).unwrap();
+    }
+    let reader = JournalReader::unclaimed(site.place(0), &site.descriptor(0).journals);
+    let reader = reader.within(&MemoryBound::new(32 << 20, || Some(0)));
+    assert_eq!(reader.find_gap().await.unwrap().unwrap().slot, 1);
 }
 
 #[tokio::test(start_paused = true)]
