@@ -45,7 +45,7 @@ def run(_options):
         with FaultyProxy(other) as proxy, Pair(redis, proxy.port) as pair:
             found = []
             for groups in ["strings", "keys"], ["strings", "transactions"], ["hashes"], ["sets"], ["sorted-sets"], ["lists"]:
-                found += compare.explore(pair, range(40), groups, report=reports.append)[0]
+                found += compare.explore(pair, range(100), groups, report=reports.append)[0]
             missed = SYMPTOMS - {mismatch.command[0].upper() for mismatch in found}
             assert not missed, f"the random sequences missed faults in {missed}:\n" + "\n".join(reports)
             print(f"the random sequences found all {len(SYMPTOMS)} faults, in {len(found)} reports, such as:\n{reports[0]}")
