@@ -102,8 +102,8 @@ class EventRun:
 
     def measure(self) -> None:
         status = Path(f"/proc/{self.site.process.pid}/status").read_text()
-        peak, data = (int(status.partition(field)[2].split()[0]) >> 10 for field in ("VmHWM:", "RssAnon:"))
-        self.memory_mib, self.data_mib = max(self.memory_mib, peak), max(self.data_mib, data)
+        peak, code = (int(status.partition(field)[2].split()[0]) >> 10 for field in ("VmHWM:", "RssFile:"))
+        self.memory_mib, self.data_mib = max(self.memory_mib, peak), max(self.data_mib, peak - code)
 
     def kill_site(self) -> None:
         self.measure()
@@ -135,7 +135,7 @@ class EventRun:
 
 
 def send_to_sink(binary: Path, folder: Path, stack: ExitStack, kind: str, rows: int, has_schemas: bool, seed: int) -> int:
-    """Returns the peak memory of the site, in MiB."""
+    """Returns the peak memory of the site in MiB, without its code. How much of that is mapped depends on the build and the file cache."""
     print(f"seed {seed}", flush=True)
     choices, run, began = random.Random(seed), EventRun(binary, folder, stack, kind, rows, has_schemas), time.monotonic()
 
@@ -165,4 +165,4 @@ def send_to_sink(binary: Path, folder: Path, stack: ExitStack, kind: str, rows: 
         assert ours == theirs, f"the receiver has {ours}, but the source has {theirs}"
     log = (run.site.folder / "log").read_text()
     assert SECRET not in log and TOKEN not in log
-    return run.memory_mib
+    return run.data_mib
