@@ -16,6 +16,8 @@ RUN groupadd --gid 10001 tidewire && \
     install -d -m 700 -o tidewire -g tidewire /var/lib/tidewire
 COPY --from=build /built/tidewire /usr/local/bin/tidewire
 COPY --from=build /built/tidewire.toml /etc/tidewire/tidewire.toml
+# Otherwise glibc keeps a copy of the Kafka client's buffers for each thread that has used them.
+ENV MALLOC_ARENA_MAX=1
 # Numeric, so that Kubernetes can verify runAsNonRoot.
 USER 10001:10001
 # Fails the build if a shared library is missing.

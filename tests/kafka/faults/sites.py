@@ -6,6 +6,7 @@ exactly-once sink into the tree `copy`. A mailbox replicates both trees, and eac
 
 import http.client
 import json
+import os
 import random
 import subprocess
 import threading
@@ -49,7 +50,9 @@ class Server:
     def start(self) -> None:
         with (self.folder / "log").open("a") as log:
             command = [self.binary, "serve", "-c", "site.toml"]
-            self.process = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
+            # The systemd unit and the container image set this too.
+            variables = {"MALLOC_ARENA_MAX": "1", **os.environ}
+            self.process = subprocess.Popen(command, cwd=self.folder, env=variables, stdout=log, stderr=log)
 
     def close(self) -> None:
         self.process.kill()
