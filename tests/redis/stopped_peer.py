@@ -52,9 +52,9 @@ def pass_jobs(home: Node, count: int) -> None:
             assert not listener.read().is_missing, "a key was freed before its expiry event"
 
 
-def removed_elements(node: Node) -> int:
-    trees = json.loads(node.admin("status", "--json"))["trees"]
-    return sum(tree["dead"]["tombstones"] + tree["dead"].get("removed_contributions", 0) for tree in trees)
+def has_room(node: Node) -> bool:
+    memory = json.loads(node.admin("status", "--json"))["memory"]
+    return memory["used_bytes"] < memory["limit_bytes"] * 2 // 3
 
 
 def check_return(new_node: NewNode, is_seeded: bool) -> None:
@@ -67,8 +67,8 @@ def check_return(new_node: NewNode, is_seeded: bool) -> None:
     for node in a, c:
         kill(node)
         node.start()
-    # The restart has replayed the deletes, so their tombstones fill memory until the first pass has ended.
-    servers.eventually("the first pass", lambda: removed_elements(a) < JOBS // 100)
+    # The restart has replayed the deletes. Their tombstones fill memory, unless a recent snapshot left few to replay.
+    servers.eventually("the memory of the tombstones to be released", lambda: has_room(a) and has_room(c))
     for _ in range(3):
         a.await_reply("SET", "probe", "x" * 500_000)
     a.await_reply("INCR", "marker")

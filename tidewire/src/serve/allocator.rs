@@ -51,14 +51,15 @@ pub(super) fn avoid_huge_pages(limit: u64) {
 pub(super) fn tidy_while_full(cluster: &Cluster, redis_thread: Option<EventLoop>) {
     let site = cluster.clone();
     cluster.tasks().spawn_until_stopped("release memory", async move {
-        let mut peak = 0_u64;
+        // The tombstones of a replay may be gone before the first check.
+        let mut peak = stored_bytes(&site);
         loop {
             sleep(CHECK_INTERVAL).await;
             let Some(limit) = site.memory_limit().filter(|limit| *limit > 0) else { continue };
             // A reload may have lowered the limit.
             avoid_huge_pages(limit);
             let Some(used) = used_bytes().filter(|used| *used > limit / 2) else { continue };
-            let stored: u64 = site.trees().iter().map(|tree| tree.size().state_bytes).sum();
+            let stored = stored_bytes(&site);
             peak = peak.max(stored);
             if used >= limit || peak - stored > limit / 10 {
                 peak = stored;
@@ -66,6 +67,10 @@ pub(super) fn tidy_while_full(cluster: &Cluster, redis_thread: Option<EventLoop>
             }
         }
     });
+}
+
+fn stored_bytes(cluster: &Cluster) -> u64 {
+    cluster.trees().iter().map(|tree| tree.size().state_bytes).sum()
 }
 
 /// Returns the memory of a cluster that has been dropped.
