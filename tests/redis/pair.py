@@ -97,6 +97,13 @@ def same_page(name, expected, actual):
     return (not left_done or right <= left) and (not right_done or left <= right)
 
 
+def with_unsigned_zeros(page: Reply) -> Reply:
+    """Applies the difference `negative-zero` to a page of ZSCAN, whose members may come in any order."""
+    cursor, found = page.value
+    unsigned = (Reply("$", b"0") if at % 2 and item == Reply("$", b"-0") else item for at, item in enumerate(found.value))
+    return Reply("*", (cursor, Reply("*", tuple(unsigned))))
+
+
 def chosen(reply):
     return list(reply.value) if reply.is_aggregate else [reply]
 
@@ -271,7 +278,7 @@ class Pair:
         if name in UNORDERED:
             return unordered(expected, UNORDERED[name]) == unordered(actual, UNORDERED[name])
         if name in SCANS and is_page(expected) and is_page(actual):
-            return same_page(name, expected, actual)
+            return same_page(name, expected, actual) or (name == b"ZSCAN" and same_page(name, with_unsigned_zeros(expected), actual))
         if name in (b"TTL", b"PTTL"):
             return self.same_remaining(expected, actual, 1000 if name == b"TTL" else 1)
         if generates_id(command):
