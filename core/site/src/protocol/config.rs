@@ -97,6 +97,7 @@ pub(super) struct Pace {
 }
 
 /// Returns how many slots to read concurrently from a bucket, so that full ones take at most an eighth of the memory limit.
+/// Under a very small limit, it is still [`SLOTS_IN_FLIGHT`].
 pub(super) fn concurrent_reads(memory: &MemoryBound) -> usize {
     match memory.most() {
         0 => READ_AHEAD_SLOTS,
