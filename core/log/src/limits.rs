@@ -156,7 +156,8 @@ pub struct Limits {
     /// The number of bytes of entries in one chunk of a snapshot.
     pub snapshot_chunk_bytes: usize,
     /// The maximum rate in bytes per second at which a snapshot copies entries during writes, to keep those writes
-    /// fast. A snapshot exceeds it to keep up with a log that grows faster. Zero means no limit.
+    /// fast. A snapshot exceeds it to keep up with a log that grows faster, or while the tombstones that it holds are
+    /// filling the memory. Zero means no limit.
     pub snapshot_bytes_per_second: u64,
     /// The pause between two checks of whether a snapshot is due.
     pub snapshot_pause: Duration,

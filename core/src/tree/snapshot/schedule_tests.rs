@@ -1,13 +1,14 @@
 //! Tests the snapshots that a tree writes by time and by count.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use super::SnapshotTriggers;
 use crate::disk::MemDisk;
-use crate::limits::Limits;
+use crate::limits::{Limits, MemoryBound};
 use crate::tree::Tree;
 use crate::tree::tests::Site;
 
@@ -80,4 +81,33 @@ async fn a_slow_snapshot_speeds_up_when_the_log_outgrows_it() {
     };
     let (report, ()) = tokio::join!(tree.snapshot(), writes);
     assert!(report.expect("written").took < 20 * SECOND);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_snapshot_speeds_up_when_the_tombstones_that_it_holds_fill_the_memory() {
+    static USED_MIB: AtomicU64 = AtomicU64::new(0);
+    let memory = Arc::new(MemoryBound::new(160 << 20, || Some(USED_MIB.load(Ordering::Relaxed) << 20)));
+    let (_site, tree) = open(|limits| {
+        (limits.snapshot_bytes_per_second, limits.snapshot_chunk_bytes) = (100, 64);
+        limits.memory = memory.clone();
+    })
+    .await;
+    let use_memory = |mib| {
+        USED_MIB.store(mib, Ordering::Relaxed);
+        memory.look();
+    };
+    let snapshot_while = async |from_mib, to_mib| {
+        use_memory(from_mib);
+        let growth = async {
+            sleep(SECOND).await;
+            use_memory(to_mib);
+        };
+        tokio::join!(tree.snapshot(), growth).0.expect("written").took
+    };
+    assert_eq!(snapshots_after(&tree, 200, SECOND).await, 0);
+    assert!(snapshot_while(100, 120).await > 60 * SECOND, "its end would free nothing");
+    tree.delete("key 0").await.expect("deleted");
+    assert!(snapshot_while(100, 102).await > 60 * SECOND, "the memory will last");
+    assert!(snapshot_while(100, 120).await < 20 * SECOND);
+    assert!(snapshot_while(160, 160).await < 20 * SECOND, "writes are waiting for its end");
 }

@@ -29,6 +29,8 @@ use crate::tree::write::applied_state::AppliedState;
 const LOCKS_PER_CHUNK: usize = 4;
 /// The number of chunks per step. Each step ends by writing, syncing, yielding and applying the rate limit.
 pub(super) const CHUNKS_PER_STEP: usize = 4;
+/// A snapshot that holds tombstones no longer pauses once this fraction of the free memory is gone.
+const ROOM_DIVISOR: u64 = 8;
 /// The size of an entry without its key and value.
 pub(in crate::tree) const ENTRY_BYTES: u64 = 33;
 
@@ -216,7 +218,7 @@ impl Tree {
         let mut unfinished = self.0.limits.disk.begin_snapshot();
         let mut writer = tasks.blocking(move || begin(&snapshots, &first, chunk_bytes, needed)).await??;
         let mut after: Option<Bytes> = None;
-        let mut copied = 0;
+        let (mut copied, first_room) = (0, self.0.limits.memory.room_after(0));
         loop {
             let (applied, read, step) = (self.0.applied.clone(), read.clone(), Instant::now());
             let (back, last, bytes) = tasks
@@ -232,7 +234,8 @@ impl Tree {
             // The log cannot be trimmed until the snapshot ends, so there is no pause while the log grows faster.
             let logged = self.0.storage.bytes_after(header.covered);
             let keeps_up = logged.saturating_sub(copied) <= self.0.limits.snapshot_log_bytes;
-            match bytes.saturating_mul(1_000_000).checked_div(pace).filter(|_| keeps_up) {
+            let may_pause = keeps_up && !self.holds_needed_memory(first_room);
+            match bytes.saturating_mul(1_000_000).checked_div(pace).filter(|_| may_pause) {
                 Some(micros) => tokio::time::sleep_until(step + Duration::from_micros(micros)).await,
                 None => tokio::task::yield_now().await,
             }
@@ -264,6 +267,13 @@ impl Tree {
             tasks.blocking(move || snapshots.add(info)).await?;
         }
         Ok(info)
+    }
+
+    /// Returns whether a snapshot keeps tombstones from being reaped while memory is running out. `first_room` is the
+    /// number of bytes that were left below the limit at its start.
+    fn holds_needed_memory(&self, first_room: u64) -> bool {
+        self.0.limits.memory.room_after(0) <= first_room - first_room / ROOM_DIVISOR
+            && self.0.applied.read().graves(self.0.clock.wall_millis()).total() > 0
     }
 
     /// Waits until the site's store, if it has one, has the same snapshots as the local disk.
