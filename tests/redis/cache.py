@@ -1,6 +1,7 @@
 """Under a real memory limit, a cache on two sites and a queue on a lone site keep accepting writes."""
 
 import os
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import servers
@@ -8,6 +9,8 @@ from resp import Connection
 
 BUDGET = 24 << 20
 VALUE_BYTES = 16 << 10
+# A tombstone stays for half a second, and during a snapshot, so a fast machine could fill any limit without this one.
+ITEMS_PER_SECOND = 20_000
 
 
 def offer(port):
@@ -37,9 +40,12 @@ def queue(binary):
     # Each removed item keeps the key, so their tombstones together exceed the limit.
     key = "queue:" + "q" * 1000
     with servers.site(binary, settings='[limits]\nmax_memory_bytes = "160MiB"\n') as port, Connection(port, 120) as client:
-        for _ in range(400):
+        # The log grows far enough for a snapshot.
+        for _ in range(600):
+            due = time.monotonic() + 500 / ITEMS_PER_SECOND
             assert client("LPUSH", key, *range(500)) == 500
             assert len(client("RPOP", key, 500)) == 500
+            time.sleep(max(0, due - time.monotonic()))
     print("a lone site freed the items of its queue in time")
 
 
