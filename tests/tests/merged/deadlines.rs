@@ -181,6 +181,23 @@ fn expiry_waits_for_a_site_that_may_have_extended_the_deadline() {
 }
 
 #[test]
+fn a_plain_value_is_not_reaped_while_its_first_extension_may_be_on_its_way() {
+    virtual_time(async {
+        let mut world = three_sites(0).await;
+        let put = world.tree(0).put_with("k", "5", PutOptions::ttl(30 * SECOND)).await.expect("written");
+        // Until a has all writes up to the put, the value's version protects it, whatever its deadline.
+        world.tree(0).delete("other").await.expect("deleted");
+        let is_past_the_put = || world.tree(0).last_reaping().is_some_and(|pass| pass.reaped >= put.hlc);
+        wait_until(&world, "a has reaped up to the put", is_past_the_put).await;
+        world.isolate(1);
+        extend(&world, 1).await;
+        sleep(60 * SECOND).await;
+        assert_eq!(text(&world.tree(0), "k"), None, "a does not know of the extension");
+        demand_everywhere(&mut world, "k", Some("5")).await;
+    });
+}
+
+#[test]
 fn a_site_with_a_slow_clock_cannot_extend_a_value_that_the_others_have_reaped() {
     virtual_time(async {
         let mut world = sites_with_value(3 * SECOND).await;
