@@ -44,9 +44,7 @@ fn a_thousand_idle_trees_open_within_ten_seconds_and_cost_neither_threads_nor_ti
             // Threads that helped to open them go away after ten seconds.
             pause(12_000);
             eventually("fewer than 40 threads are left", 60, || (server.threads() < 40).then_some(()));
-            let (threads, before) = (server.threads(), server.switches());
-            pause(5_000);
-            let switches = server.switches() - before;
+            let (threads, switches) = (server.threads(), server.switches_during(|| pause(5_000)));
             println!("{start}: idle, {threads} threads, {switches} wake-ups in 5 s");
             assert!(threads < 40, "{start}: {threads} threads");
             assert!(switches < 100, "{start}: {switches} wake-ups in 5 s");

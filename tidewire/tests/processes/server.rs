@@ -1,6 +1,7 @@
 //! [`Server`]: one process of `tidewire serve` with a directory of its own, ended and reaped with its handle.
 #![expect(clippy::disallowed_methods, reason = "sets up and reads real files beside a real process")]
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -156,11 +157,22 @@ impl Server {
         self.proc_status("Threads:")
     }
 
-    /// How often threads of the running process went to sleep by themselves so far.
-    pub(super) fn switches(&self) -> u64 {
+    /// Counts how often the process's threads go to sleep during `wait`. Each thread is compared with itself, because
+    /// one that ends takes its whole count out of a sum.
+    pub(super) fn switches_during(&self, wait: impl FnOnce()) -> u64 {
+        let before = self.switches_by_thread();
+        wait();
+        let after = self.switches_by_thread();
+        after.iter().map(|(thread, count)| count - before.get(thread).unwrap_or(&0)).sum()
+    }
+
+    fn switches_by_thread(&self) -> BTreeMap<PathBuf, u64> {
         let tasks = std::fs::read_dir(format!("/proc/{}/task", self.pid())).expect("it runs");
-        let status = tasks.flatten().map(|task| read(&task.path().join("status")));
-        status.filter_map(|status| number(&status, "voluntary_ctxt_switches:")).sum()
+        let counts = tasks.flatten().filter_map(|task| {
+            let count = number(&read(&task.path().join("status")), "voluntary_ctxt_switches:")?;
+            Some((task.path(), count))
+        });
+        counts.collect()
     }
 
     fn proc_status(&self, name: &str) -> u64 {
