@@ -30,10 +30,11 @@ impl BundleReader {
     /// Returns `Invalid` if the message is not an authentic bundle, is part of a seed, or is out of order.
     pub fn read(&mut self, message: Vec<u8>) -> Result<Vec<Block>, Error> {
         let invalid = |message: String| Error::new(ErrorKind::Invalid, message);
-        let (envelope, id) = Envelope::of_bundle(&message, &self.secret)
+        let (envelope, id) = Envelope::of_message(&message, &self.secret, "bundle")
+            .filter(|(envelope, _)| envelope.channel.tree_of_bundles().is_some())
             .ok_or_else(|| invalid("this is not a bundle; name files in a folder TREE.bundles".to_owned()))?;
         let (header, body) = envelope
-            .open::<BundleHeader>(id, &Bytes::from(message))
+            .open::<BundleHeader>(id, Bytes::from(message))
             .map_err(|problem| invalid(problem.detail))?;
         if header.is_seed {
             return Err(invalid(format!(

@@ -9,6 +9,7 @@
 //! # Invariants
 //!
 //! - A [`MessageId`] is never used for two different messages.
+//! - Messages are encrypted, unless the peer's latest message shows that it cannot read them.
 //! - A bundle is applied only if it is authentic, is addressed to this site, and continues the history that the tree
 //!   has. That is decided by watermarks. Numbers only order the bundles and name them for operators.
 //! - A bundle is removed only after its writes are durable in the tree, or a later bundle has replaced it. One with
@@ -44,6 +45,7 @@ mod memory;
 mod offload;
 mod pace;
 mod peer;
+mod peer_format;
 mod pipe;
 mod problem;
 mod receiver;
@@ -62,6 +64,7 @@ pub use format::{MAX_MESSAGE_BYTES, Secret};
 pub use mailbox::{Channel, Mailbox, MessageId};
 pub use memory::{MailboxFaults, MemMailbox};
 pub use peer::{MailboxPeer, MailboxSettings};
+pub use peer_format::PeerFormat;
 pub use pipe::{LinkInlet, listener, no_transport};
 pub use problem::{Problem, ProblemKind};
 pub use receiver::{MailboxReceiver, ReceiverStatus};

@@ -11,6 +11,7 @@ use tidewire_core::record::Interest;
 
 use crate::format::Secret;
 use crate::mailbox::{Channel, Mailbox, MessageId};
+use crate::peer_format::PeerFormat;
 
 /// The number of IDs that are listed or removed in one call.
 pub(crate) const LIST_LIMIT: usize = 1_024;
@@ -28,6 +29,8 @@ pub struct MailboxPeer {
     pub inbox: Option<Arc<dyn Mailbox>>,
     /// The secret that both sites share.
     pub secret: Secret,
+    /// Whether the peer can read encrypted messages. Give the same one to all its senders and receivers.
+    pub format: PeerFormat,
     /// The intervals and limits.
     pub settings: MailboxSettings,
     /// Stores the message numbers and positions.

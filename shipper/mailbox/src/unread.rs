@@ -100,7 +100,7 @@ impl UnreadMail {
             let (envelope, size) = (envelope.clone(), message.len());
             // A damaged bundle is read again by the next search, because it may still be being copied.
             let Ok((header, _)) =
-                offload(tasks, size, move || envelope.open::<BundleHeader>(id, &message)).await?
+                offload(tasks, size, move || envelope.open::<BundleHeader>(id, message)).await?
             else {
                 continue;
             };

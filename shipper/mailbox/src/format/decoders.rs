@@ -7,9 +7,10 @@ use tidewire_core::testing::Decoder;
 use tidewire_core::transport::marks::decode_watermarks;
 use tidewire_core::transport::wire::{self, frame::Body};
 
-use super::envelope::{Envelope, Secret};
+use super::envelope::{Envelope, Protection, protect};
 use super::frames::{FrameReader, append_frame};
 use super::headers::{BundleHeader, Receipt, ReportedProblem, StoredId};
+use super::secret::{MessageNonce, Secret};
 use crate::mailbox::{Channel, MessageId};
 
 pub(super) const ID: MessageId = MessageId { series: 0x0100_0000, number: 17 };
@@ -19,7 +20,7 @@ const PARTITIONS: u16 = 8;
 pub const DECODERS: &[Decoder] = &[
     Decoder {
         name: "bundle",
-        samples: || vec![sample_bundle()],
+        samples: sample_bundles,
         decode: decode_bundle,
         seal: Some(seal),
         bytes_per_byte: 256,
@@ -27,7 +28,7 @@ pub const DECODERS: &[Decoder] = &[
     },
     Decoder {
         name: "receipt",
-        samples: || vec![sample_receipt()],
+        samples: sample_receipts,
         decode: decode_receipt,
         seal: Some(seal),
         bytes_per_byte: 256,
@@ -42,8 +43,17 @@ pub(super) fn envelope() -> Envelope {
     Envelope { from: site("port"), to: site("ship-7"), channel, secret, noun: "message" }
 }
 
+/// Makes a changed message authentic. Encrypting it twice with its own nonce restores the bytes, and corrects the tag.
 fn seal(message: &mut [u8]) {
-    envelope().secret.sign(message);
+    let secret = envelope().secret;
+    protect(&secret, message);
+    protect(&secret, message);
+}
+
+/// Returns a message in each format.
+fn samples(header: &impl prost::Message, body: &[u8], nonce: [u8; 16]) -> Vec<Vec<u8>> {
+    let formats = [Protection::Signed, Protection::Encrypted(MessageNonce(nonce))];
+    formats.map(|protection| envelope().seal(ID, header, body, protection).into()).into()
 }
 
 fn watermarks(next: u64) -> Vec<wire::OriginWatermarks> {
@@ -56,7 +66,7 @@ fn reports() -> Body {
     Body::Reports(wire::Reports { reports: vec![report] })
 }
 
-pub(super) fn sample_bundle() -> Vec<u8> {
+pub(super) fn sample_bundles() -> Vec<Vec<u8>> {
     let hello = wire::Hello { cluster: "port".into(), tree: "orders".into(), ..wire::Hello::default() };
     let (interest, needs) = (vec!["eu/".into()], vec![wire::MERGE.into()]);
     let (before, after) = (watermarks(3), watermarks(9));
@@ -67,10 +77,10 @@ pub(super) fn sample_bundle() -> Vec<u8> {
     append_frame(&mut body, Body::Page(wire::Page { last: true, groups, ..wire::Page::default() }));
     append_frame(&mut body, Body::Heartbeat(wire::Heartbeat { closed: 6, ..wire::Heartbeat::default() }));
     append_frame(&mut body, reports());
-    envelope().seal(ID, &header, &body, false).into()
+    samples(&header, &body, *b"nonce of bundles")
 }
 
-fn sample_receipt() -> Vec<u8> {
+fn sample_receipts() -> Vec<Vec<u8>> {
     let receipt = Receipt {
         welcome: Some(wire::Welcome { watermarks: watermarks(3), ..wire::Welcome::default() }),
         applied: StoredId::of(ID),
@@ -81,11 +91,11 @@ fn sample_receipt() -> Vec<u8> {
     };
     let mut body = Vec::new();
     append_frame(&mut body, reports());
-    envelope().seal(ID, &receipt, &body, false).into()
+    samples(&receipt, &body, *b"nonce of receipt")
 }
 
 fn decode_bundle(message: &[u8]) -> Result<(), String> {
-    let opened = envelope().open::<BundleHeader>(ID, &Bytes::copy_from_slice(message));
+    let opened = envelope().open::<BundleHeader>(ID, Bytes::copy_from_slice(message));
     let (header, body) = opened.map_err(|problem| problem.detail)?;
     Decoder::said(decode_watermarks(&header.before, PARTITIONS))?;
     Decoder::said(decode_watermarks(&header.after, PARTITIONS))?;
@@ -97,7 +107,7 @@ fn decode_bundle(message: &[u8]) -> Result<(), String> {
 }
 
 fn decode_receipt(message: &[u8]) -> Result<(), String> {
-    let opened = envelope().open::<Receipt>(ID, &Bytes::copy_from_slice(message));
+    let opened = envelope().open::<Receipt>(ID, Bytes::copy_from_slice(message));
     let (receipt, body) = opened.map_err(|problem| problem.detail)?;
     Decoder::said(decode_watermarks(&receipt.welcome.unwrap_or_default().watermarks, PARTITIONS))?;
     FrameReader::default().read(body.bytes, false).map(drop)

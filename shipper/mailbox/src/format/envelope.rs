@@ -1,11 +1,11 @@
-//! [`Envelope`]: the addressed and authenticated container of every bundle and receipt.
+//! [`Envelope`]: the addressed, encrypted and authenticated container of every bundle and receipt.
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use prost::Message;
-use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 
 use super::headers::StoredId;
+use super::secret::{MessageNonce, Secret, TRAILER_BYTES};
 use crate::mailbox::{Channel, MessageId};
 use crate::problem::{Problem, ProblemKind};
 
@@ -17,56 +17,47 @@ pub(crate) const ENVELOPE_BYTES: usize = 320;
 pub(crate) const LARGE_BUNDLE_BYTES: usize = 256 << 10;
 
 const MAGIC: &[u8; 3] = b"TWM";
-const VERSION: u8 = b'1';
-/// The magic, the version and four lengths.
+/// The version of messages that are authenticated, but not encrypted.
+const SIGNED: u8 = b'1';
+const ENCRYPTED: u8 = b'2';
+/// The magic, the version and four lengths. Together with the address, they are the *label* of a message.
 const FRONT_BYTES: usize = 20;
-const TAG_BYTES: usize = 32;
-/// Tags are keyed BLAKE3 hashes, because SHA-256 would limit a backlog on processors without instructions for it.
-const KEY_CONTEXT: &str = "Tidewire mailbox message tag, format 1";
-const MIN_SECRET_BYTES: usize = 16;
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// The secret with which two sites authenticate their messages.
-#[derive(Clone)]
-pub struct Secret([u8; blake3::KEY_LEN]);
+/// How a message is protected.
+#[derive(Debug)]
+pub(crate) enum Protection {
+    Encrypted(MessageNonce),
+    /// It is only authenticated, because its reader has a release before 0.7.
+    Signed,
+}
 
-impl Secret {
-    /// Creates a secret from random bytes.
-    ///
-    /// # Errors
-    /// Returns `Invalid` if there are fewer than 16.
-    pub fn new(secret: &[u8]) -> Result<Self, Error> {
-        if secret.len() < MIN_SECRET_BYTES {
-            let message = format!(
-                "the secret of a mailbox needs at least {MIN_SECRET_BYTES} bytes, but has {}; create one with \
-                 `openssl rand -hex 32`",
-                secret.len()
-            );
-            return Err(Error::new(ErrorKind::Invalid, message));
-        }
-        Ok(Self(blake3::derive_key(KEY_CONTEXT, secret)))
-    }
+/// Returns the size of the label that a message declares.
+fn label_bytes(message: &[u8]) -> Option<usize> {
+    let front = message.first_chunk::<FRONT_BYTES>()?;
+    FRONT_BYTES.checked_add((&front[4..]).get_u32_le() as usize)
+}
 
-    /// Replaces the end of a message with the tag of the bytes before it.
-    pub(super) fn sign(&self, message: &mut [u8]) {
-        if let Some((signed, tag)) = message.split_last_chunk_mut::<TAG_BYTES>() {
-            *tag = blake3::keyed_hash(&self.0, signed).into();
-        }
-    }
-
-    /// Returns whether `tag` belongs to `signed`. Comparing a `blake3::Hash` takes constant time.
-    fn verifies(&self, signed: &[u8], tag: &[u8]) -> bool {
-        blake3::keyed_hash(&self.0, signed) == *tag
+/// Encrypts or signs a message in place, as its version says.
+pub(super) fn protect(secret: &Secret, message: &mut [u8]) {
+    match label_bytes(message) {
+        Some(label_bytes) if message[MAGIC.len()] == ENCRYPTED => secret.encrypt(message, label_bytes),
+        _ => secret.sign(message),
     }
 }
 
-impl std::fmt::Debug for Secret {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Secret(..)")
+/// Returns a message in readable form if it is authentic. It is copied only if its memory is shared.
+fn unprotect(secret: &Secret, message: Bytes) -> Option<Bytes> {
+    let label_bytes = label_bytes(&message)?;
+    if message[MAGIC.len()] == SIGNED {
+        return secret.verifies(&message).then_some(message);
     }
+    let mut message = BytesMut::from(message);
+    secret.decrypt(&mut message, label_bytes).then(|| message.freeze())
 }
 
-/// The only part of a message that is decoded before authentication, in order to name a message from another site.
+/// Says where a message belongs. It is neither encrypted nor authenticated before it is decoded, so that a message from
+/// another site can be named.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 struct Address {
     #[prost(string, tag = "1")]
@@ -79,7 +70,7 @@ struct Address {
     id: StoredId,
 }
 
-/// The body of an authentic message, as it was stored.
+/// The decrypted body of an authentic message, which may still be compressed.
 #[derive(Clone, Debug)]
 pub(crate) struct PackedBody {
     pub(super) bytes: Bytes,
@@ -120,14 +111,17 @@ pub(crate) struct Envelope {
 }
 
 impl Envelope {
-    /// Returns the envelope and the ID that a bundle claims to have, without authenticating it.
-    pub(crate) fn of_bundle(message: &[u8], secret: &Secret) -> Option<(Self, MessageId)> {
-        let (front, rest) = message.split_first_chunk::<FRONT_BYTES>()?;
-        let length = (&front[4..]).get_u32_le() as usize;
-        let Address { from, to, channel, id } = Address::decode(rest.get(..length)?).ok()?;
+    /// Returns the envelope and the ID that a message claims to have, without authenticating it.
+    pub(crate) fn of_message(
+        message: &[u8],
+        secret: &Secret,
+        noun: &'static str,
+    ) -> Option<(Self, MessageId)> {
+        let address = message.get(FRONT_BYTES..label_bytes(message)?)?;
+        let Address { from, to, channel, id } = Address::decode(address).ok()?;
         let (from, to) = (ClusterId::new(from).ok()?, ClusterId::new(to).ok()?);
-        let channel = Channel::from_name(&channel).filter(|channel| channel.tree_of_bundles().is_some())?;
-        Some((Self { from, to, channel, secret: secret.clone(), noun: "bundle" }, id.get()))
+        let channel = Channel::from_name(&channel)?;
+        Some((Self { from, to, channel, secret: secret.clone(), noun }, id.get()))
     }
 
     fn address(&self, id: MessageId) -> Address {
@@ -135,12 +129,19 @@ impl Envelope {
         Address { from, to, channel, id: StoredId::of(id) }
     }
 
-    /// Builds a message. With `compress`, the body is compressed if that makes it smaller.
-    pub(crate) fn seal(&self, id: MessageId, header: &impl Message, body: &[u8], compress: bool) -> Bytes {
-        self.seal_into(Vec::new(), id, header, body, compress)
+    /// Builds a message without compression.
+    pub(crate) fn seal(
+        &self,
+        id: MessageId,
+        header: &impl Message,
+        body: &[u8],
+        protection: Protection,
+    ) -> Bytes {
+        self.seal_into(Vec::new(), id, header, body, false, protection)
     }
 
-    /// Like [`seal`](Self::seal), but reuses the memory of `message`, which must be empty.
+    /// Builds a message in the memory of `message`, which must be empty. With `compress`, the body is compressed if that
+    /// makes it smaller.
     pub(crate) fn seal_into(
         &self,
         mut message: Vec<u8>,
@@ -148,21 +149,30 @@ impl Envelope {
         header: &impl Message,
         body: &[u8],
         compress: bool,
+        protection: Protection,
     ) -> Bytes {
+        let mut trailer = [0; TRAILER_BYTES];
+        let version = match protection {
+            Protection::Encrypted(MessageNonce(nonce)) => {
+                trailer[..nonce.len()].copy_from_slice(&nonce);
+                ENCRYPTED
+            }
+            Protection::Signed => SIGNED,
+        };
         let packed = compress.then(|| zstd::bulk::compress(body, COMPRESSION_LEVEL).ok()).flatten();
         let packed = packed.filter(|packed| packed.len() < body.len());
         let (stored, unpacked_bytes) = packed.as_deref().map_or((body, 0), |packed| (packed, body.len()));
         let (address, header) = (self.address(id).encode_to_vec(), header.encode_to_vec());
         message.reserve(ENVELOPE_BYTES + header.len() + stored.len());
         message.extend(MAGIC);
-        message.push(VERSION);
+        message.push(version);
         for length in [address.len(), header.len(), stored.len(), unpacked_bytes] {
             message.extend(u32::try_from(length).expect("messages are far smaller than 4 GiB").to_le_bytes());
         }
-        for part in [address.as_slice(), header.as_slice(), stored, &[0; TAG_BYTES]] {
+        for part in [address.as_slice(), header.as_slice(), stored, &trailer] {
             message.extend_from_slice(part);
         }
-        self.secret.sign(&mut message);
+        protect(&self.secret, &mut message);
         message.into()
     }
 
@@ -170,7 +180,7 @@ impl Envelope {
     pub(crate) fn open<H: Message + Default>(
         &self,
         id: MessageId,
-        message: &Bytes,
+        message: Bytes,
     ) -> Result<(H, PackedBody), Problem> {
         let problem = |kind, what: String| {
             Problem::new(kind, id.number, format!("{} {} from {} {what}", self.noun, id.number, self.from))
@@ -186,8 +196,8 @@ impl Envelope {
             ));
         }
         let altered = || problem(ProblemKind::Altered, "was altered".to_owned());
-        if front[3] != VERSION {
-            if self.is_authentic_apart_from_label(id, message) {
+        if ![SIGNED, ENCRYPTED].contains(&front[MAGIC.len()]) {
+            if self.is_authentic_apart_from_label(id, &message) {
                 return Err(altered());
             }
             return Err(problem(
@@ -197,41 +207,47 @@ impl Envelope {
         }
         let mut lengths = &front[4..];
         let [address, header, body, unpacked] = [(); 4].map(|()| u64::from(lengths.get_u32_le()));
-        let declared = (FRONT_BYTES + TAG_BYTES) as u64 + address + header + body;
+        let declared = (FRONT_BYTES + TRAILER_BYTES) as u64 + address + header + body;
         if (size as u64) < declared {
             return Err(problem(
                 ProblemKind::Truncated,
                 format!("is truncated: it has {size} of {declared} bytes"),
             ));
         }
-        let (signed, tag) = message.split_at(size - TAG_BYTES);
-        let is_authentic = size as u64 == declared && self.secret.verifies(signed, tag);
-        let mut rest = message.slice(FRONT_BYTES..);
-        let [address, header, body] = [address, header, body].map(|length| rest.split_to(length as usize));
-        let address = Address::decode(address).unwrap_or_default();
-        if let Some(what) = self.misdelivery(&address, id, is_authentic) {
-            let is_own = self.is_authentic_apart_from_label(id, message);
-            return Err(if is_own { altered() } else { Problem::new(ProblemKind::Foreign, id.number, what) });
+        let label_bytes = FRONT_BYTES + address as usize;
+        let address = Address::decode(&message[FRONT_BYTES..label_bytes]).unwrap_or_default();
+        if address != self.address(id) && self.is_authentic_apart_from_label(id, &message) {
+            return Err(altered());
         }
-        if !is_authentic {
+        let authentic = if size as u64 == declared { unprotect(&self.secret, message) } else { None };
+        if let Some(what) = self.misdelivery(&address, id, authentic.is_some()) {
+            return Err(Problem::new(ProblemKind::Foreign, id.number, what));
+        }
+        let Some(mut rest) = authentic else {
             let what = format!("was altered, or {} and {} have different secrets", self.from, self.to);
             return Err(problem(ProblemKind::Altered, what));
-        }
+        };
+        rest.advance(label_bytes);
+        let [header, body] = [header, body].map(|length| rest.split_to(length as usize));
         let header = H::decode(header).map_err(|error| {
             problem(ProblemKind::Unsupported, format!("has an unknown header ({error}); upgrade {}", self.to))
         })?;
         Ok((header, PackedBody { bytes: body, unpacked_bytes: unpacked as usize }))
     }
 
-    /// Returns whether a message would be authentic with the expected version and address. Damage to those would
+    /// Returns whether a message would be authentic with a known version and the expected address. Damage to those would
     /// otherwise make it look like a message of a newer version or from another site.
     fn is_authentic_apart_from_label(&self, id: MessageId, message: &[u8]) -> bool {
-        let Some((signed, tag)) = message.split_last_chunk::<TAG_BYTES>() else { return false };
-        let (mut repaired, address) = (signed.to_vec(), self.address(id).encode_to_vec());
-        let Some(place) = repaired.get_mut(FRONT_BYTES..FRONT_BYTES + address.len()) else { return false };
-        place.copy_from_slice(&address);
-        repaired[MAGIC.len()] = VERSION;
-        self.secret.verifies(&repaired, tag)
+        let address = self.address(id).encode_to_vec();
+        [ENCRYPTED, SIGNED].into_iter().any(|version| {
+            let mut repaired = message.to_vec();
+            let Some(place) = repaired.get_mut(FRONT_BYTES..FRONT_BYTES + address.len()) else {
+                return false;
+            };
+            place.copy_from_slice(&address);
+            repaired[MAGIC.len()] = version;
+            unprotect(&self.secret, repaired.into()).is_some()
+        })
     }
 
     /// Describes a message that belongs somewhere else. Other sites have other secrets, so their names are believed
@@ -256,53 +272,76 @@ impl Envelope {
 
 #[cfg(test)]
 mod tests {
-    use super::super::decoders::{ID, envelope, sample_bundle};
+    use super::super::decoders::{ID, envelope, sample_bundles};
     use super::super::headers::BundleHeader;
     use super::*;
 
-    fn kind(envelope: &Envelope, id: MessageId, message: &Bytes) -> Option<ProblemKind> {
-        envelope.open::<BundleHeader>(id, message).err().map(|problem| problem.kind)
+    fn kind(envelope: &Envelope, id: MessageId, message: &[u8]) -> Option<ProblemKind> {
+        envelope.open::<BundleHeader>(id, Bytes::copy_from_slice(message)).err().map(|problem| problem.kind)
+    }
+
+    fn encrypted(body: &[u8], compress: bool) -> Bytes {
+        let protection = Protection::Encrypted(MessageNonce::random().unwrap());
+        envelope().seal_into(Vec::new(), ID, &BundleHeader::default(), body, compress, protection)
     }
 
     #[test]
-    fn every_cut_and_every_flipped_bit_is_rejected() {
-        let (envelope, message) = (envelope(), Bytes::from(sample_bundle()));
-        assert_eq!(kind(&envelope, ID, &message), None);
-        for at in 0..message.len() {
-            assert_eq!(
-                kind(&envelope, ID, &message.slice(..at)),
-                Some(ProblemKind::Truncated),
-                "cut at {at}"
-            );
-            let mut altered = message.to_vec();
-            altered[at] ^= 1 << (at % 8);
-            let found = kind(&envelope, ID, &altered.into());
-            // A length that has grown looks the same as a missing end.
-            let is_length = (4..FRONT_BYTES).contains(&at) && found == Some(ProblemKind::Truncated);
-            assert!(is_length || found == Some(ProblemKind::Altered), "byte {at}: {found:?}");
+    fn every_cut_and_every_changed_byte_is_rejected() {
+        let envelope = envelope();
+        for message in sample_bundles().into_iter().chain([encrypted(&[7; 1_000], true).into()]) {
+            assert_eq!(kind(&envelope, ID, &message), None);
+            for at in 0..message.len() {
+                assert_eq!(kind(&envelope, ID, &message[..at]), Some(ProblemKind::Truncated), "cut at {at}");
+                // The last of these changes turns one known version into the other.
+                for change in (0..8).map(|bit| 1 << bit).chain([SIGNED ^ ENCRYPTED]) {
+                    let mut altered = message.clone();
+                    altered[at] ^= change;
+                    let found = kind(&envelope, ID, &altered);
+                    // A length that has grown looks the same as a missing end.
+                    let is_length = (4..FRONT_BYTES).contains(&at) && found == Some(ProblemKind::Truncated);
+                    assert!(is_length || found == Some(ProblemKind::Altered), "byte {at}: {found:?}");
+                }
+            }
+            assert_eq!(kind(&envelope, ID, &[&message[..], b"x"].concat()), Some(ProblemKind::Altered));
         }
-        assert_eq!(kind(&envelope, ID, &[&message[..], b"x"].concat().into()), Some(ProblemKind::Altered));
     }
 
     #[test]
     fn a_message_is_bound_to_its_sites_its_channel_its_id_and_the_secret() {
-        let (own, message) = (envelope(), Bytes::from(sample_bundle()));
-        let secret = Secret::new(b"another secret of 26 bytes").unwrap();
-        let reflected = Envelope { from: own.to.clone(), to: own.from.clone(), ..envelope() };
-        let channel = Channel::bundles(&tidewire_core::id::TreeName::new("other").unwrap());
-        assert_eq!(kind(&own, ID.next(), &message), Some(ProblemKind::Foreign));
-        assert_eq!(kind(&reflected, ID, &message), Some(ProblemKind::Foreign));
-        assert_eq!(kind(&Envelope { channel, ..envelope() }, ID, &message), Some(ProblemKind::Foreign));
-        assert_eq!(kind(&Envelope { secret, ..own }, ID, &message), Some(ProblemKind::Altered));
+        for message in sample_bundles() {
+            let own = envelope();
+            let secret = Secret::new(b"another secret of 26 bytes").unwrap();
+            let reflected = Envelope { from: own.to.clone(), to: own.from.clone(), ..envelope() };
+            let channel = Channel::bundles(&tidewire_core::id::TreeName::new("other").unwrap());
+            assert_eq!(kind(&own, ID.next(), &message), Some(ProblemKind::Foreign));
+            assert_eq!(kind(&reflected, ID, &message), Some(ProblemKind::Foreign));
+            assert_eq!(kind(&Envelope { channel, ..envelope() }, ID, &message), Some(ProblemKind::Foreign));
+            assert_eq!(kind(&Envelope { secret, ..own }, ID, &message), Some(ProblemKind::Altered));
+        }
         assert!(Secret::new(b"short").is_err());
     }
 
     #[test]
     fn a_compressed_body_is_restored() {
         let body = vec![7; 100_000];
-        let message = envelope().seal(ID, &BundleHeader::default(), &body, true);
-        let (_, packed) = envelope().open::<BundleHeader>(ID, &message).unwrap();
+        let message = encrypted(&body, true);
         assert!(message.len() < 1_000);
+        let (_, packed) = envelope().open::<BundleHeader>(ID, message).unwrap();
         assert_eq!(packed.unpack().unwrap(), body);
+    }
+
+    #[test]
+    fn equal_messages_are_encrypted_differently() {
+        let [first, second] = [(); 2].map(|()| encrypted(&[0; 64], false));
+        let body = first.len() - TRAILER_BYTES - 64..first.len() - TRAILER_BYTES;
+        assert_ne!(first[body.clone()], second[body]);
+    }
+
+    #[test]
+    fn a_message_is_decrypted_in_its_own_memory() {
+        let message = encrypted(&[7; 1_000], false);
+        let memory = message.as_ptr_range();
+        let (_, body) = envelope().open::<BundleHeader>(ID, message).unwrap();
+        assert!(memory.contains(&body.bytes.as_ptr()));
     }
 }

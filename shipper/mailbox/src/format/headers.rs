@@ -82,6 +82,9 @@ pub(crate) struct BundleHeader {
     /// The bundle below which the sender has emptied its outbox, unless it gets no receipts.
     #[prost(message, optional, tag = "16")]
     pub(crate) receipted: Option<StoredId>,
+    /// Whether the sender can read encrypted messages.
+    #[prost(bool, tag = "17")]
+    pub(crate) reads_encrypted: bool,
 }
 
 impl BundleHeader {
@@ -130,6 +133,9 @@ pub(crate) struct Receipt {
     /// The last bundle that the applier has been given. The Welcome accounts for the writes of all earlier ones.
     #[prost(message, optional, tag = "9")]
     pub(crate) fed: Option<StoredId>,
+    /// Whether the receiver can read encrypted messages.
+    #[prost(bool, tag = "10")]
+    pub(crate) reads_encrypted: bool,
 }
 
 /// A [`Problem`](crate::Problem) in a receipt.

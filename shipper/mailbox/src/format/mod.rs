@@ -5,10 +5,13 @@ mod decoders;
 mod envelope;
 mod frames;
 mod headers;
+mod secret;
 
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
-pub(crate) use envelope::{ENVELOPE_BYTES, Envelope, LARGE_BUNDLE_BYTES, PackedBody};
-pub use envelope::{MAX_MESSAGE_BYTES, Secret};
+pub use envelope::MAX_MESSAGE_BYTES;
+pub(crate) use envelope::{ENVELOPE_BYTES, Envelope, LARGE_BUNDLE_BYTES, PackedBody, Protection};
 pub(crate) use frames::{FrameReader, ReportSet, append_frame};
 pub(crate) use headers::{BundleHeader, FORCED_SEED, Receipt, ReportedProblem, StoredId};
+pub(crate) use secret::MessageNonce;
+pub use secret::Secret;

@@ -23,6 +23,7 @@ use crate::mailbox::{Channel, Mailbox, MessageId};
 use crate::marks::diverged;
 use crate::pace::Pace;
 use crate::peer::{MailboxPeer, remove_selected_below};
+use crate::peer_format::FormatEvidence;
 use crate::problem::{Problem, ProblemKind};
 use crate::stored;
 
@@ -94,6 +95,9 @@ pub(crate) struct StoredReceiver {
     /// The latest changes from one series to another, oldest first.
     #[prost(message, repeated, tag = "17")]
     pub(super) passed_over: Vec<PassedOver>,
+    /// Whether the peer can read encrypted messages.
+    #[prost(message, optional, tag = "18")]
+    pub(super) peer_format: Option<FormatEvidence>,
 }
 
 impl StoredReceiver {
@@ -226,6 +230,7 @@ impl ReceiverTask {
             self.chores.receipt_at = Instant::now() + self.parts.peer.settings.send_every;
         }
         self.stored.applied = StoredId::of(self.progress.applied);
+        self.stored.peer_format = Some(self.parts.peer.format.evidence());
         if self.stored != self.chores.last_stored {
             let key = StoredReceiver::key(&self.parts.peer, &self.parts.me);
             let stored =
@@ -349,6 +354,7 @@ impl ReceiverTask {
             seed_request: self.stored.seed_request,
             wanted: self.applier.wanted.clone(),
             fed: Some(StoredId::of(self.progress.last_fed())),
+            reads_encrypted: true,
         }
     }
 
@@ -379,9 +385,12 @@ impl ReceiverTask {
         self.applier
             .reports
             .append_to(&mut body, limit.saturating_sub(receipt.encoded_len() + ENVELOPE_BYTES));
-        let message = chores.envelope.seal(id, &receipt, &body, false);
         chores.receipt_at = Instant::now() + settings.send_every;
-        let written = outbox.put(&chores.envelope.channel, id, message).await;
+        let written = async {
+            let message = chores.envelope.seal(id, &receipt, &body, self.parts.peer.format.protection()?);
+            outbox.put(&chores.envelope.channel, id, message).await
+        };
+        let written = written.await;
         chores.owes_receipt = written.is_err();
         let action = format!("write a receipt to the mailbox of {}", self.parts.peer.peer);
         written.map_err(|error| Problem::unavailable(&action, &error))?;

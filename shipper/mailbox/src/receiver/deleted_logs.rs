@@ -28,6 +28,8 @@ impl ReceiverTask {
         if let Some(id) = newest
             && let Some(Ok(bundle)) = self.inbox.read(id).await?
         {
+            // A new tree may have to read much mail from before the peer's upgrade, which must not turn encryption off.
+            self.parts.peer.format.hear(id, bundle.header.reads_encrypted, false);
             self.previewed = Some((series, bundle.header.hello.incarnation));
             for log in bundle.header.deleted_logs {
                 add_deleted_log(&mut self.stored.deleted_logs, log);

@@ -89,11 +89,11 @@ impl Inbox {
         Ok(self.ids_from(from).await?.iter().copied().find(is_valid))
     }
 
-    /// Reads and authenticates a bundle. Returns `None` if it is not there.
+    /// Reads, authenticates and decrypts a bundle. Returns `None` if it is not there.
     pub(super) async fn read(&self, id: MessageId) -> Result<Option<Result<Bundle, Problem>>, Error> {
         let Some(message) = self.mailbox.get(&self.envelope.channel, id).await? else { return Ok(None) };
         let (envelope, size) = (self.envelope.clone(), message.len());
-        let opened = offload(&self.tasks, size, move || envelope.open::<BundleHeader>(id, &message)).await?;
+        let opened = offload(&self.tasks, size, move || envelope.open::<BundleHeader>(id, message)).await?;
         Ok(Some(opened.map(|(header, body)| Bundle { header, body })))
     }
 

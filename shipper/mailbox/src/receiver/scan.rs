@@ -227,7 +227,9 @@ impl ReceiverTask {
     pub(super) fn note_heard(&mut self, id: MessageId, header: &BundleHeader) {
         self.note_series(id, header);
         self.peer_clock_ms = self.peer_clock_ms.max(header.written_ms);
-        if id > self.stored.newest.get() {
+        let is_new = id > self.stored.newest.get();
+        self.parts.peer.format.hear(id, header.reads_encrypted, is_new);
+        if is_new {
             self.stored.forked_bundle = None;
             (self.stored.newest, self.stored.heard_ms) =
                 (StoredId::of(id), Some(self.parts.peer.wall.now_millis()));

@@ -130,6 +130,7 @@ impl ReceiverTask {
             }
             sleep(parts.peer.settings.poll_every).await;
         };
+        parts.peer.format.recall(stored.peer_format, stored.newest.get());
         let (from, to, channel) =
             (parts.peer.peer.clone(), parts.me.cluster.clone(), Channel::bundles(&parts.me.tree));
         let envelope = Envelope { from, to, channel, secret: parts.peer.secret.clone(), noun: "bundle" };

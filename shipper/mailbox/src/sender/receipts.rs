@@ -88,7 +88,7 @@ impl ReceiptReader {
         (self.failure, self.rejected) = (None, Vec::new());
         for id in candidates.into_iter().rev() {
             let Some(message) = inbox.get(&self.envelope.channel, id).await? else { continue };
-            match self.envelope.open::<Receipt>(id, &message) {
+            match self.envelope.open::<Receipt>(id, message) {
                 Ok((receipt, body)) => {
                     let frames = body.unpack().and_then(|body| FrameReader::default().read(body, false));
                     let reports =
@@ -111,7 +111,11 @@ impl SenderTask {
     pub(super) async fn poll_receipts(&mut self) {
         let Some(inbox) = self.receipts.inbox.clone() else { return };
         let (known, counted) = (self.state.stored.receipt_id.get(), self.receipts.rejected.clone());
-        match self.receipts.newest(inbox.as_ref(), known).await {
+        let newest = self.receipts.newest(inbox.as_ref(), known).await;
+        if let Ok(Some((id, receipt))) = &newest {
+            self.parts.peer.format.hear(*id, receipt.reads_encrypted, *id > known);
+        }
+        match newest {
             Ok(Some((_, receipt))) if self.state.stored.is_outdated(&receipt) => {
                 self.receipts.reports.clear()
             }
@@ -124,6 +128,8 @@ impl SenderTask {
                 self.receipts.failure = Some(Problem::unavailable(&action, &error));
             }
         }
+        // This also serves a request for a resend in the same receipt.
+        self.replace_unreadable_bundles();
         let rejected = self.receipts.rejected.iter().filter(|id| !counted.contains(id)).count();
         self.parts.shared.status.lock().0.rejected += rejected as u64;
         if self.state.is_resend_requested() && self.receipts.resends.is_due() {

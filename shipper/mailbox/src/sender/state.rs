@@ -15,6 +15,7 @@ use crate::format::{Receipt, StoredId};
 use crate::lineage::{Lineage, MAX_SERIES, MAX_SERIES_ENDS, add_deleted_log};
 use crate::mailbox::MessageId;
 use crate::marks::{joined, lacking, only};
+use crate::peer_format::FormatEvidence;
 
 /// The durable part of the state. It is stored before each bundle is written, so that no ID is used twice.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -62,6 +63,12 @@ pub(crate) struct StoredSender {
     pub(super) deleted_logs: Vec<u64>,
     #[prost(message, optional, tag = "16")]
     last_deleted: Option<StoredId>,
+    /// Whether the peer can read encrypted messages.
+    #[prost(message, optional, tag = "17")]
+    pub(super) peer_format: Option<FormatEvidence>,
+    /// Whether a bundle has been encrypted since the peer last turned out to need unencrypted ones.
+    #[prost(bool, tag = "18")]
+    pub(super) has_encrypted: bool,
 }
 
 impl StoredSender {

@@ -109,6 +109,7 @@ impl SenderTask {
                 Event::Dialled(pipe) => task.accept(pipe),
                 Event::Stop => return task.finish().await,
             }
+            task.replace_unreadable_bundles();
             task.publish_outstanding();
         }
     }
@@ -126,6 +127,10 @@ impl SenderTask {
             retry.delay();
             sleep_until(retry.due()).await;
         };
+        // Without a way back, nothing could ever show that the peer has been upgraded.
+        if parts.peer.inbox.is_some() {
+            parts.peer.format.recall(state.stored.peer_format, state.stored.receipt_id.get());
+        }
         let MailboxPeer { peer, secret, settings, .. } = &parts.peer;
         let (from, to, channel) = (me.cluster.clone(), peer.clone(), Channel::bundles(&me.tree));
         let mut task = Self {
@@ -222,7 +227,19 @@ impl SenderTask {
         self.publish();
     }
 
+    /// Sends all unconfirmed writes again if the peer turns out to be unable to read encrypted bundles.
+    ///
+    /// The peer cannot be relied on to ask for that. Once an unencrypted bundle follows an encrypted one, it only waits
+    /// for its own upgrade.
+    pub(super) fn replace_unreadable_bundles(&mut self) {
+        if self.state.stored.has_encrypted && self.parts.peer.format.needs_plaintext() {
+            self.state.stored.has_encrypted = false;
+            self.rewind(None, "the peer has a release before 0.7, which cannot read encrypted bundles");
+        }
+    }
+
     pub(super) async fn store(&mut self) -> Result<(), Error> {
+        self.state.stored.peer_format = Some(self.parts.peer.format.evidence());
         let (tree, site) = (&self.me.tree, &self.parts.peer.peer);
         let mut changes = self.state.changes(tree, site);
         if self.parts.log.is_catching_up() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 use tidewire_core::causal::Watermarks;
+use tidewire_core::error::Error;
 use tidewire_core::transport::marks::encode_watermarks;
 use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_core::tree::Feature;
@@ -12,7 +13,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::session::{SeedTerms, carried_origins};
 use super::task::{RETRY, SenderTask};
-use crate::format::{BundleHeader, ENVELOPE_BYTES, FORCED_SEED, LARGE_BUNDLE_BYTES, append_frame};
+use crate::format::{
+    BundleHeader, ENVELOPE_BYTES, FORCED_SEED, LARGE_BUNDLE_BYTES, Protection, append_frame,
+};
 use crate::mailbox::MessageId;
 use crate::marks::{joined, only};
 use crate::offload::offload;
@@ -188,6 +191,7 @@ impl SenderTask {
             deleted_logs: self.state.stored.deleted_logs.clone(),
             written_ms: self.parts.peer.wall.now_millis(),
             receipted: self.parts.peer.inbox.is_some().then_some(receipted),
+            reads_encrypted: true,
             ..BundleHeader::default()
         }
     }
@@ -225,9 +229,9 @@ impl SenderTask {
     /// Writes one bundle, and retries until it is durable.
     async fn write_bundle(&mut self, header: BundleHeader, body: Bytes, has_writes: bool) {
         let id = self.state.next_id(has_writes, self.parts.peer.wall.now_millis());
-        let mut retry = Pace::new(RETRY.0, RETRY.1);
+        let (mut retry, mut sealed) = (Pace::new(RETRY.0, RETRY.1), None);
         let size = loop {
-            match self.try_write(id, &header, &body).await {
+            match self.try_write(id, &header, &body, &mut sealed).await {
                 Ok(size) => break size,
                 Err(problem) => self.write_failure = Some(problem),
             }
@@ -235,7 +239,7 @@ impl SenderTask {
             retry.delay();
             sleep_until(retry.due()).await;
         };
-        self.write_failure = None;
+        (self.write_failure, self.message_buffer) = (None, sealed.map(reclaim).unwrap_or_default());
         {
             let status = &mut self.parts.shared.status.lock().0;
             (status.written, status.bundles, status.bytes) =
@@ -244,28 +248,46 @@ impl SenderTask {
         self.publish();
     }
 
+    /// Makes one attempt to write a bundle. A mailbox is promised the same bytes in each attempt, and another nonce would
+    /// change them, so the message stays in `sealed`.
     async fn try_write(
         &mut self,
         id: MessageId,
         header: &BundleHeader,
         body: &Bytes,
+        sealed: &mut Option<Bytes>,
     ) -> Result<u64, Problem> {
         let action = format!("write bundle {} to the mailbox of {}", id.number, self.parts.peer.peer);
         let failed = |error| Problem::unavailable(&action, &error);
-        let (envelope, header, body, compress) =
-            (self.bundles.clone(), header.clone(), body.clone(), self.parts.compress);
-        let (tasks, buffer) = (self.parts.tasks.clone(), std::mem::take(&mut self.message_buffer));
-        let sealing =
-            offload(&tasks, body.len(), move || envelope.seal_into(buffer, id, &header, &body, compress));
         // The ID is stored before the bundle. A crash in between leaves a number unused, which the receiver tolerates.
-        let (stored, sealed) = tokio::join!(self.store(), sealing);
+        let (stored, message) = match sealed.clone() {
+            Some(message) => (self.store().await, Ok(message)),
+            None => {
+                let sealing = self.seal(id, header.clone(), body.clone()).map_err(failed)?;
+                tokio::join!(self.store(), sealing)
+            }
+        };
         stored.map_err(|error| Problem::unavailable("store the number of the next bundle", &error))?;
-        let message = sealed.map_err(failed)?;
+        let message = sealed.insert(message.map_err(failed)?).clone();
         let size = message.len() as u64;
         self.parts.log.check_lease().await.map_err(failed)?;
-        self.parts.outbox.put(&self.bundles.channel, id, message.clone()).await.map_err(failed)?;
-        self.message_buffer = reclaim(message);
+        self.parts.outbox.put(&self.bundles.channel, id, message).await.map_err(failed)?;
         Ok(size)
+    }
+
+    /// Chooses the format of a bundle, and returns the work of sealing it.
+    fn seal(
+        &mut self,
+        id: MessageId,
+        header: BundleHeader,
+        body: Bytes,
+    ) -> Result<impl Future<Output = Result<Bytes, Error>> + use<>, Error> {
+        let protection = self.parts.peer.format.protection()?;
+        self.state.stored.has_encrypted |= matches!(protection, Protection::Encrypted(_));
+        let (envelope, compress, size) = (self.bundles.clone(), self.parts.compress, body.len());
+        let (tasks, buffer) = (self.parts.tasks.clone(), std::mem::take(&mut self.message_buffer));
+        let work = move || envelope.seal_into(buffer, id, &header, &body, compress, protection);
+        Ok(async move { offload(&tasks, size, work).await })
     }
 }
 

@@ -5,7 +5,7 @@ use tidewire_core::error::ErrorKind;
 use tidewire_core::id::TreeName;
 
 use super::site::{Run, Site, bundles, bundles_of, converge, link, name, pair, pass, sites};
-use crate::format::{BundleHeader, Envelope};
+use crate::format::{BundleHeader, Envelope, Protection};
 use crate::{Channel, MemMailbox, MessageId, ProblemKind, Secret};
 
 /// Writes three keys in separate bundles, and takes the second bundle out of the mailbox.
@@ -201,10 +201,10 @@ async fn an_authentic_bundle_cannot_need_an_unknown_capability_or_speak_for_anot
         (Channel::bundles(&TreeName::new("orders").unwrap()), Secret::new(b"the shared secret").unwrap());
     let envelope =
         Envelope { from: name("a"), to: name("b"), channel: channel.clone(), secret, noun: "bundle" };
-    let (mut header, body) = envelope.open::<BundleHeader>(id, &mailbox.take(&channel, id).unwrap()).unwrap();
+    let (mut header, body) = envelope.open::<BundleHeader>(id, mailbox.take(&channel, id).unwrap()).unwrap();
     header.needs.push("time-travel".to_owned());
     header.hello.cluster = "x".to_owned();
-    mailbox.insert(&channel, id, envelope.seal(id, &header, &body.unpack().unwrap(), false));
+    mailbox.insert(&channel, id, envelope.seal(id, &header, &body.unpack().unwrap(), Protection::Signed));
     let receiving = b.start().await;
     receiving.server.allow(&name("x"), None);
     pass(3).await;

@@ -9,6 +9,7 @@ use tidewire_core::tree::LogView;
 use tidewire_shipper::{Compression, ShipperState};
 use tokio::time::Instant;
 
+use super::older_release::in_old_format;
 use super::site::{bundles, bundles_of, converge, link, name, pair, pass, sites};
 use crate::{MemMailbox, ProblemKind};
 
@@ -299,7 +300,10 @@ async fn keys_that_a_peer_may_not_read_never_reach_its_mailbox_whatever_its_rece
             (!holds_all_keys, holds_all_keys)
         );
         for (channel, id) in mailbox.messages() {
-            assert!(!mailbox.take(&channel, id).unwrap().windows(6).any(|bytes| bytes == b"secret"), "{id}");
+            // The peer has the secret, so the test looks at what it can decrypt.
+            let message =
+                in_old_format(&a.mailbox_peer(&a.peers[0]).secret, mailbox.take(&channel, id).unwrap());
+            assert!(!message.windows(6).any(|bytes| bytes == b"secret"), "{id}");
         }
     }
 }

@@ -31,7 +31,7 @@ async fn write(run: &Run, step: u64, random: &Random) -> u64 {
     0
 }
 
-async fn run_seed(seed: u64) {
+async fn run_seed(seed: u64, has_rollbacks: bool) {
     let (random, mut all) = (Random::from_seed(seed), sites(["a", "b", "c"], seed));
     for site in &mut all {
         (site.settings.bundle_bytes, site.settings.idle_every) = (4 << 10, Duration::from_secs(20));
@@ -44,7 +44,11 @@ async fn run_seed(seed: u64) {
     for step in 0..80 {
         let at = random.below(3) as usize;
         match (runs[at].take(), random.below(10)) {
-            (None, _) => runs[at] = Some(all[at].start().await),
+            (None, _) => {
+                // Both links have a current release at one end, and the middle site goes back and forth.
+                all[at].is_older_release = at == 1 && has_rollbacks && random.chance(0.5);
+                runs[at] = Some(all[at].start().await);
+            }
             (Some(run), 0) => all[at].stop(run).await,
             (Some(run), 1) => all[at].crash(run).await,
             (Some(run), _) => {
@@ -72,12 +76,21 @@ async fn run_seed(seed: u64) {
     assert_eq!(total, count.to_string(), "seed {seed}");
 }
 
-#[test]
-fn sites_converge_through_faulty_mailboxes_and_crashes() {
-    let mut seeds = Seeds::fixed("sites_converge_through_faulty_mailboxes_and_crashes", 2);
+fn run_seeds(claim: &'static str, has_rollbacks: bool) {
+    let mut seeds = Seeds::fixed(claim, 2);
     while let Some(seed) = seeds.next() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        runtime.unwrap().block_on(run_seed(seed));
+        runtime.unwrap().block_on(run_seed(seed, has_rollbacks));
         seeds.did(80);
     }
+}
+
+#[test]
+fn sites_converge_through_faulty_mailboxes_and_crashes() {
+    run_seeds("sites_converge_through_faulty_mailboxes_and_crashes", false);
+}
+
+#[test]
+fn sites_converge_while_one_is_upgraded_and_rolled_back() {
+    run_seeds("sites_converge_while_one_is_upgraded_and_rolled_back", true);
 }

@@ -28,9 +28,10 @@ use tidewire_core::wal::{CommitRunner, WalMetrics};
 use tidewire_shipper::{Forward, ShipperConfig, ShipperMetrics};
 use tokio::time::sleep;
 
+use super::older_release::OlderRelease;
 use crate::{
     Channel, LinkInlet, Mailbox, MailboxPeer, MailboxReceiver, MailboxSender, MailboxSettings, MemMailbox,
-    MessageId, Problem, ProblemKind, Secret,
+    MessageId, PeerFormat, Problem, ProblemKind, Secret,
 };
 
 const TREES: [&str; 2] = ["orders", "stock"];
@@ -56,7 +57,7 @@ pub(super) async fn pass(seconds: u64) {
 #[derive(Clone)]
 pub(super) struct PeerSpec {
     name: ClusterId,
-    outbox: Option<MemMailbox>,
+    pub(super) outbox: Option<MemMailbox>,
     pub(super) inbox: Option<MemMailbox>,
     pub(super) secret: &'static str,
 }
@@ -75,6 +76,10 @@ pub(super) struct Site {
     pub(super) forward: Forward,
     /// Whether the next run behaves as after a restore from a backup.
     pub(super) is_catching_up: bool,
+    /// Whether the next run reads and writes mail as release 0.6 does.
+    pub(super) is_older_release: bool,
+    /// Whether the next run writes bundles, and not only receipts.
+    pub(super) sends_writes: bool,
 }
 
 pub(super) fn sites<const N: usize>(names: [&str; N], seed: u64) -> [Site; N] {
@@ -91,6 +96,8 @@ pub(super) fn sites<const N: usize>(names: [&str; N], seed: u64) -> [Site; N] {
         shipping: tidewire_shipper::Settings::default(),
         forward: Forward::Always,
         is_catching_up: false,
+        is_older_release: false,
+        sends_writes: true,
     })
 }
 
@@ -234,14 +241,22 @@ impl Site {
     }
 
     pub(super) fn mailbox_peer(&self, spec: &PeerSpec) -> MailboxPeer {
+        let secret = Secret::new(spec.secret.as_bytes()).unwrap();
         let shared = |mailbox: &Option<MemMailbox>| {
-            mailbox.clone().map(|mailbox| Arc::new(mailbox) as Arc<dyn Mailbox>)
+            mailbox.clone().map(|mailbox| -> Arc<dyn Mailbox> {
+                if self.is_older_release {
+                    Arc::new(OlderRelease::new(mailbox, secret.clone()))
+                } else {
+                    Arc::new(mailbox)
+                }
+            })
         };
         MailboxPeer {
             peer: spec.name.clone(),
             outbox: shared(&spec.outbox),
             inbox: shared(&spec.inbox),
-            secret: Secret::new(spec.secret.as_bytes()).unwrap(),
+            secret: secret.clone(),
+            format: PeerFormat::default(),
             settings: self.settings.clone(),
             meta: Arc::new(self.meta.clone()),
             wall: self.wall.clone(),
@@ -263,7 +278,7 @@ impl Site {
                 );
                 run.receivers.insert(key.clone(), receiver.unwrap());
             }
-            if peer.outbox.is_some() {
+            if peer.outbox.is_some() && self.sends_writes {
                 let (held, held_key) = (run.held.clone(), key.clone());
                 let config = ShipperConfig {
                     peer: DialTarget { peer: spec.name.clone(), url: String::new() },

@@ -47,7 +47,7 @@ pub struct MailboxConfig {
     /// The address of the mailbox that the peer writes to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receive: Option<String>,
-    /// The file with the secret that authenticates messages. Both sites need the same secret.
+    /// The file with the secret that encrypts and authenticates messages. Both sites need the same secret.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_file: Option<PathBuf>,
     /// How often new writes and receipts are written, and an empty mailbox is checked. Defaults to 1 s.

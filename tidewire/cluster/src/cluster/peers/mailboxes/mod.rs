@@ -18,7 +18,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::small_map::SmallMap;
-use tidewire_mailbox::{LinkInlet, Mailbox, MailboxReceiver, MailboxSender, Problem, ProblemKind};
+use tidewire_mailbox::{
+    LinkInlet, Mailbox, MailboxReceiver, MailboxSender, PeerFormat, Problem, ProblemKind,
+};
 
 use crate::config::{ClusterConfig, Peer, Types};
 
@@ -58,6 +60,7 @@ struct OpenMailboxes {
     outbox: Option<Arc<dyn Mailbox>>,
     inbox: Option<Arc<dyn Mailbox>>,
     secret: Vec<u8>,
+    format: PeerFormat,
     opened_ms: u64,
 }
 

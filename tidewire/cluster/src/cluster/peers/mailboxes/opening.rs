@@ -2,7 +2,7 @@
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
-use tidewire_mailbox::{MailboxPeer, MailboxSettings, Secret};
+use tidewire_mailbox::{MailboxPeer, MailboxSettings, PeerFormat, Secret};
 
 use super::{Mailboxes, OpenMailboxes};
 use crate::cluster::peers::links::Links;
@@ -40,6 +40,7 @@ impl Mailboxes {
             outbox: open("send", mailbox.send.as_deref())?,
             inbox: open("receive", mailbox.receive.as_deref())?,
             secret: self.types.mailbox_secret(peer)?,
+            format: PeerFormat::default(),
             opened_ms: now_ms,
         })
     }
@@ -88,6 +89,7 @@ impl Links {
             outbox: open.outbox,
             inbox: open.inbox,
             secret: Secret::new(&open.secret)?,
+            format: open.format,
             settings,
             meta: self.meta.clone(),
             wall: self.wall.clone(),
