@@ -30,14 +30,18 @@ fn released() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")
 }
 
+/// The folder of each release.
+fn releases() -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(released()).expect("a folder").map(|entry| entry.expect("an entry").path());
+    let folders: Vec<PathBuf> = paths.filter(|path| path.is_dir()).collect();
+    assert!(!folders.is_empty(), "no release is recorded");
+    folders
+}
+
 #[test]
 #[ignore = "needs faketime: scripts/test all"]
 fn what_released_versions_left_opens_as_it_was_and_goes_on() {
-    let folders =
-        std::fs::read_dir(released()).expect("it is there").map(|entry| entry.expect("an entry").path());
-    let folders: Vec<PathBuf> = folders.collect();
-    assert!(!folders.is_empty(), "no released version is there");
-    folders.iter().for_each(|folder| opens_as_it_was_and_goes_on(folder));
+    releases().iter().for_each(|folder| opens_as_it_was_and_goes_on(folder));
 }
 
 #[test]
@@ -73,8 +77,7 @@ fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
 #[test]
 #[ignore = "needs faketime: scripts/test all"]
 fn the_values_of_released_versions_move_to_disk_and_back() {
-    for entry in std::fs::read_dir(released()).expect("it is there") {
-        let folder = entry.expect("an entry").path();
+    for folder in releases() {
         let name = folder.file_name().expect("a folder").to_string_lossy();
         let (was, mut pair) = (recorded_facts(&folder), Pair::unpack(&folder, &RecordedClock::of(&folder)));
         // The second start loads a snapshot with references.

@@ -9,6 +9,7 @@
 mod change_events;
 mod deadlines;
 mod disk_values;
+mod edge;
 mod homes;
 mod intents;
 #[cfg(all(feature = "kafka", feature = "postgres"))]
@@ -35,11 +36,12 @@ use tempfile::TempDir;
 use tidewire::{Cluster, ClusterConfig};
 
 use super::clock::RecordedClock;
-use super::{differences, released};
+use super::{differences, released, releases};
 
 const VERSION_0_3: &str = "53daf2c";
 const VERSION_0_4: &str = "1c3e35a";
 const VERSION_0_5: &str = "c106233";
+const VERSION_0_6: &str = "38c6607";
 
 /// The directory in which the sites of a scenario run, each in its own folder.
 struct Workspace {
@@ -60,8 +62,10 @@ impl Workspace {
     }
 
     fn pack(&self, recording: &Path) {
-        // The configuration files hold ports, and are written again at each start.
-        self.tar("-czf", recording, &["--exclude=tidewire.toml", "."]);
+        // The configuration file of a `Site` holds ports, and is written again at each start.
+        let config = "--exclude=./*/tidewire.toml";
+        // `RESERVE` is a megabyte of noise that a site creates again. The recording of the two main sites has it.
+        self.tar("-czf", recording, &["--no-wildcards-match-slash", config, "--exclude=RESERVE", "."]);
     }
 
     fn tar(&self, mode: &str, recording: &Path, args: &[&str]) {
@@ -124,11 +128,12 @@ fn check(scenario: &str, since: &str, write: fn(&Workspace) -> Value, resume: fn
     let facts = serde_json::to_string_pretty(&write(&workspace)).expect("JSON");
     std::fs::create_dir_all(&own).expect("created");
     workspace.pack(&own);
+    // A `jsonl` sink follows its file to another folder only if the former file is gone.
+    drop(workspace);
     RecordedClock::record(&own);
     std::fs::write(own.join("facts.json"), facts + "\n").expect("written");
 
-    let releases = std::fs::read_dir(released()).expect("a folder");
-    let recordings = releases.map(|entry| recording_of(entry.expect("an entry").path()));
+    let recordings = releases().into_iter().map(recording_of);
     let mut recordings: Vec<PathBuf> = recordings.filter(|path| path.exists()).collect();
     assert!(recordings.contains(&recording_of(released().join(since))), "{scenario} has no recording");
     if !recordings.contains(&own) {
@@ -229,6 +234,12 @@ fn released_change_events_continue_without_a_gap_or_a_repeat() {
 #[ignore = "needs faketime: scripts/test all"]
 fn released_problems_keep_their_ids_and_accepted_ones_stay_hidden() {
     check("problems", VERSION_0_5, problems::write, problems::resume);
+}
+
+#[test]
+#[ignore = "needs faketime: scripts/test all"]
+fn released_folders_of_a_hub_and_a_shop_resume() {
+    check("edge", VERSION_0_6, edge::write, edge::resume);
 }
 
 #[test]

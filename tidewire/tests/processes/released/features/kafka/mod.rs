@@ -5,6 +5,7 @@
 
 mod broker;
 mod database;
+mod event_file;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ use serde_json::{Value, json};
 
 use self::topics::{InputTopic, OutputTopics};
 use super::site::{Site, list};
-use super::{VERSION_0_4, Workspace};
+use super::{VERSION_0_4, VERSION_0_5, Workspace};
 use crate::processes::postgres_chain::database::Database;
 use crate::processes::relay::Relay;
 use crate::processes::{eventually, versions};
@@ -101,12 +102,24 @@ impl SinkMode {
 }
 
 /// The site with these sinks and the sources that feed them. It is not started yet.
-fn site(workspace: &Workspace, sinks: &[&SinkMode], brokers: &str, database: &Database) -> Site {
+///
+/// Recordings from 0.6 on are `extended`: they have change events of many tables, and change events in a file.
+fn site(
+    workspace: &Workspace,
+    sinks: &[&SinkMode],
+    extended: bool,
+    brokers: &str,
+    database: &Database,
+) -> Site {
     let mut settings = "[[trees]]\nname = 'inbox'\n".to_owned() + &InputTopic::source("inbox", brokers);
-    settings += &database::source(database, "rows", "stock");
+    settings += &database::source(database, "rows", "stock", database::ORDERS_ONLY);
     if sinks.iter().any(|sink| sink.settings == EVENTS) {
-        settings += &database::source(database, "changes", "events");
+        let publication = if extended { database::MANY_TABLES } else { database::ORDERS_ONLY };
+        settings += &database::source(database, "changes", "events", publication);
         settings += "mode = 'changes'\n[[trees]]\nname = 'events'\n";
+    }
+    if extended {
+        settings += &event_file::sections(database);
     }
     settings.extend(sinks.iter().map(|sink| sink.section(brokers)));
     let mut site = Site::new(workspace, "eu", "eu", &settings);
@@ -143,6 +156,10 @@ fn await_delivery(site: &Site, topics: &mut OutputTopics<'_>, phase: Phase) {
     await_status(site, &format!("every topic has the writes {numbers:?}"), |_| topics.have(&numbers));
 }
 
+fn have_sinks_caught_up(status: &Value) -> bool {
+    list(&status["sinks"]).iter().all(|sink| sink["state"] == "caught_up")
+}
+
 /// The position that the site has stored for each sink.
 fn checkpoints(site: &Site) -> BTreeMap<String, Value> {
     let entry =
@@ -153,10 +170,11 @@ fn checkpoints(site: &Site) -> BTreeMap<String, Value> {
 pub(super) fn write(workspace: &Workspace) -> Value {
     let release = std::env::var("TIDEWIRE_RELEASE").ok();
     let has_events = release.as_deref() != Some(VERSION_0_4);
+    let extended = has_events && release.as_deref() != Some(VERSION_0_5);
     let sinks: Vec<_> = SINKS.iter().filter(|sink| has_events || sink.settings != EVENTS).collect();
     let (broker, database) = (broker::start(), database::create());
     let (relay, input) = (Relay::to(&broker.dir), InputTopic::create(&broker.address));
-    let mut site = site(workspace, &sinks, &relay.address, &database);
+    let mut site = site(workspace, &sinks, extended, &relay.address, &database);
     if release.is_some() {
         site.server.set_binary(versions::other());
     }
@@ -172,6 +190,9 @@ pub(super) fn write(workspace: &Workspace) -> Value {
     write_orders(&site, Phase::Settled);
     let mut topics = OutputTopics::open(&broker.address, &sinks);
     await_delivery(&site, &mut topics, Phase::Settled);
+    await_status(&site, "the file has the first copy", |status| {
+        (!extended || event_file::has_reached(&site, Phase::Settled)) && have_sinks_caught_up(status)
+    });
     site.stop();
 
     site.start();
@@ -199,7 +220,8 @@ pub(super) fn write(workspace: &Workspace) -> Value {
     broker::store(&broker, workspace);
     json!({
         "sinks": sinks.iter().map(|sink| sink.name).collect::<Value>(),
-        // Only for the person who records a release: it should name every sink.
+        "extended": extended,
+        // Only for the person who records a release: it should name every Kafka sink.
         "checkpoint_behind_kafka": behind.into_keys().collect::<Value>(),
     })
 }
@@ -216,7 +238,8 @@ pub(super) fn resume(workspace: &Workspace, facts: &Value) {
     topics.assert_complete_through(Phase::Delivered);
 
     input.send(Phase::Missed);
-    let mut site = site(workspace, &sinks, &broker.address, &database);
+    let extended = facts["extended"] == true;
+    let mut site = site(workspace, &sinks, extended, &broker.address, &database);
     site.start();
     write_orders(&site, Phase::Missed);
     await_delivery(&site, &mut topics, Phase::Missed);
@@ -225,10 +248,13 @@ pub(super) fn resume(workspace: &Workspace, facts: &Value) {
     write_orders(&site, Phase::New);
     await_delivery(&site, &mut topics, Phase::New);
     await_status(&site, "the sinks catch up", |status| {
-        list(&status["sinks"]).iter().all(|sink| sink["state"] == "caught_up")
+        (!extended || event_file::has_reached(&site, Phase::New)) && have_sinks_caught_up(status)
     });
     let status = site.get("/v1/status");
     assert!(status["health"]["state"] == "ok" && list(&status["problems"]).is_empty(), "{status}");
     site.stop();
     topics.assert_complete_through(Phase::New);
+    if extended {
+        event_file::assert_complete(&site);
+    }
 }
