@@ -53,6 +53,8 @@ pub struct SettingDeclaration {
     pub previous: Option<&'static str>,
     pub is_reloadable: bool,
     pub restart_reason: Option<&'static str>,
+    /// What to do instead, if the setting is a list that must not be empty.
+    pub empty_list_advice: Option<&'static str>,
 }
 
 impl SettingDeclaration {
@@ -78,6 +80,12 @@ impl SettingDeclaration {
     /// Says that a reload applies the setting. Sections that a reload replaces as a whole do not need this.
     pub fn reloadable(self) -> Self {
         Self { is_reloadable: true, ..self }
+    }
+
+    /// Refuses an empty list, for a limit that allows everything by default. Otherwise, removing its last entry would
+    /// lift the limit.
+    pub fn never_empty(self, advice: &'static str) -> Self {
+        Self { empty_list_advice: Some(advice), ..self }
     }
 
     /// Explains why a reload cannot apply the setting.

@@ -25,6 +25,18 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_site::store::{DirStore, Store};
 
+/// Whether requests to a bucket contain a token. Access keys only sign requests, and are never sent themselves.
+///
+/// This reads the credentials. If that fails, the store cannot be opened either.
+#[doc(hidden)]
+pub fn sends_token(config: &StoreConfig) -> bool {
+    #[cfg(feature = "buckets")]
+    if bucket::has_token(config) {
+        return true;
+    }
+    config.kind == StoreType::Gcs || config.credentials == Some(CredentialSource::Machine)
+}
+
 /// Creates the client for a store. This reads credentials and certificates, but sends no request.
 ///
 /// # Errors

@@ -3,6 +3,7 @@
 mod admin;
 mod connection;
 mod gaps;
+mod plaintext;
 mod profile;
 
 use std::io::{BufReader, ErrorKind, Read};
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::Deserialize;
+use tidewire_cluster::internal::plaintext_host;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_connectors::text_file;
 use tidewire_connectors::tls::explain_failure;
@@ -22,6 +24,7 @@ pub use self::connection::Connection;
 pub(crate) use self::connection::ServerAccess;
 pub(crate) use self::gaps::GapLevel;
 use self::gaps::Gaps;
+pub(crate) use self::plaintext::PlaintextOption;
 pub(crate) use self::profile::{Profile, ProfileSite};
 use super::connector;
 use super::replicas::ReplicaArgs;
@@ -71,6 +74,7 @@ pub(crate) struct Client {
     /// A description of the proxy, for messages.
     proxy: Option<String>,
     authorization: Option<String>,
+    plaintext: PlaintextOption,
     replicas: ReplicaArgs,
     gaps: Gaps,
 }
@@ -105,16 +109,28 @@ impl Client {
             .timeout_per_write(Some(SILENCE))
             .user_agent(concat!("tidewire/", env!("CARGO_PKG_VERSION")));
         let (agent, proxy) = connector::agent(config, &uri, access.ca.as_deref())?;
-        Ok(Self {
+        let client = Self {
             agent,
             base: base.to_owned(),
             site: access.site.clone(),
             other_sites: Vec::new(),
             proxy,
             authorization,
+            plaintext: access.plaintext,
             replicas,
             gaps: Gaps::default(),
-        })
+        };
+        // A user and a password in the URL are sent too, for a proxy in front of the server.
+        if client.authorization.is_some()
+            || uri.authority().is_some_and(|address| address.as_str().contains('@'))
+        {
+            client.check_may_send_secret()?;
+        }
+        Ok(client)
+    }
+
+    fn check_may_send_secret(&self) -> Result<(), CommandFailure> {
+        plaintext_host(&self.base).map_or(Ok(()), |host| self.plaintext.check(host, "https"))
     }
 
     /// Fails if the server refuses the connection or stays silent. An error response or a bad certificate is an answer.
@@ -221,6 +237,7 @@ impl Client {
 
     /// Returns the status as the holder of another secret gets it, or `None` if the server refuses that secret.
     pub(crate) fn status_with(&self, secret: &str) -> Result<Option<serde_json::Value>, CommandFailure> {
+        self.check_may_send_secret()?;
         let request = self.agent.get(self.query_url("/v1/status", &[]));
         let response = request.header("Authorization", format!("Bearer {secret}")).call();
         if response.as_ref().is_ok_and(|response| response.status() == 401) {
@@ -280,6 +297,7 @@ impl Client {
             other_sites: self.other_sites.clone(),
             proxy: self.proxy.clone(),
             authorization,
+            plaintext: self.plaintext,
             replicas: self.replicas,
             gaps: Gaps::default(),
         }

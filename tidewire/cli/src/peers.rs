@@ -302,7 +302,7 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
         None => json!(false),
     };
     let mut peer = json!({
-        "id": args.id, "url": args.peer_url, "send": has_address, "trees": args.trees,
+        "id": args.id, "url": args.peer_url, "send": has_address,
         "forward": forward, "receive": !args.send_only,
     });
     // Older servers do not know these keys.
@@ -322,6 +322,9 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     }
     if args.own_writes_only {
         peer["accept_forwarded"] = json!(false);
+    }
+    if !args.trees.is_empty() {
+        peer["trees"] = json!(args.trees);
     }
     if !args.rights.is_empty() {
         peer["rights"] = json!(args.rights);

@@ -12,6 +12,7 @@ pub use crate::cluster::shutdowns::{AbandonedClients, log_abandoned};
 pub use crate::cluster::trees::log_providers::PROVIDER_FILE;
 pub use crate::config::admin::tree::tree_of;
 pub use crate::config::file::load_with;
+pub use crate::config::hosts::{is_other_machine, plaintext_host};
 pub use crate::config::members::Members;
 pub use crate::config::plugins::Types;
 pub use crate::config::print::{example_with, show_with};

@@ -20,10 +20,12 @@ pub struct HttpConfig {
     pub address: SocketAddr,
     /// The token that grants full access. Requests under `/v1` send it in an `Authorization: Bearer` header.
     ///
-    /// If this is `None` and `tokens` is empty, no token is required.
+    /// If this is `None` and `tokens` is empty, no token is required, and the address must be a loopback address.
     pub token: Option<String>,
     /// Additional tokens, each limited to a role and optionally to some trees.
     pub tokens: Vec<AccessToken>,
+    /// Whether the server may listen beyond loopback without a token. For trusted networks only.
+    pub insecure_plaintext: bool,
     /// Whether `/metrics` also requires a token.
     pub metrics_token: bool,
     /// The host names accepted in the `Host` header, in addition to `localhost` and loopback addresses. The header is
@@ -54,6 +56,7 @@ impl HttpConfig {
             address,
             token: None,
             tokens: Vec::new(),
+            insecure_plaintext: false,
             metrics_token: false,
             names: Vec::new(),
             cors_origins: Vec::new(),
@@ -75,6 +78,7 @@ impl fmt::Debug for HttpConfig {
             .field("address", &self.address)
             .field("token", &self.token.as_ref().map(|_| "..."))
             .field("tokens", &self.tokens)
+            .field("insecure_plaintext", &self.insecure_plaintext)
             .field("metrics_token", &self.metrics_token)
             .field("names", &self.names)
             .field("cors_origins", &self.cors_origins)

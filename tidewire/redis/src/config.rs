@@ -23,8 +23,11 @@ pub struct RedisConfig {
     pub databases: Vec<String>,
     /// The keyspace events that each database publishes from the start: any of the flags `gxKE`.
     pub keyspace_events: String,
-    /// The tokens that are accepted as passwords. If empty, no password is required.
+    /// The tokens that are accepted as passwords. If empty, no password is required, and the address must be a
+    /// loopback address.
     pub tokens: Vec<AccessToken>,
+    /// Whether the server may listen beyond loopback without a token. For trusted networks only.
+    pub insecure_plaintext: bool,
     /// The TLS certificate that the server presents, or `None` to serve without TLS.
     pub certificate: Option<Arc<ServerCertificate>>,
     /// The maximum number of clients. The server lowers it to stay within a quarter of the open file limit.
@@ -50,6 +53,7 @@ impl RedisConfig {
             databases: Vec::new(),
             keyspace_events: String::new(),
             tokens: Vec::new(),
+            insecure_plaintext: false,
             certificate: None,
             max_clients: 10_000,
             max_argument_bytes: limits.max_record_bytes,

@@ -11,7 +11,7 @@ use socket2::{SockRef, TcpKeepalive};
 use tidewire_cluster::frontend::accepted_tokens::OpenRequest;
 use tidewire_cluster::frontend::connection_budget::{ConnectionSlot, connection_limit};
 use tidewire_cluster::frontend::drain::Drain;
-use tidewire_cluster::frontend::listener::{ClientListener, bind, bind_error};
+use tidewire_cluster::frontend::listener::{ClientListener, bind, bind_error, check_open_port};
 use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::frontend::tls::handshake;
 use tidewire_cluster::frontend::write_timeout::WriteTimeout;
@@ -63,8 +63,11 @@ impl RedisServer {
     ///
     /// # Errors
     /// Returns `Unavailable` if the address cannot be bound yet, for example because it is in use. Returns `Invalid` if
-    /// the process may not bind it, or a token is empty.
+    /// the process may not bind it, a token is empty, or other machines could reach the server without a token.
     pub async fn start(config: RedisConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
+        if config.tokens.is_empty() && !config.insecure_plaintext {
+            check_open_port(PROTOCOL, config.address)?;
+        }
         let server = Self::start_loading(config, None).await?;
         server.attach(site, tasks);
         Ok(server)

@@ -44,6 +44,7 @@ mod interrupted_batches;
 #[cfg(feature = "kafka")]
 mod kafka;
 mod key_streams;
+mod leaks;
 mod letters;
 mod limits;
 mod load;

@@ -17,13 +17,13 @@ use super::{TREE, eventually};
 const CONNECTIONS: usize = 50;
 
 /// Tunnels every CONNECT to one port on loopback, and answers every other request itself with 204.
-struct Proxy {
+pub(super) struct Proxy {
     url: String,
     heads: Arc<Mutex<Vec<String>>>,
 }
 
 impl Proxy {
-    fn leading_to(port: u16) -> Self {
+    pub(super) fn leading_to(port: u16) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://me:secret@{}", listener.local_addr().expect("bound"));
         let heads = Arc::new(Mutex::new(Vec::new()));
@@ -60,13 +60,13 @@ impl Proxy {
     }
 
     /// Returns how many requests began like this and carried the credentials.
-    fn count(&self, start: &str) -> usize {
+    pub(super) fn count(&self, start: &str) -> usize {
         let heads = self.heads.lock().expect("not poisoned");
         heads.iter().filter(|head| head.starts_with(start) && head.contains("Basic bWU6c2VjcmV0")).count()
     }
 
     /// Returns a command for the binary that has only this proxy, and the system authorities in `ca`.
-    fn command(&self, ca: &Path) -> Command {
+    pub(super) fn command(&self, ca: &Path) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
         command
             .env_clear()

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::stores::config::StoreConfig;
+use crate::stores::config::{StoreConfig, StoreType};
 use crate::text_file;
 
 /// Named secrets. Displays as the place that they come from.
@@ -55,6 +55,12 @@ impl Secrets {
     pub(super) fn require(&self, name: &str) -> Result<String, String> {
         self.get(name)?.ok_or_else(|| format!("{self} does not set {name}; add {name}=VALUE to it"))
     }
+}
+
+/// Whether the credentials include a session token or a shared access signature.
+pub(in crate::stores) fn has_token(config: &StoreConfig) -> bool {
+    let name = if config.kind == StoreType::Azure { "AZURE_STORAGE_SAS_TOKEN" } else { "AWS_SESSION_TOKEN" };
+    Secrets::read(config).and_then(|secrets| secrets.get(name)).is_ok_and(|token| token.is_some())
 }
 
 /// Returns the JSON key of a Google service account.

@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use tidewire_site::store::{Store, StoreError, StoreErrorKind, Swapped, Tag, validate_name, validate_prefix};
 
 use self::client::Clients;
+pub(super) use self::credentials::has_token;
 use self::failure::Failure;
 pub(super) use self::machine::Machine;
 use self::rewrites::RecentWrites;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use tidewire_cluster::terminal::CommandFailure;
 
-use super::{Client, Profile, ProfileSite};
+use super::{Client, PlaintextOption, Profile, ProfileSite};
 use crate::warning::warn;
 
 const DEFAULT_URL: &str = "http://127.0.0.1:7401";
@@ -30,6 +30,8 @@ pub struct Connection {
     /// File that contains the access token; by default, TIDEWIRE_TOKEN_FILE or the profile
     #[arg(long, value_name = "FILE")]
     pub(crate) token_file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) plaintext: PlaintextOption,
     /// Print JSON instead of text
     #[arg(long)]
     pub(crate) json: bool,
@@ -39,11 +41,12 @@ pub struct Connection {
 }
 
 /// The address of a server, and the credentials that may be used with it.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ServerAccess {
     pub(crate) url: String,
     pub(crate) ca: Option<PathBuf>,
     pub(crate) token_file: Option<PathBuf>,
+    pub(crate) plaintext: PlaintextOption,
     /// The name of the site, if the profile lists the address.
     pub(crate) site: Option<String>,
 }
@@ -98,11 +101,12 @@ impl Connection {
     }
 
     pub(crate) fn to_site(&self, profile: &Profile, site: &ProfileSite) -> ServerAccess {
-        let ServerAccess { url, ca, token_file, .. } = self.to_unlisted(&site.url);
+        let ServerAccess { url, ca, token_file, plaintext, .. } = self.to_unlisted(&site.url);
         ServerAccess {
             url,
             ca: ca.or_else(|| Some(profile.path(profile.ca.as_ref()?))),
             token_file: token_file.or_else(|| Some(profile.path(site.token_file.as_ref()?))),
+            plaintext,
             site: Some(site.name.clone()),
         }
     }
@@ -116,6 +120,7 @@ impl Connection {
                 .token_file
                 .clone()
                 .or_else(|| variable("TIDEWIRE_TOKEN_FILE").map(PathBuf::from)),
+            plaintext: self.plaintext,
             site: None,
         }
     }

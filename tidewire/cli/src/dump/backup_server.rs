@@ -83,9 +83,8 @@ impl BackupServer {
         let address = start_api(&server.runtime, cluster, read_token(&token_file)?)?;
         let access = ServerAccess {
             url: format!("http://{address}"),
-            ca: None,
             token_file: Some(token_file),
-            site: None,
+            ..ServerAccess::default()
         };
         Ok((server, Client::with_access(&access, ReplicaArgs::default())?))
     }

@@ -57,6 +57,11 @@ impl Servers {
                 "--to names a database, so name one in the source too, such as /0",
             ));
         }
+        for address in
+            [&from, &to].into_iter().filter(|address| address.password.is_some() && !address.is_secure)
+        {
+            access.plaintext.check(&address.host, "rediss")?;
+        }
         (from.ca_file, to.ca_file) = (args.source_ca.clone(), access.ca);
         from.check = if args.verify_ca { ServerCheck::Issuer } else { ServerCheck::Full };
         let mut source = RedisConnection::open(&from, "--password-file").map_err(|failure| {

@@ -9,7 +9,7 @@ use super::member_files::{MemberFiles, SiteFiles};
 use super::repair_plan::{RepairPlan, RepairStep};
 use super::survey::{Survey, SurveyDepth};
 use super::{findings, member_findings, sink_findings, tokens};
-use crate::client::{Connection, Profile, wait};
+use crate::client::{Connection, PlaintextOption, Profile, wait};
 use crate::table::counted;
 
 /// How long `--fix` lets the sites connect and catch up before it reports what is left.
@@ -25,6 +25,8 @@ pub struct DoctorArgs {
     /// Show what --fix would do, and change nothing
     #[arg(long, requires = "fix")]
     dry_run: bool,
+    #[command(flatten)]
+    plaintext: PlaintextOption,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
@@ -33,10 +35,10 @@ pub struct DoctorArgs {
 pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (mut changes, mut notices) = (Vec::new(), Vec::new());
     let (files, survey) = if args.fix && !args.dry_run {
-        fix(&mut changes, &mut notices)?
+        fix(args, &mut changes, &mut notices)?
     } else {
         let profile = Profile::required_by("doctor")?;
-        let survey = take_survey(&profile);
+        let survey = take_survey(args, &profile);
         // A damaged file must not keep the sites from being checked.
         let files = MemberFiles::read(profile.clone()).unwrap_or_else(|failure| {
             notices.push(format!("{failure}; delete the file, and run `tidewire doctor --fix`"));
@@ -87,12 +89,17 @@ pub fn doctor(args: &DoctorArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     }
 }
 
-fn take_survey(profile: &Profile) -> Survey {
-    Survey::take(profile, &Connection::default(), SurveyDepth::Trees)
+fn take_survey(args: &DoctorArgs, profile: &Profile) -> Survey {
+    Survey::take(
+        profile,
+        &Connection { plaintext: args.plaintext, ..Connection::default() },
+        SurveyDepth::Trees,
+    )
 }
 
 /// Completes the folder and the sites, and returns their state afterwards.
 fn fix(
+    args: &DoctorArgs,
     changes: &mut Vec<String>,
     failures: &mut Vec<String>,
 ) -> Result<(MemberFiles, Survey), CommandFailure> {
@@ -100,7 +107,7 @@ fn fix(
     let mut seconds = 0;
     // A new link brings notices of retirements and readmissions, which can allow further steps.
     loop {
-        let survey = take_survey(&files.profile);
+        let survey = take_survey(args, &files.profile);
         let mut plan = RepairPlan::new(files, &survey);
         changes.extend(plan.files.unsaved().iter().map(|file| format!("updated {}", file.display())));
         plan.files.save()?;

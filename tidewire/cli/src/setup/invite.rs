@@ -21,7 +21,7 @@ use super::site_config::SiteTemplate;
 use super::site_folder::{self, RESERVED_NAMES};
 use super::survey::{SiteReport, Survey, SurveyDepth, restriction};
 use super::{edge_site, findings, refusal};
-use crate::client::{Connection, Profile, ProfileSite, wait};
+use crate::client::{Connection, PlaintextOption, Profile, ProfileSite, wait};
 use crate::whole_file;
 
 /// How long to wait for all sites to learn of a retirement or a new home.
@@ -43,12 +43,15 @@ pub struct InviteArgs {
     /// Remove an invited site that has never connected
     #[arg(long, value_name = "NAME", conflicts_with = "site")]
     cancel: Option<String>,
+    #[command(flatten)]
+    plaintext: PlaintextOption,
 }
 
 pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (files, _lock) = MemberFiles::locked("invite")?;
     let name = args.site.as_ref().map(|site| &site.name).or(args.cancel.as_ref()).expect("clap requires one");
-    let take_survey = || Survey::take(&files.profile, &Connection::default(), SurveyDepth::Trees);
+    let connection = Connection { plaintext: args.plaintext, ..Connection::default() };
+    let take_survey = || Survey::take(&files.profile, &connection, SurveyDepth::Trees);
     let mut survey = take_survey();
     // `peers retire` and `trees move` can return a moment before every site knows the result.
     for _ in 0..SETTLING_SECONDS {

@@ -151,7 +151,7 @@ impl<'a> RunningSites<'a> {
     /// Waits until every site answers a request for `path` with success.
     async fn wait_for(&mut self, path: &str) -> Result<(), CommandFailure> {
         for site in &self.profile.sites {
-            let access = ServerAccess { url: site.url.clone(), ca: None, token_file: None, site: None };
+            let access = ServerAccess { url: site.url.clone(), ..ServerAccess::default() };
             let client = Client::with_access(&access, ReplicaArgs::default())?;
             while client.json(path, &[]).is_err() {
                 if let Some(site) = self.take_exited() {

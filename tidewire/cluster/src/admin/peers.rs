@@ -6,7 +6,7 @@ use super::endpoint::commands;
 use super::parameter::invalid;
 use super::schema::responses;
 use super::{Action, JsonText, Parameter, Settings};
-use crate::config::Peer;
+use crate::config::{Peer, check_empty_lists};
 use crate::frontend::admin_command::{AdminCommand, PeerAction};
 use crate::retirement::{RetireOptions, RetirementSummary, ReturnMode, ReturnSummary};
 use crate::status::{Member, PeerStatus};
@@ -130,7 +130,12 @@ commands! {
 }
 
 fn parse_peer(body: &JsonText) -> Result<Peer, Error> {
-    serde_json::from_slice(&body.0).map_err(|error| invalid(format!("the body is not a valid peer: {error}")))
+    let not_a_peer = |error: serde_json::Error| invalid(format!("the body is not a valid peer: {error}"));
+    let peer: Peer = serde_json::from_slice(&body.0).map_err(not_a_peer)?;
+    check_empty_lists(serde_json::from_slice(&body.0).map_err(not_a_peer)?).map_err(|error| {
+        invalid(format!("peer {}: {}", peer.id, error.lines().collect::<Vec<_>>().join("; ")))
+    })?;
+    Ok(peer)
 }
 
 responses! {

@@ -293,7 +293,7 @@ impl<'a> ConfigReader<'a> {
             }
             match keys.iter().find(|key| key.name == name) {
                 Some(key) => {
-                    if let Err(message) = key.kind.check(&plain[name]) {
+                    if let Err(message) = key.check(&plain[name]) {
                         self.report(line, &at, message);
                         if key.required {
                             self.unreadable.add(path, Some(section));
@@ -345,7 +345,7 @@ impl<'a> ConfigReader<'a> {
                 continue;
             }
             let value = value_of_variable(key.kind, given);
-            if let Err(message) = key.kind.check(&value) {
+            if let Err(message) = key.check(&value) {
                 self.problems.push(Problem::new(&variable, message));
                 continue;
             }

@@ -15,6 +15,7 @@ mod difference;
 mod event_sinks;
 #[cfg(feature = "server")]
 pub(crate) mod file;
+pub(crate) mod hosts;
 mod mailboxes;
 pub(crate) mod members;
 pub(crate) mod plugins;
@@ -38,7 +39,7 @@ mod unreadable_sections;
 mod validation;
 
 #[cfg(feature = "server")]
-pub(crate) use admin::peer::{mailbox_of_command, peer_with};
+pub(crate) use admin::peer::{check_empty_lists, mailbox_of_command, peer_with};
 #[cfg(feature = "server")]
 pub(crate) use admin::sink::{sink_of, sink_with, with_secrets};
 #[cfg(feature = "server")]

@@ -1,7 +1,6 @@
 //! [`NodeDialer`]: opens TCP and TLS connections to other nodes.
 
 use std::io;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +12,8 @@ use tidewire_core::tasks::Tasks;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+
+use crate::config::hosts::is_loopback;
 
 /// The time limit for the name lookup, the connection and the handshake together.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -46,11 +47,6 @@ impl NodeAddress {
         let host = uri.host()?.trim_matches(['[', ']']).to_owned();
         Some(Self { host, port: uri.port_u16().unwrap_or(default_port), uses_tls })
     }
-}
-
-/// Whether a host is this machine.
-pub(super) fn is_loopback(host: &str) -> bool {
-    host.parse().map_or(host == "localhost", |ip: IpAddr| ip.is_loopback())
 }
 
 /// Connects to other nodes directly. Proxy variables are ignored.

@@ -17,9 +17,10 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::dialer::{NodeAddress, NodeDialer, NodeStream, is_loopback};
+use super::dialer::{NodeAddress, NodeDialer, NodeStream};
 use super::marker::{FORWARDED, Forwarded};
 use super::pool::{ConnectionPool, NodeConnection};
+use crate::config::hosts::is_loopback;
 use crate::status::HealthProblem;
 
 /// How long responses may still arrive from a node that is no longer the owner.

@@ -30,6 +30,21 @@ pub async fn bind(protocol: &str, address: SocketAddr) -> Result<TcpListener, Er
     TcpListener::bind(address).await.map_err(|error| bind_error(protocol, address, error))
 }
 
+/// Checks the address of a server that requires no token, and whose configuration does not set `insecure_plaintext`.
+///
+/// # Errors
+/// `Invalid` if other machines can reach the address.
+pub fn check_open_port(protocol: &str, address: SocketAddr) -> Result<(), Error> {
+    if address.ip().is_loopback() {
+        return Ok(());
+    }
+    let message = format!(
+        "cannot serve {protocol} on {address}: other machines could read and write the data without a token; add a \
+         token, use a loopback address, or set insecure_plaintext on a network you trust"
+    );
+    Err(Error::new(ErrorKind::Invalid, message))
+}
+
 /// Explains why an address cannot be used, and how to fix the setting.
 pub fn bind_error(protocol: &str, address: SocketAddr, error: io::Error) -> Error {
     let setting = format!("listen.{protocol}");

@@ -24,7 +24,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tidewire_cluster::frontend::accepted_tokens::{AcceptedTokens, OpenRequest};
 use tidewire_cluster::frontend::connection_budget::{ConnectionSlot, connection_limit};
 use tidewire_cluster::frontend::drain::Drain;
-use tidewire_cluster::frontend::listener::{ClientListener, bind, bind_error};
+use tidewire_cluster::frontend::listener::{ClientListener, bind, bind_error, check_open_port};
 use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::frontend::tls::handshake;
 use tidewire_cluster::frontend::write_timeout::WriteTimeout;
@@ -71,8 +71,11 @@ impl HttpServer {
     ///
     /// # Errors
     /// Returns `Unavailable` if the address cannot be bound yet, for example because it is in use. Returns `Invalid` if
-    /// the process may not bind it, or the token is empty.
+    /// the process may not bind it, the token is empty, or other machines could reach the server without a token.
     pub async fn start(config: HttpConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
+        if !config.asks_for_token() && !config.insecure_plaintext {
+            check_open_port(PROTOCOL, config.address)?;
+        }
         let listener = bind(PROTOCOL, config.address).await?;
         Self::start_on((listener, Vec::new()), config, site, tasks)
     }

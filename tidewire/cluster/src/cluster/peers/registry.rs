@@ -247,6 +247,17 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn the_empty_lists_that_earlier_releases_stored_still_mean_no_limit() {
+        let meta: Arc<dyn MetaStore> = Arc::new(MemMeta::new());
+        let text = "[kept]\nid = 'b'\nurl = 'http://127.0.0.1:1'\ntrees = []\nrights = []\n";
+        meta.commit(vec![MetaChange::put(keys::PEER.of(&id("b")), text.as_bytes().to_vec())])
+            .await
+            .expect("stored");
+        let registry = PeerRegistry::read(meta.as_ref()).await.expect("read");
+        assert_eq!(registry.note(&id("b")).kept, Some(Peer::new("b", "http://127.0.0.1:1")));
+    }
+
+    #[tokio::test]
     async fn what_is_remembered_is_read_again_and_an_empty_note_is_nothing() {
         let meta: Arc<dyn MetaStore> = Arc::new(MemMeta::new());
         let peer = Peer { trees: vec!["t".into()], ..Peer::new("b", "http://127.0.0.1:1") };

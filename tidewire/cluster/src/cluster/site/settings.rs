@@ -43,6 +43,7 @@ impl SiteNode {
         next.sinks.clone_from(&wanted.sinks);
         next.sources.clone_from(&wanted.sources);
         next.tokens.clone_from(&wanted.tokens);
+        next.listen.token_file.clone_from(&wanted.listen.token_file);
         next.transports.clone_from(&wanted.transports);
         let keys = needs_restart(&next, &wanted);
         // A setting that waits for a restart may name a tree that is gone. The next takeover must not fail on that.

@@ -35,10 +35,14 @@ pub(super) fn with_settings<T: Serialize + DeserializeOwned>(
             continue;
         }
         let value = match value {
+            // Otherwise this would be a list whose only entry is "[]".
+            Value::String(text) if key.empty_list_advice.is_some() && text.replace(' ', "") == "[]" => {
+                Ok(toml::Value::Array(Vec::new()))
+            }
             Value::String(text) => Ok(value_of_variable(key.kind, text)),
             other => toml::Value::try_from(other).map_err(|error| error.to_string()),
         };
-        match value.and_then(|value| key.kind.check(&value).map(|()| value)) {
+        match value.and_then(|value| key.check(&value).map(|()| value)) {
             Ok(value) => _ = table.insert(key.name.to_owned(), value),
             Err(message) => problems.push(Problem::new(key.name, message)),
         }

@@ -23,6 +23,15 @@ pub(crate) fn peer_with(peer: &Peer, given: BTreeMap<String, Value>) -> Result<P
     with_settings(peer, &keys, given)
 }
 
+/// Checks the empty lists among the settings of a new peer, which a [`Peer`] cannot tell from missing keys.
+///
+/// # Errors
+/// Returns one problem for each list that must not be empty.
+pub(crate) fn check_empty_lists(mut given: BTreeMap<String, Value>) -> Result<(), ConfigError> {
+    given.retain(|_, value| value.as_array().is_some_and(Vec::is_empty));
+    peer_with(&Peer::new("", ""), given).map(drop)
+}
+
 /// Resolves the file names in a mailbox from an admin command to paths in the `secrets` directory.
 ///
 /// # Errors

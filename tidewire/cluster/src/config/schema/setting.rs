@@ -12,6 +12,8 @@ pub(crate) struct SettingSchema {
     pub(crate) name: &'static str,
     pub(crate) kind: ValueKind,
     pub(crate) required: bool,
+    /// What to do instead, if the setting is a list that must not be empty.
+    pub(in crate::config) empty_list_advice: Option<&'static str>,
     /// The doc comment of the setting.
     pub(in crate::config) doc: &'static str,
     /// The bounds, for the manual.
@@ -28,6 +30,7 @@ impl SettingSchema {
             name,
             kind,
             required: false,
+            empty_list_advice: None,
             doc: "",
             #[cfg(test)]
             range: None,
@@ -47,10 +50,24 @@ impl SettingSchema {
             name: setting.name,
             kind,
             required: setting.is_required,
+            empty_list_advice: setting.empty_list_advice,
             doc: setting.doc,
             #[cfg(test)]
             range: setting.range.map(|range| &*range.leak()),
             previous: setting.previous,
+        }
+    }
+
+    /// Checks a value from a file, a variable or a command. Stored settings are not checked, so an empty list that an
+    /// earlier release has stored still means the default.
+    pub(crate) fn check(&self, value: &toml::Value) -> Result<(), String> {
+        match self.empty_list_advice {
+            Some(advice) if value.as_array().is_some_and(Vec::is_empty) => Err(format!(
+                "an empty list is not allowed; {advice}; for no limit, leave the key out, or on the command line \
+                 write {}= without a value",
+                self.name
+            )),
+            _ => self.kind.check(value),
         }
     }
 

@@ -117,9 +117,11 @@ settings! {
         ///
         /// Reads include keys, changes and the status. An admin token applies to all trees.
         pub role: Role = Role::default(),
-        /// The trees that the token is valid for. An empty list means all trees.
+        /// The trees that the token is valid for. Default: all trees.
         ///
-        /// They need not exist yet. The status omits other trees.
+        /// They need not exist yet. The status omits other trees. An empty list is refused.
+        #[setting(never_empty("name at least one tree, or remove the token"))]
+        #[serde(skip_serializing_if = "Vec::is_empty")]
         pub trees: Vec<String> = Vec::new(),
     }
 }

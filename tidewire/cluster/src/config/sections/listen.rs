@@ -41,14 +41,14 @@ settings! {
         /// It is a PEM file, and is reloaded when it changes. Default: the key in [tls].
         #[serde(skip_serializing_if = "Option::is_none")]
         pub key: Option<PathBuf> = None,
-        /// If true, non-loopback addresses may be used without TLS, and peers may connect without it. For trusted
-        /// networks only.
+        /// If true, non-loopback addresses may be used without TLS or a token, peers may connect without TLS, and
+        /// connectors may send secrets over plain HTTP. For trusted networks only.
         ///
         /// Every host on the network can then read and write the data. Peers with an `https` URL or a `certificate` setting
         /// still need a certificate.
         pub insecure_plaintext: bool = false,
-        /// A file with the bearer token that requests under /v1 must present. If no token is configured, the API is
-        /// open.
+        /// A file with the bearer token that requests under /v1 must present. A client port beyond loopback needs
+        /// this or [[tokens]].
         ///
         /// A token is one line of 16 to 4,096 visible ASCII characters, such as the output of `openssl rand -hex 32`. To
         /// rotate tokens, put one on each line. Replication links use none.

@@ -83,7 +83,11 @@ settings! {
         pub send: bool = true,
         /// If false, this site only sends to the peer, and nothing waits for the peer's writes.
         pub receive: bool = true,
-        /// The trees to replicate with the peer. An empty list means all trees.
+        /// The trees to replicate with the peer. Default: all trees.
+        ///
+        /// An empty list is refused.
+        #[setting(never_empty("name at least one tree, or remove the peer"))]
+        #[serde(skip_serializing_if = "Vec::is_empty")]
         pub trees: Vec<String> = Vec::new(),
         /// Which writes from other sites are forwarded to the peer: those that it requests ("on_demand"), all (true) or
         /// none (false).
@@ -96,7 +100,8 @@ settings! {
         /// The peer's permissions, such as [{ tree = "orders", write = false }]. Unlisted trees are denied. Default:
         /// full access.
         ///
-        /// Each tree has one entry, with the flags `read` and `write`.
+        /// Each tree has one entry, with the flags `read` and `write`. An empty list is refused.
+        #[setting(never_empty("to deny everything, list one tree with read = false and write = false"))]
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub rights: Vec<TreeRight> = Vec::new(),
         /// The key prefixes that the peer may read, by tree, such as { orders = ["eu/"] }. Other trees are not limited.

@@ -109,12 +109,6 @@ impl ClusterConfig {
         warnings.extend(self.site_warnings());
         warnings.extend(self.source_warnings());
         warnings.extend(self.log_provider_warnings());
-        if !self.listen.http.ip().is_loopback() && self.listen.token_file.is_none() && self.tokens.is_empty()
-        {
-            let message = "other machines can reach the HTTP API, and it requires no token, so anyone can read and \
-                write; set listen.token_file";
-            warnings.push(message.to_owned());
-        }
         for tree in self.known_trees().filter(waits) {
             let exchanging = self.peers.iter().filter(|peer| peer.receives() && peer.exchanges(&tree.name));
             let (others, barred): (Vec<&Peer>, Vec<&Peer>) =

@@ -31,13 +31,10 @@ impl ClusterConfig {
     /// Returns the warnings about the Redis port. A missing tree is not an error, because trees can be created and
     /// deleted at run time.
     pub(super) fn redis_warnings(&self) -> Vec<String> {
-        let Some(address) = self.listen.redis else { return Vec::new() };
-        let mut warnings = Vec::new();
-        if !address.ip().is_loopback() && self.listen.token_file.is_none() && self.tokens.is_empty() {
-            let message = "other machines can reach the Redis port, and it requires no password, so anyone can read \
-                and write; set listen.token_file";
-            warnings.push(message.to_owned());
+        if self.listen.redis.is_none() {
+            return Vec::new();
         }
+        let mut warnings = Vec::new();
         if self.redis.databases.is_empty() && self.known_trees().count() > 1 {
             let message = "there are several trees, so Redis commands fail until redis.databases names one";
             warnings.push(message.to_owned());

@@ -107,11 +107,16 @@ settings! {
         /// See docs/connect/sinks.md#a-destination-that-was-replaced.
         pub on_position_lost: OnPositionLost = OnPositionLost::default(),
         /// The sink delivers only keys that start with one of these prefixes. Default: all keys.
+        ///
+        /// An empty list is refused.
+        #[setting(never_empty("name at least one prefix, or remove the sink"))]
+        #[serde(skip_serializing_if = "Vec::is_empty")]
         pub key_prefixes: Vec<String> = Vec::new(),
         /// The sink delivers the items of the streams that match these patterns, such as "outbox/**", and no keys. It
         /// needs an `owner`. Default: none.
         ///
-        /// See docs/connect/stream-sinks.md.
+        /// An empty list is refused. See docs/connect/stream-sinks.md.
+        #[setting(never_empty("name at least one pattern or remove the sink, which would otherwise deliver keys"))]
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub streams: Vec<String> = Vec::new(),
         /// For a sink that several sites have: the site that delivers first. The others are standbys. Default: none.

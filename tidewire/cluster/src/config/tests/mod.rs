@@ -2,6 +2,7 @@
 
 mod declarations;
 mod every_setting;
+mod leaks;
 mod plugin_keys;
 mod reference;
 mod sources;

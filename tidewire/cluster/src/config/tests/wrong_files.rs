@@ -75,7 +75,18 @@ const AFTER_A_PEER: &[Case] = &[
     ("[limits]\ndrain_bugdet = \"1s\"", 9, "limits.drain_bugdet", &["did you mean \"drain_budget\""]),
     ("[log]\nsegment_bytes_min = \"128MiB\"", 9, "log.segment_bytes_min", &["4KiB to 64MiB"]),
     ("[listen]\nhttp = \"7401\"", 9, "listen.http", &["IP:PORT"]),
-    ("[listen]\nhttp = \"0.0.0.0:7401\"", 9, "listen.http", &["0.0.0.0:7401", "insecure_plaintext = true"]),
+    (
+        "[listen]\nhttp = \"0.0.0.0:7401\"\ntoken_file = \"token\"",
+        9,
+        "listen.http",
+        &["0.0.0.0:7401", "without TLS", "insecure_plaintext = true"],
+    ),
+    (
+        "[listen]\nhttp = \"0.0.0.0:7401\"\nhttp_tls = true\ncertificate = \"a\"\nkey = \"b\"",
+        9,
+        "listen.http",
+        &["0.0.0.0:7401", "without a token", "listen.token_file"],
+    ),
     ("[listen]\nhttp = \"127.0.0.1:7400\"", 0, "listen.replication", &["taken by listen.http"]),
     ("[lisen]\nhttp = \"127.0.0.1:1\"", 8, "lisen", &["did you mean \"listen\"", "[cluster], [listen]"]),
     (

@@ -11,10 +11,11 @@ use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::sink::failover_refusal;
 
-use super::peers::{is_loopback, mistakable, url_host};
+use super::peers::{mistakable, url_host};
 use super::problems::Problems;
 use super::sink_files::SinkFiles;
 use crate::config::declaration::DeclaredSection;
+use crate::config::hosts::is_loopback;
 use crate::config::sections::streams::check_rules;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, Role, TlsSettings, Types};
 
@@ -84,6 +85,7 @@ impl ClusterConfig {
         self.check_sinks(types, &mut problems);
         self.check_sources(types, &mut problems);
         self.check_log_providers(types, &mut problems);
+        self.check_exposure(&mut problems);
         ConfigError::unless_empty(problems.found)?;
         Ok(self)
     }
@@ -152,7 +154,7 @@ impl ClusterConfig {
 
     fn check_tokens(&self, problems: &mut Problems<'_>) {
         let mut seen = BTreeSet::new();
-        if self.listen.metrics_token && self.listen.token_file.is_none() && self.tokens.is_empty() {
+        if self.listen.metrics_token && !self.has_token() {
             let message = "/metrics cannot require a token because none is configured; set listen.token_file or \
                 [[tokens]]";
             problems.push_relying_on(&["listen", "tokens"], Problem::new("listen.metrics_token", message));
@@ -408,6 +410,7 @@ mod tests {
     #[test]
     fn https_needs_a_certificate_and_serves_addresses_that_others_reach() {
         let mut config = ClusterConfig::new("eu-west", "./data");
+        config.listen.token_file = Some("token".into());
         config.listen.http = "10.0.0.1:7401".parse().expect("an address");
         assert_eq!(keys(&config), ["listen.http"]);
         config.listen.http_tls = true;
@@ -423,6 +426,7 @@ mod tests {
     #[test]
     fn the_redis_port_needs_its_own_address_and_tls_if_others_reach_it() {
         let mut config = ClusterConfig::new("eu-west", "./data");
+        config.listen.token_file = Some("token".into());
         config.listen.redis = Some(config.listen.http);
         assert_eq!(keys(&config), ["listen.redis"]);
         config.listen.redis = "10.0.0.1:6379".parse().ok();
@@ -431,7 +435,6 @@ mod tests {
         assert_eq!(keys(&config), ["listen.redis_tls"]);
         (config.listen.certificate, config.listen.key) = (Some("a.crt".into()), Some("a.key".into()));
         assert_eq!(keys(&config), [""; 0]);
-        assert!(config.warnings()[0].contains("requires no password"));
         config.redis.databases = ["a", "a", "B"].map(str::to_owned).into();
         assert_eq!(keys(&config), ["redis.databases"; 2]);
     }

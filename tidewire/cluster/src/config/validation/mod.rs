@@ -4,6 +4,7 @@ mod change_events;
 mod cluster;
 mod database_sinks;
 mod eviction;
+mod exposure;
 mod file_identity;
 mod http_clients;
 mod limits;

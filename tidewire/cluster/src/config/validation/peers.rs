@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::record::Interest;
@@ -197,11 +197,6 @@ pub(super) fn url_host(url: &str) -> Result<&str, String> {
     if host_fits && port_fits { Ok(host) } else { Err(refused()) }
 }
 
-pub(super) fn is_loopback(host: &str) -> bool {
-    host == "localhost"
-        || format!("{host}:0").parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -300,11 +295,5 @@ mod tests {
             let problems = peer.problems(&me, true);
             assert!(problems.len() == 1 && problems[0].starts_with(problem), "{problems:?}");
         }
-    }
-
-    #[test]
-    fn only_addresses_of_this_machine_are_loopback() {
-        assert!(is_loopback("localhost") && is_loopback("127.8.0.1") && is_loopback("[::1]"));
-        assert!(!is_loopback("10.0.0.1") && !is_loopback("example.org") && !is_loopback("[::]"));
     }
 }

@@ -4,9 +4,10 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::wal::file::FileSource;
 
 use super::cluster::check_name;
-use super::peers::{is_loopback, url_host};
+use super::peers::url_host;
 use super::problems::Problems;
 use crate::config::declaration::DeclaredSection;
+use crate::config::hosts::is_loopback;
 use crate::config::{ClusterConfig, Problem, Types};
 
 impl ClusterConfig {

@@ -35,7 +35,8 @@ export function copied(line) {
 /** Says where a command finds its token and CA. The page knows no file names, and must not put the token in a command. */
 function credentialsHint() {
   const variables = [hasToken() && 'TIDEWIRE_TOKEN_FILE', location.protocol === 'https:' && 'TIDEWIRE_CA (for a private CA)'].filter(Boolean);
-  return variables.length > 0 && el('small', { class: 'quiet' }, `Needs a TIDEWIRE_PROFILE that lists this address, or ${variables.join(' and ')}.`);
+  const plaintext = window.isSecureContext ? '' : ' Without TLS, it also needs --insecure-plaintext.';
+  return variables.length > 0 && el('small', { class: 'quiet' }, `Needs a TIDEWIRE_PROFILE that lists this address, or ${variables.join(' and ')}.${plaintext}`);
 }
 
 /** A button that runs an action after the user confirms it. */

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_core::error::ErrorKind;
 
 use super::rig::{Rig, config, put, within};
-use crate::config::{ClusterConfig, Peer};
+use crate::config::{ClusterConfig, Peer, TokenConfig};
 
 fn with_small_ranges(mut config: ClusterConfig) -> ClusterConfig {
     config.limits.range_delete_keys = 1;
@@ -33,6 +33,19 @@ async fn the_limits_that_a_standby_has_reloaded_apply_after_its_takeover() {
     let next = within(60, standby.acquire()).await.expect("it takes over");
     let refused_again = next.trees()[0].delete_range("k", "l").await.expect_err("two keys are too many");
     assert_eq!([refused.kind(), refused_again.kind()], [ErrorKind::TooLarge; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_with_a_public_port_can_replace_its_only_token_with_the_admin_token() {
+    let rig = Rig::new().await;
+    let mut public = config("a");
+    (public.listen.http, public.listen.http_tls) = (([192, 0, 2, 1], 7401).into(), true);
+    (public.listen.certificate, public.listen.key) = (Some("a.crt".into()), Some("a.key".into()));
+    let tokens = vec![TokenConfig::with_defaults("app".to_owned(), "app.token".into())];
+    let node = rig.node(ClusterConfig { tokens, ..public.clone() }).await;
+    assert_eq!(node.reload(public.clone()).expect_err("no token is left").kind(), ErrorKind::Invalid);
+    public.listen.token_file = Some("admin.token".into());
+    assert_eq!(node.reload(public).expect("valid"), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
