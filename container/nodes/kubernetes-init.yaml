@@ -15,7 +15,7 @@ spec:
         fsGroup: 10001
       containers:
         - name: init
-          image: registry.example/tidewire:0.6.0
+          image: registry.example/tidewire:0.7.0
           args: [site, init, -c, /etc/tidewire/tidewire.toml]
           env:
             - name: TIDEWIRE__SITE__NODE

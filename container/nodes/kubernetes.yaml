@@ -102,7 +102,7 @@ spec:
                   app: tidewire
       containers:
         - name: tidewire
-          image: registry.example/tidewire:0.6.0
+          image: registry.example/tidewire:0.7.0
           env:
             - name: TIDEWIRE__SITE__NODE
               valueFrom:

@@ -4,7 +4,7 @@ use crate::config::Problem;
 use crate::config::declaration::settings;
 
 /// The releases that this one knows, oldest first.
-const RELEASES: [&str; 6] = ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6"];
+const RELEASES: [&str; 7] = ["0.1", "0.2", "0.3", "0.4", "0.5", "0.6", "0.7"];
 
 settings! {
     /// The `[compatibility]` section: what this site may assume about the releases of the other sites.
@@ -12,7 +12,7 @@ settings! {
     #[serde(deny_unknown_fields)]
     #[non_exhaustive]
     pub struct CompatibilitySettings {
-        /// The oldest release that any site runs, from "0.1" to "0.6". Default: unknown.
+        /// The oldest release that any site runs, from "0.1" to "0.7". Default: unknown.
         ///
         /// With "0.5" or later, the first use of a feature does not wait for peers to connect. With an earlier release, it
         /// does. Without the setting, it waits only in trees that were created before 0.6. See
