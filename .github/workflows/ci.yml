@@ -28,6 +28,8 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
+          # The programs of the last release are taken from its commit.
+          fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/tools
       - uses: actions/cache/restore@v5

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 /// The benchmarks are a workspace of their own, which the walk leaves out.
 const BENCHMARKS: &str = "tests/bench/";
-/// These folders quote older releases, or have wrong paths as samples.
-const QUOTING: &[&str] = &["tests/released/", "tests/tidy/"];
+/// These folders have wrong paths as samples.
+const QUOTING: &[&str] = &["tests/scripts/", "tests/tidy/"];
 
 /// Files as paths from the root with their text, sorted.
 type Files = [(String, String)];

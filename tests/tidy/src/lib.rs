@@ -27,44 +27,9 @@ use std::path::{Path, PathBuf};
 use source::Source;
 
 /// Files that a program wrote: neither their length nor their docs are ours.
-const GENERATED: &[&str] = &[
-    "core/feed/proto/replication.rs",
-    "tests/released/d916295/core.rs",
-    "tests/released/d916295/tidewire.rs",
-    "tests/released/18bb932/applier.rs",
-    "tests/released/18bb932/connectors.rs",
-    "tests/released/18bb932/core.rs",
-    "tests/released/18bb932/shipper.rs",
-    "tests/released/18bb932/tidewire.rs",
-    "tests/released/53daf2c/applier.rs",
-    "tests/released/53daf2c/connectors.rs",
-    "tests/released/53daf2c/core.rs",
-    "tests/released/53daf2c/core_feed.rs",
-    "tests/released/53daf2c/core_log.rs",
-    "tests/released/53daf2c/mailbox.rs",
-    "tests/released/53daf2c/shipper.rs",
-    "tests/released/53daf2c/site.rs",
-    "tests/released/53daf2c/source.rs",
-    "tests/released/53daf2c/tidewire.rs",
-    "tests/released/1c3e35a/applier.rs",
-    "tests/released/1c3e35a/connectors.rs",
-    "tests/released/1c3e35a/core.rs",
-    "tests/released/1c3e35a/mailbox.rs",
-    "tests/released/1c3e35a/shipper.rs",
-    "tests/released/1c3e35a/site.rs",
-    "tests/released/1c3e35a/source.rs",
-    "tests/released/1c3e35a/tidewire.rs",
-    "tests/released/c106233/applier.rs",
-    "tests/released/c106233/connectors.rs",
-    "tests/released/c106233/core.rs",
-    "tests/released/c106233/mailbox.rs",
-    "tests/released/c106233/shipper.rs",
-    "tests/released/c106233/site.rs",
-    "tests/released/c106233/source.rs",
-    "tests/released/c106233/tidewire.rs",
-];
-/// Files whose wording is not ours to choose: released programs, the generated protocol, the samples of the rule itself.
-const QUOTED: &[&str] = &["tests/released/", "core/feed/proto/replication.rs", "tests/tidy/src/wording.rs"];
+const GENERATED: &[&str] = &["core/feed/proto/replication.rs"];
+/// Files whose wording is not ours to choose: the generated protocol, and the samples of the rule itself.
+const QUOTED: &[&str] = &["core/feed/proto/replication.rs", "tests/tidy/src/wording.rs"];
 /// Folders that hold no source of the project.
 const SKIPPED: &[&str] = &["target", ".git", "tests/bench"];
 

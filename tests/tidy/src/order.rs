@@ -209,8 +209,8 @@ const CRATES: &[(&str, &[&str])] = &[
             "tidewire-benchmarks",
         ],
     ),
-    // A program needs one dependency, whatever it does. The others here are for released programs.
-    ("examples", &["tidewire", "tidewire-core", "tidewire-connectors", "tidewire-released"]),
+    // A program needs one dependency, whatever it does.
+    ("examples", &["tidewire"]),
     (
         "tests/counts",
         &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors-base"],
@@ -226,21 +226,6 @@ const CRATES: &[(&str, &[&str])] = &[
             "tidewire-core",
             "tidewire-shipper",
             "tidewire-applier",
-            "tidewire-site",
-            "tidewire-source",
-            "tidewire-connectors",
-        ],
-    ),
-    (
-        "tests/released",
-        &[
-            "tidewire",
-            "tidewire-core",
-            "tidewire-core-log",
-            "tidewire-core-feed",
-            "tidewire-shipper",
-            "tidewire-applier",
-            "tidewire-mailbox",
             "tidewire-site",
             "tidewire-source",
             "tidewire-connectors",

@@ -6,13 +6,13 @@ fn major_and_minor(version: &str) -> Option<(u32, u32)> {
     Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
 
-/// Checks `version` against the recorded `commits`, whose versions are in the table of `tests/released/README.md`.
+/// Checks `version` against the recorded `commits`, whose versions are in the table of `tidewire/tests/released/README.md`.
 fn findings(version: &str, commits: &[&str], table: &str) -> Vec<String> {
     let finding = |commit: &&str| {
         let cell =
             table.lines().find_map(|row| row.strip_prefix(&format!("| `{commit}` | "))?.strip_suffix(" |"));
         match cell.and_then(major_and_minor) {
-            None => Some(format!("tests/released/README.md gives no version for {commit}")),
+            None => Some(format!("tidewire/tests/released/README.md gives no version for {commit}")),
             released if major_and_minor(version) > released => None,
             Some(_) => {
                 Some(format!("raise the version in Cargo.toml: {version} is not above that of {commit}"))
@@ -27,10 +27,14 @@ fn the_version_is_above_that_of_every_recorded_release() {
     let files = super::project();
     let commits: Vec<&str> = files
         .iter()
-        .filter_map(|(path, _)| path.strip_prefix("tests/released/")?.strip_suffix("/tidewire.rs"))
+        .filter_map(|(path, _)| path.strip_prefix("tidewire/tests/released/")?.strip_suffix("/data.json"))
         .collect();
     assert!(commits.contains(&"d916295"), "the recordings were not found: {commits:?}");
-    let found = findings(env!("CARGO_PKG_VERSION"), &commits, include_str!("../../released/README.md"));
+    let found = findings(
+        env!("CARGO_PKG_VERSION"),
+        &commits,
+        include_str!("../../../tidewire/tests/released/README.md"),
+    );
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 

@@ -1,8 +1,0 @@
-//! The Tidewire server, which also knows `type = "ledger"`.
-
-use tidewire::plugin::Server;
-use tidewire_ledger::{Ledger, LedgerConfig};
-
-fn main() -> std::process::ExitCode {
-    Server::new().sink::<LedgerConfig>("ledger", Ledger::new).main()
-}
