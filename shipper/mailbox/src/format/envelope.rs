@@ -56,7 +56,7 @@ fn unprotect(secret: &Secret, message: Bytes) -> Option<Bytes> {
     secret.decrypt(&mut message, label_bytes).then(|| message.freeze())
 }
 
-/// Says where a message belongs. It is neither encrypted nor authenticated before it is decoded, so that a message from
+/// Says where a message belongs. It is not encrypted, and is decoded before authentication, so that a message from
 /// another site can be named.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 struct Address {

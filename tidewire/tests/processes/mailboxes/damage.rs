@@ -2,27 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{await_health, await_links, await_reason, await_value, folder, peer, refuse, run};
+use super::{
+    await_health, await_links, await_reason, await_value, bundles, folder, peer, read_bundle, refuse, run,
+};
 use crate::processes::server::Server;
 use crate::processes::{TREE, eventually};
-
-/// Returns the bundles in a mailbox, oldest first.
-fn bundles(mailbox: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(mailbox.join("t.bundles")).into_iter().flatten().flatten();
-    let mut paths: Vec<PathBuf> =
-        entries.map(|entry| entry.path()).filter(|path| path.extension().is_none()).collect();
-    paths.sort();
-    paths
-}
 
 /// Writes a key, waits until it is in a bundle, and returns the path of that bundle.
 fn write(sender: &Server, key: &str) -> PathBuf {
     run(sender, &format!("put t {key} yes"));
-    let has_key = |path: &PathBuf| {
-        std::fs::read(path).is_ok_and(|bytes| bytes.windows(key.len()).any(|window| window == key.as_bytes()))
-    };
+    let has_key = |path: &PathBuf| read_bundle(sender, "c", path).contains(key);
     eventually("the write is in a bundle", 60, || {
-        bundles(&sender.dir().join("out")).into_iter().find(has_key)
+        bundles(&sender.dir().join("out")).into_iter().rfind(has_key)
     })
 }
 

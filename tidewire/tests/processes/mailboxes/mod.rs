@@ -3,13 +3,15 @@
 
 mod commands;
 mod damage;
+mod encryption;
 mod large_writes;
 mod leftovers;
 mod monitoring;
 mod read_prefixes;
 mod taking_turns;
+mod upgrades;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
@@ -31,6 +33,29 @@ fn peer(server: &Server, id: &str, place: &str) -> String {
 fn folder(parent: &Path, name: &str) -> String {
     std::fs::create_dir_all(parent.join(name)).expect("created");
     format!("{:?}", parent.join(name))
+}
+
+/// Returns the messages in the folder of a channel, oldest first.
+fn messages(channel: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(channel).into_iter().flatten().flatten();
+    let mut paths: Vec<PathBuf> =
+        entries.map(|entry| entry.path()).filter(|path| path.extension().is_none()).collect();
+    paths.sort();
+    paths
+}
+
+/// Returns the bundles in a mailbox, oldest first.
+fn bundles(mailbox: &Path) -> Vec<PathBuf> {
+    messages(&mailbox.join("t.bundles"))
+}
+
+/// Returns the writes in a bundle from `sender` to `peer`, as `peers read-bundles` prints them.
+fn read_bundle(sender: &Server, peer: &str, bundle: &Path) -> String {
+    let mut command = sender.command();
+    command.args(["peers", "read-bundles", "--secret-file"]).arg(sender.dir().join(format!("{peer}.secret")));
+    let output = command.arg(bundle).output().expect("it runs");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).expect("lines of JSON")
 }
 
 /// Runs a command that must succeed, and returns its output.

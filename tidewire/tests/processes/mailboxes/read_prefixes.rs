@@ -1,6 +1,6 @@
 //! A mailbox peer with `read_prefixes` finds no other key in its mailbox.
 
-use super::{await_health, await_links, await_value, folder, peer, run, stop};
+use super::{await_health, await_links, await_value, bundles, folder, peer, read_bundle, run, stop};
 use crate::processes::server::Server;
 use crate::processes::{TREE, eventually};
 
@@ -20,9 +20,7 @@ fn the_bundles_for_a_restricted_peer_contain_no_other_key() {
     run(&a, "increment t secret-counter");
     run(&a, "put t eu-last yes");
     let is_in_a_bundle = |text: &str| {
-        let files = std::fs::read_dir(a.dir().join("out/t.bundles")).into_iter().flatten().flatten();
-        let mut bundles = files.filter_map(|file| std::fs::read(file.path()).ok());
-        bundles.any(|bytes| bytes.windows(text.len()).any(|window| window == text.as_bytes()))
+        bundles(&a.dir().join("out")).iter().any(|bundle| read_bundle(&a, "b", bundle).contains(text))
     };
     eventually("the last write is in a bundle", 60, || is_in_a_bundle("eu-last").then_some(()));
     assert!(is_in_a_bundle("eu-deleted") && !is_in_a_bundle("secret"));
