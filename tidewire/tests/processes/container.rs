@@ -52,7 +52,7 @@ fn the_settings_of_two_nodes_are_valid_in_compose_and_in_kubernetes() {
     assert_eq!((nodes.len(), urls.len()), (2, 2));
     for (node, url) in nodes.iter().zip(&urls) {
         let output = check_node(&read("nodes/tidewire.toml"), node, url);
-        assert!(output.lines().all(|line| line == "ok" || line.contains("requires no token")), "{output}");
+        assert_eq!(output, "ok\n");
     }
 
     let manifests = read("nodes/kubernetes.yaml");
