@@ -10,6 +10,7 @@ use super::delay_cause::DelayCause;
 use super::findings::Findings;
 use super::owner::tenure::SinkTenure;
 use super::publication::Publication;
+use super::resend_request::ResendRequest;
 use super::stateful::StatefulSink;
 use crate::contract::{ChangeView, LogView};
 use crate::error::SinkError;
@@ -70,13 +71,16 @@ pub struct SinkContext {
     /// Takes the position up to which a sink that stages changes has made them visible.
     #[doc(hidden)]
     pub publication: Publication,
+    /// Takes a request for rows that the destination must get again.
+    #[doc(hidden)]
+    pub resend: ResendRequest,
     /// Why the sink has no state of its own, if that is due to a reset or a command.
     #[doc(hidden)]
     pub restart: SinkRestart,
     /// The state that the former owner has shared, while this site has none. That owner may have had another destination.
     #[doc(hidden)]
     pub inherited_state: Option<Bytes>,
-    /// The setting `key_prefixes`. A sink of change events applies it itself, because a block has many tables.
+    /// The setting `key_prefixes`. Only a sink of change events has to apply it, because a block has many tables.
     #[doc(hidden)]
     pub key_prefixes: Arc<[String]>,
 }
@@ -126,6 +130,7 @@ impl SinkContext {
             delay: DelayCause::default(),
             findings,
             publication: Publication::default(),
+            resend: ResendRequest::default(),
             restart: SinkRestart::default(),
             inherited_state: None,
             key_prefixes: Arc::default(),

@@ -298,9 +298,10 @@ impl Findings {
         self.0.lock().shared = Shared::NotesAndState;
     }
 
-    /// Asks that the standbys get only the sink's notes.
+    /// Asks that the standbys get at least the sink's notes.
     pub fn share_notes(&self) {
-        self.0.lock().shared = Shared::Notes;
+        let shared = &mut self.0.lock().shared;
+        *shared = Shared::Notes.max(*shared);
     }
 
     pub(super) fn shared(&self) -> Shared {

@@ -25,6 +25,7 @@ mod position_check;
 mod publication;
 mod pump;
 mod reader_promises;
+mod resend_request;
 mod resnapshot;
 mod retry_signal;
 mod risk;
@@ -91,5 +92,6 @@ pub use {
     owner::ownership::SinkReport,
     publication::Publication,
     reader_promises::ReaderPromises,
+    resend_request::{ResendRequest, RowSelector},
     runner::restored_log::restored_sinks,
 };

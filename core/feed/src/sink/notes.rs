@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// What the owner of a sink passes to the standbys in addition to its progress.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Shared {
     #[default]
     Nothing,

@@ -25,6 +25,7 @@ use crate::logging::{RetryLog, redacted};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
 use crate::sink::identity::{GONE_HALT, PositionLost, SinkIdentity};
+use crate::sink::resend_request::ResendRequest;
 use crate::tasks::{Tasks, panic_text};
 
 /// A stateful sink is closed after this long without a record. The next run checks that the destination is unchanged,
@@ -39,6 +40,7 @@ enum PumpEvent {
     ExpiryDue,
     Durable(Cursor),
     Batch(Batch),
+    NextPage,
     Idle,
 }
 
@@ -52,6 +54,8 @@ pub(crate) struct PumpWorker {
     pub(crate) known: StoredSink,
     /// The snapshot rows that the destination had when the run started.
     pub(super) snapshot: Option<SnapshotPosition>,
+    /// The rows that the sink has asked for in this run.
+    pub(super) requested_rows: ResendRequest,
     pub(super) backoff: Backoff,
     pub(super) retries: RetryLog,
     /// Separate from `retries`, so that a halt is logged even if it follows a long outage.
@@ -88,6 +92,7 @@ impl PumpWorker {
             identity: None,
             known: StoredSink::default(),
             snapshot: None,
+            requested_rows: ResendRequest::default(),
             backoff,
             retries: RetryLog::default(),
             halts: RetryLog::default(),
@@ -206,6 +211,7 @@ impl PumpWorker {
             return Ok(());
         }
         let context = self.context(checkpoint);
+        self.requested_rows = context.resend.clone();
         let Some(answered) = self.unless_stopped(sink.resume(&context)).await else { return Ok(()) };
         let answered = answered?;
         let stores_position = sink.stateful().is_some_and(|sink| sink.stores_owner());
@@ -298,17 +304,23 @@ impl PumpWorker {
         let mut pace = idle_first;
         let mut idle_at = Instant::now() + pace;
         let mut look_at = Instant::now() + LOOK_AFTER;
+        let mut is_resending = until.is_none() && self.requested_rows.is_pending();
         loop {
+            if is_resending {
+                is_resending = self.resend_requested(sink, reader.cursor(), &mut taken).await?;
+            }
             let event = tokio::select! { biased;
                 () = self.stop.cancelled() => PumpEvent::Stop,
                 cursor = sink.durable() => PumpEvent::Durable(cursor?),
                 () = self.asked(), if until.is_none() => PumpEvent::Asked,
                 () = self.expiry_due(), if until.is_none() => PumpEvent::ExpiryDue,
                 batch = reader.next(), if taken.has_room() => PumpEvent::Batch(batch?),
-                () = sleep_until(idle_at) => PumpEvent::Idle,
+                () = tokio::task::yield_now(), if is_resending => PumpEvent::NextPage,
+                () = sleep_until(idle_at), if !is_resending => PumpEvent::Idle,
             };
             match event {
                 PumpEvent::Stop => return self.finish(sink, &mut taken).await,
+                PumpEvent::NextPage => {}
                 PumpEvent::Asked => self.resend(sink, reader.cursor(), &mut taken).await?,
                 PumpEvent::ExpiryDue => self.delete_expired(sink, reader.cursor(), &mut taken).await?,
                 PumpEvent::Durable(cursor) => {
