@@ -11,6 +11,8 @@ pub use crate::format::events::{
     TimeEncoding, UnwrapConfig, UnwrapDeletes, ValueContent, event_topic, event_topic_prefix, schema_id,
     split_quoted,
 };
+#[cfg(feature = "json")]
+pub use crate::format::hidden::{ColumnGuard, HiddenColumns};
 #[cfg(feature = "avro")]
 pub use crate::format::registry::MessageSchema;
 #[cfg(feature = "json")]
@@ -25,8 +27,8 @@ pub use crate::request::{causes, root_cause, time_limit};
 pub use crate::route::{Route, RouteStream};
 #[cfg(feature = "json")]
 pub use crate::tables::{
-    ColumnDefinition, ColumnDescription, Datum, EventParts, EventPlace, EventTable, EventTransaction,
-    POSITION_FORMAT_2, ParentLink, RenameGuard, RowEvent, RowOperation, TableDescription, TableEvent,
+    ColumnDefinition, ColumnDescription, Datum, DescriptionWatch, EventParts, EventPlace, EventTable,
+    EventTransaction, POSITION_FORMAT_2, ParentLink, RowEvent, RowOperation, TableDescription, TableEvent,
     TableState, TypeDescription, TypeKind, check_prefixes, is_consistent, is_selected,
 };
 

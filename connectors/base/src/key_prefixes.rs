@@ -11,7 +11,7 @@ use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::{Change, ChangeView, SourceView};
 
 #[cfg(feature = "json")]
-use crate::{format::Redaction, tables::RenameGuard};
+use crate::format::{FormatSettings, hidden::ColumnGuard};
 
 /// Wraps a sink so that it receives only changes to keys that start with one of the given prefixes.
 ///
@@ -20,16 +20,17 @@ use crate::{format::Redaction, tables::RenameGuard};
 pub struct KeyPrefixes<S> {
     sink: S,
     prefixes: Arc<[String]>,
-    hidden_fields: [Vec<String>; 2],
+    /// The hidden fields of a sink that has no guard of its own, and the guard of its run.
     #[cfg(feature = "json")]
-    renames: RenameGuard,
+    guarded: Option<(FormatSettings, ColumnGuard)>,
 }
 
 impl<S: std::fmt::Debug> std::fmt::Debug for KeyPrefixes<S> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let mut fields = f.debug_struct("KeyPrefixes");
-        fields.field("sink", &self.sink).field("prefixes", &self.prefixes);
-        fields.field("hidden_fields", &self.hidden_fields).finish_non_exhaustive()
+        f.debug_struct("KeyPrefixes")
+            .field("sink", &self.sink)
+            .field("prefixes", &self.prefixes)
+            .finish_non_exhaustive()
     }
 }
 
@@ -39,17 +40,17 @@ impl<S: Sink> KeyPrefixes<S> {
         Self {
             sink,
             prefixes: prefixes.into_iter().collect(),
-            hidden_fields: Default::default(),
             #[cfg(feature = "json")]
-            renames: RenameGuard::default(),
+            guarded: None,
         }
     }
 
-    /// Halts the sink at a renamed column among its `exclude_fields` and `mask_fields`, even if it uses no encoder.
+    /// Guards the hidden columns of a plugin, as the built-in sinks do themselves.
+    #[cfg(feature = "json")]
     #[doc(hidden)]
     #[must_use]
-    pub fn with_hidden_fields(self, hidden_fields: [Vec<String>; 2]) -> Self {
-        Self { hidden_fields, ..self }
+    pub fn with_hidden_fields(self, settings: FormatSettings) -> Self {
+        Self { guarded: settings.hides_fields().then(|| (settings, ColumnGuard::default())), ..self }
     }
 }
 
@@ -72,6 +73,10 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
     }
 
     fn delivers_while_idle(&self) -> bool {
+        #[cfg(feature = "json")]
+        if self.guarded.is_some() {
+            return true;
+        }
         self.sink.delivers_while_idle()
     }
 
@@ -88,27 +93,21 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        if ctx.tenure.as_ref().is_some_and(|tenure| tenure.takes_blocks()) {
-            return self
-                .sink
-                .resume(&SinkContext { key_prefixes: self.prefixes.clone(), ..ctx.clone() })
-                .await;
-        }
-        let mut changes = ctx.changes.clone();
-        if !self.prefixes.is_empty() {
-            changes = Arc::new(Chosen { view: changes, prefixes: self.prefixes.clone() });
+        let mut ctx = SinkContext { key_prefixes: self.prefixes.clone(), ..ctx.clone() };
+        let takes_blocks = ctx.tenure.as_ref().is_some_and(|tenure| tenure.takes_blocks());
+        if !self.prefixes.is_empty() && !takes_blocks {
+            ctx.changes = Arc::new(Chosen { view: ctx.changes, prefixes: self.prefixes.clone() });
         }
         #[cfg(feature = "json")]
-        {
-            let [excluded, masked] = &self.hidden_fields;
-            self.renames = RenameGuard::of_hidden_fields(Redaction::new(excluded, masked), &changes);
+        if let Some((settings, guard)) = &mut self.guarded {
+            *guard = ColumnGuard::of_keys(settings, None, &ctx);
         }
-        self.sink.resume(&SinkContext { changes, ..ctx.clone() }).await
+        self.sink.resume(&ctx).await
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         #[cfg(feature = "json")]
-        self.renames.check(&batch)?;
+        self.guarded.iter_mut().try_for_each(|(_, guard)| guard.check(&batch))?;
         self.sink.write(batch).await
     }
 

@@ -121,6 +121,16 @@ pub trait DeclaredSettings {
     fn copy_setting(&mut self, key: &str, other: &Self) -> bool;
 }
 
+/// Returns `; did you mean "x"?` for the closest candidate, or an empty string if none is close.
+pub fn did_you_mean<'a>(given: &str, candidates: impl Iterator<Item = &'a str>) -> String {
+    let given = given.to_lowercase();
+    candidates
+        .map(|candidate| (strsim::jaro_winkler(&given, &candidate.to_lowercase()), candidate))
+        .filter(|(likeness, _)| *likeness > 0.7)
+        .max_by(|(a, _), (b, _)| a.total_cmp(b))
+        .map_or_else(String::new, |(_, nearest)| format!("; did you mean {nearest:?}?"))
+}
+
 /// The value of a key, or `None` if the key is absent. Unlike `Option<T>`, it accepts a null only if `T` does.
 pub struct IfPresent<T>(pub Option<T>);
 
@@ -277,6 +287,13 @@ macro_rules! format_option {
     };
     (mask_fields) => {
         "JSON pointers to fields that are replaced with `***`, such as `[\"/cards/*/number\"]`."
+    };
+    (tables) => {
+        "Rules for single tables of a PostgreSQL source, by SCHEMA.TABLE: `columns`, `exclude_fields`, `mask_fields`. See \
+         docs/connect/hidden-columns.md."
+    };
+    (on_new_column) => {
+        "If a table with hidden columns gains another, \"stop\" (default) halts the sink, and \"send\" delivers it."
     };
     (set_op) => {
         "For flat and debezium: the operation of a set, \"u\" (default) or \"c\", which Flink needs."

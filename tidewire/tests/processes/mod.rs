@@ -34,6 +34,8 @@ mod from_debezium;
 mod full_disk;
 mod garbage;
 mod guides;
+#[cfg(all(feature = "postgres", feature = "avro"))]
+mod hidden_columns;
 mod homes;
 mod https;
 mod idle_trees;

@@ -18,14 +18,20 @@ pub(super) const SECRET: &str = "4111-hush";
 pub(super) const HIDDEN: &str =
     "mask_fields = ['/cards/number', '/pin']\nexclude_fields = ['/customer/email']\n";
 
-/// A webhook that keeps every request body. It rejects those that contain `refused`, and quotes them in its response.
+/// A webhook that keeps every request body.
 pub(super) struct Webhook {
     pub(super) url: String,
     bodies: Arc<Mutex<String>>,
 }
 
 impl Webhook {
+    /// Starts one that rejects the bodies that contain `refused`, and quotes each body in its response.
     pub(super) fn start() -> Self {
+        Self::responding(|body| (if body.contains("refused") { "400 Bad Request" } else { "200 OK" }, body))
+    }
+
+    /// Starts one that gets the status and the body of each response from `respond`.
+    pub(super) fn responding(respond: fn(String) -> (&'static str, String)) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}/", listener.local_addr().expect("it is bound"));
         let bodies = Arc::new(Mutex::new(String::new()));
@@ -43,7 +49,7 @@ impl Webhook {
                 // The server may be killed at any moment.
                 _ = request.take(length.unwrap_or(0)).read_to_string(&mut body);
                 kept.lock().expect("not poisoned").push_str(&body);
-                let status = if body.contains("refused") { "400 Bad Request" } else { "200 OK" };
+                let (status, body) = respond(body);
                 _ = write!(
                     socket,
                     "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
@@ -181,6 +187,43 @@ fn a_hidden_field_appears_in_no_message_dead_letter_status_trace_or_log_line() {
     for line in outputs.iter().flat_map(|output| output.lines()) {
         assert!(!line.contains(SECRET), "{line}");
     }
+}
+
+#[test]
+fn a_new_mask_sends_the_affected_rows_again_once() {
+    let mut server = Server::new("a");
+    server.configure(&[], &file_sink(&server, "out", ""));
+    server.start();
+    let value = |number| match number % 3 {
+        0 => format!(r#"{{"pin":"{SECRET}"}}"#),
+        1 => "{}".to_owned(),
+        _ => "not JSON".to_owned(),
+    };
+    // These are several pages.
+    for start in (0..3_000).step_by(500) {
+        let entries =
+            Vec::from_iter((start..start + 500).map(|number| (format!("key-{number:04}"), value(number))));
+        assert!(server.api().wrote_batch(&entries));
+    }
+    let wait_for_lines = |server: &Server, count: usize| {
+        eventually(&format!("the file has {count} lines"), 90, || {
+            (file(server, "out").lines().count() == count).then_some(())
+        });
+    };
+    wait_for_lines(&server, 3_000);
+    server.configure(&[], &file_sink(&server, "out", HIDDEN));
+    server.reload_until("sent rows again");
+    wait_for_lines(&server, 4_000);
+    assert!(
+        file(&server, "out").lines().skip(3_000).all(|line| line.contains("***") && !line.contains(SECRET))
+    );
+
+    server.terminate();
+    assert!(server.ended(60).success());
+    server.start();
+    assert!(server.api().wrote("last", "{}"));
+    eventually("the sink resumes", 90, || file(&server, "out").contains("last").then_some(()));
+    assert_eq!(file(&server, "out").lines().count(), 4_001);
 }
 
 pub(super) fn put_expiring(server: &Server, key: &str, seconds: &str) {

@@ -1,9 +1,11 @@
 //! [`EventSinkConfig`]: the settings that give a webhook, a file or a plugin change events, and their rules.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 
 use crate::format::events::{DecimalEncoding, EventSettings, OutboxConfig, TimeEncoding, UnwrapConfig};
-use crate::format::{FormatName, FormatSettings};
+use crate::format::{FormatName, FormatSettings, OnNewColumn, TableRules};
 use crate::{InvalidSettings, format_option, settings};
 
 /// The kind of data that a sink delivers.
@@ -51,6 +53,10 @@ settings! {
         pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
         pub mask_fields: Vec<String> = Vec::new(),
+        #[doc = format_option!(tables)]
+        pub tables: BTreeMap<String, TableRules> = BTreeMap::new(),
+        #[doc = format_option!(on_new_column)]
+        pub on_new_column: OnNewColumn = OnNewColumn::default(),
     }
 }
 
@@ -66,6 +72,8 @@ impl EventSinkConfig {
             schemas_enable: self.schemas_enable,
             exclude_fields: self.exclude_fields.clone(),
             mask_fields: self.mask_fields.clone(),
+            tables: self.tables.clone(),
+            on_new_column: self.on_new_column,
             ..FormatSettings::new(FormatName::Debezium)
         };
         let prefix = self.topic_prefix.as_deref().or(self.source.as_deref()).unwrap_or_default();

@@ -24,13 +24,13 @@ pub(crate) use self::reader::RECORD_START;
 use self::view::EventView;
 use crate::InvalidSettings;
 use crate::format::events::EventSettings;
+use crate::format::hidden::ColumnGuard;
 // The simulation's source writes these.
 pub use crate::tables::{
     Datum, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent,
 };
 
 /// Returns whether a sink's changes are the records of an [`EventSink`], which it must pass on as they are.
-#[cfg(any(feature = "jsonl", feature = "http"))]
 pub(crate) fn has_events(ctx: &SinkContext) -> bool {
     ctx.tenure.as_ref().is_some_and(|tenure| tenure.takes_blocks())
 }
@@ -103,8 +103,13 @@ impl<S: Sink> Sink for EventSink<S> {
         match self.queue.as_mut().filter(|queue| is_interrupted && Arc::ptr_eq(&queue.tenure, &tenure)) {
             Some(queue) => (queue.ctx, queue.synced) = (ctx.clone(), None),
             None => {
-                let reader =
-                    EventReader::new(self.settings.clone(), self.send_truncates, ctx.key_prefixes.clone());
+                let guard = ColumnGuard::of_tables(&self.settings.format, Some(&self.source), ctx);
+                let reader = EventReader::new(
+                    self.settings.clone(),
+                    self.send_truncates,
+                    ctx.key_prefixes.clone(),
+                    guard,
+                );
                 self.queue.insert(EventQueue::new(ctx, tenure, reader)?).report().await?;
             }
         }

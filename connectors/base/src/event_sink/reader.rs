@@ -12,6 +12,7 @@ use tidewire_core::sink::EventBlock;
 
 use crate::format::Message;
 use crate::format::events::{EventEncoder, EventSettings};
+use crate::format::hidden::ColumnGuard;
 use crate::tables::{
     EventParts, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent, check_prefixes,
     is_selected,
@@ -40,6 +41,7 @@ pub(super) struct EventReader {
     settings: EventSettings,
     send_truncates: bool,
     prefixes: Arc<[String]>,
+    guard: ColumnGuard,
     run: SourceRun,
     /// The unread events of the current block.
     rest: Bytes,
@@ -49,9 +51,14 @@ pub(super) struct EventReader {
 }
 
 impl EventReader {
-    pub(super) fn new(settings: EventSettings, send_truncates: bool, prefixes: Arc<[String]>) -> Self {
+    pub(super) fn new(
+        settings: EventSettings,
+        send_truncates: bool,
+        prefixes: Arc<[String]>,
+        guard: ColumnGuard,
+    ) -> Self {
         let (run, rest, messages) = Default::default();
-        Self { settings, send_truncates, prefixes, run, rest, announced: None, messages }
+        Self { settings, send_truncates, prefixes, guard, run, rest, announced: None, messages }
     }
 
     /// Starts the next block. The previous one must have been read.
@@ -78,12 +85,14 @@ impl EventReader {
             TableEvent::Table(table) => self.describe(&table)?,
             TableEvent::Announced(_) => {
                 self.announced.iter().try_for_each(|tables| check_prefixes(&self.prefixes, tables))?;
+                self.guard.check_described()?;
             }
             TableEvent::Transaction(transaction) => {
                 (self.run.transaction, self.run.place) = (transaction, None)
             }
             TableEvent::Place(place) => self.run.place = Some(place),
             TableEvent::Change(event) => {
+                self.guard.check_described()?;
                 let place = self.run.place.ok_or_else(|| {
                     let message = "the source gives its events no IDs; upgrade the site that runs it";
                     SinkError::new(SinkErrorKind::Config, message)
@@ -104,6 +113,9 @@ impl EventReader {
         let encoder = is_selected(table, &self.prefixes)?.then(|| EventEncoder::new(&self.settings, table));
         let name = format!("{}.{}", description.schema, description.name);
         let described = encoder.transpose()?.map(|encoder| DescribedTable { name, encoder });
+        if described.is_some() {
+            self.guard.describe(description);
+        }
         self.run.tables.insert(description.oid, described);
         self.announced.iter_mut().for_each(|tables| tables.push(description.prefix.clone()));
         Ok(())
@@ -219,7 +231,12 @@ mod tests {
         let config: EventSinkConfig = serde_json::from_value(settings).unwrap();
         let config = EventSinkConfig { source: Some("db".to_owned()), schemas_enable: Some(false), ..config };
         let prefixes = prefixes.iter().map(ToString::to_string).collect();
-        let mut reader = EventReader::new(config.event_settings().unwrap(), config.send_truncates, prefixes);
+        let mut reader = EventReader::new(
+            config.event_settings().unwrap(),
+            config.send_truncates,
+            prefixes,
+            ColumnGuard::default(),
+        );
         let (mut bytes, mut records) = (Vec::new(), Vec::new());
         events.iter().for_each(|event| event.write(&mut bytes));
         for (events, _) in EventParts::split(&bytes, 100) {

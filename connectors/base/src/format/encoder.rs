@@ -4,16 +4,15 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{Change, ChangeView, TreeIdentity};
 
 use super::contract::Format;
 use super::headers::{Headers, POSITION, Stamp};
+use super::hidden::RowRedactor;
 use super::message::Message;
-use super::redaction::Redaction;
 use super::settings::FormatSettings;
-use crate::tables::RenameGuard;
 
 /// The number of removed keys that are looked up at a time for a range delete.
 const REMOVED_AT_ONCE: usize = 1_000;
@@ -32,8 +31,7 @@ const REMOVED_AT_ONCE: usize = 1_000;
 pub struct Encoder {
     view: Arc<dyn ChangeView>,
     format: Box<dyn Format>,
-    redaction: Redaction,
-    pub(super) renames: RenameGuard,
+    pub(super) redactor: RowRedactor,
     tombstones: bool,
     stamp: Stamp,
     headers: Headers,
@@ -68,8 +66,7 @@ impl Encoder {
     /// Creates an encoder with a custom [`Format`].
     pub fn with(format: Box<dyn Format>, view: Arc<dyn ChangeView>) -> Self {
         let (stamp, headers, left) = (Stamp::default(), Headers::default(), Left::default());
-        let (redaction, renames) = (Redaction::default(), RenameGuard::default());
-        Self { view, format, redaction, renames, tombstones: false, stamp, headers, left }
+        Self { view, format, redactor: RowRedactor::default(), tombstones: false, stamp, headers, left }
     }
 
     /// Applies the settings that do not depend on the format: the headers, and the excluded and masked fields. The format
@@ -78,8 +75,7 @@ impl Encoder {
     pub fn with_settings(self, settings: &FormatSettings) -> Self {
         let mut stamp = Stamp::new(settings.message_headers.clone());
         stamp.tree = self.stamp.tree;
-        let renames = RenameGuard::of_hidden_fields(settings.redaction(), &self.view);
-        Self { stamp, redaction: settings.redaction(), renames, ..self }
+        Self { stamp, redactor: RowRedactor::new(settings, &self.view), ..self }
     }
 
     /// Replaces the format, for example once a registry has assigned an ID to its schema. All settings stay.
@@ -108,11 +104,10 @@ impl Encoder {
         let ranges = self.format.has_ranges();
         // A later range delete will not list this key any more, so it is deleted here.
         let is_forgotten = change.kind == Kind::Set && !ranges && self.view.is_forgotten(change);
-        let redacted = if is_forgotten || change.kind != Kind::Set || self.redaction.is_empty() {
-            Ok(Cow::Borrowed(change))
-        } else {
-            let checked = self.renames.check_one(&change.key, &change.value, change.dot.is_none());
-            checked.and_then(|()| self.redaction.apply(change))
+        let redacted = match self.redactor.apply(change) {
+            Err(error) if is_forgotten && error.kind() == SinkErrorKind::Record => Ok(Cow::Borrowed(change)),
+            Ok(_) if is_forgotten => Ok(Cow::Borrowed(change)),
+            redacted => redacted,
         };
         let change = match &redacted {
             Ok(change) => change.as_ref(),
@@ -138,7 +133,7 @@ impl Encoder {
     ///
     /// # Errors
     /// Returns an error of the kind `Record` if the change cannot be represented in this format. If fields are
-    /// hidden, it returns `Config` for a row that has a hidden column of a source under another name, and `Transient` for a
+    /// hidden, it returns `Config` for a row of a source whose key is hidden or whose hidden column has another name, and `Transient` for a
     /// snapshot row while the tree is importing a seed.
     pub fn next(&mut self, message: &mut Message) -> Result<bool, SinkError> {
         let Some(change) = &self.left.change else { return self.left.error.take().map_or(Ok(false), Err) };
@@ -160,7 +155,7 @@ impl Encoder {
         let is_tombstone = tombstone.is_some() || only_tombstones;
         // A set member with a hidden field was never delivered, and its delete would reveal the field.
         let mut keys = std::iter::from_fn(|| self.left.next_key(self.view.as_ref()));
-        let Some(key) = tombstone.or_else(|| keys.find(|key| !self.redaction.is_in_key(key))) else {
+        let Some(key) = tombstone.or_else(|| keys.find(|key| !self.redactor.general().is_in_key(key))) else {
             // The change shares memory with its batch, which an idle encoder must not keep.
             self.left.change = None;
             return Ok(false);

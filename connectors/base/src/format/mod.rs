@@ -15,6 +15,7 @@ mod debezium;
 mod encoder;
 pub(crate) mod events;
 mod headers;
+pub(crate) mod hidden;
 pub mod json;
 mod message;
 mod plain;
@@ -25,8 +26,6 @@ mod redaction;
 mod redaction_tests;
 #[cfg(feature = "avro")]
 pub(crate) mod registry;
-#[cfg(test)]
-mod rename_tests;
 mod row;
 mod schema;
 mod settings;
@@ -40,6 +39,9 @@ pub use columns::{ColumnType, ScalarType};
 pub use contract::Format;
 pub use encoder::Encoder;
 pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, POSITION, TREE, TX, TX_TREES};
+#[doc(hidden)]
+pub use hidden::RowRedactor;
+pub use hidden::{OnNewColumn, TableRules};
 pub use message::Message;
 pub use redaction::Redaction;
 #[cfg(feature = "avro")]

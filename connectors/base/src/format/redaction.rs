@@ -1,7 +1,8 @@
 //! [`Redaction`]: removes and masks fields of JSON values before a sink delivers them.
 //!
 //! When in doubt, it hides more. A pointer applies to every duplicate of a member and to every spelling of its name, and
-//! a name that meets an array applies to each item, so `/items/card` also means `/items/*/card`.
+//! a name that meets an array applies to each item, so `/items/card` also means `/items/*/card`. JSON in a
+//! string is searched too.
 
 use std::borrow::Cow;
 
@@ -12,9 +13,10 @@ use tidewire_core::tree::{Change, ELEMENT_SEPARATOR, EntryId, FieldList, ValueTy
 
 use super::pointer::{self, Pointer, Segment};
 use super::raw_json::{self, Child};
+use super::row::write_json;
 
 /// The JSON text that replaces a masked value.
-const MASK: &str = r#""***""#;
+pub(super) const MASK: &str = r#""***""#;
 /// The deepest nesting that is searched. It bounds the stack, because a name passes through any number of arrays.
 const MAX_DEPTH: usize = 128;
 
@@ -31,8 +33,8 @@ type Rule<'a> = (&'a [Segment], Action);
 /// The settings `exclude_fields` and `mask_fields` of a sink. Create it with
 /// [`FormatSettings::redaction`](super::FormatSettings::redaction).
 ///
-/// It cannot tell that a source has renamed a hidden column. A sink halts at such a column if it uses an
-/// [`Encoder`](super::Encoder), or if the site's configuration has these settings for it.
+/// It knows nothing of the tables of a source. Use an [`Encoder`](super::Encoder) for their rows, which also applies the
+/// rules for single tables and hides the columns that cannot be searched.
 #[derive(Clone, Debug, Default)]
 pub struct Redaction {
     rules: Vec<(Pointer, Action)>,
@@ -42,11 +44,19 @@ pub struct Redaction {
 
 impl Redaction {
     pub(crate) fn new(exclude_fields: &[String], mask_fields: &[String]) -> Self {
+        let mut redaction = Self::default();
+        redaction.add(exclude_fields, mask_fields);
+        redaction
+    }
+
+    pub(super) fn add(&mut self, exclude_fields: &[String], mask_fields: &[String]) {
         let excluded = exclude_fields.iter().map(|text| (text, Action::Exclude));
-        let all = excluded.chain(mask_fields.iter().map(|text| (text, Action::Mask)));
-        let rules: Vec<_> =
-            all.filter_map(|(text, action)| Some((pointer::parse(text).ok()?, action))).collect();
-        Self { is_invalid: rules.len() < exclude_fields.len() + mask_fields.len(), rules }
+        for (text, action) in excluded.chain(mask_fields.iter().map(|text| (text, Action::Mask))) {
+            match pointer::parse(text) {
+                Ok(pointer) => self.rules.push((pointer, action)),
+                Err(_) => self.is_invalid = true,
+            }
+        }
     }
 
     /// Returns `true` if no field is excluded or masked.
@@ -143,8 +153,7 @@ impl Redaction {
     }
 
     /// Returns the key of a dead letter as it may be shown: a set member with a hidden field is masked.
-    #[doc(hidden)]
-    pub fn dead_letter_key(&self, key: &Bytes) -> Bytes {
+    pub(super) fn dead_letter_key(&self, key: &Bytes) -> Bytes {
         match elements(key).find(|element| self.is_in_member(element)) {
             Some(member) => [&key[..key.len() - member.len()], b"***"].concat().into(),
             None => key.clone(),
@@ -152,8 +161,7 @@ impl Redaction {
     }
 
     /// Returns the value of a dead letter as it may be shown, or `None` if it is not JSON or all of it is hidden.
-    #[doc(hidden)]
-    pub fn dead_letter_value(&self, key: &[u8], value: &Bytes) -> Option<Bytes> {
+    pub(super) fn dead_letter_value(&self, key: &[u8], value: &Bytes) -> Option<Bytes> {
         if self.is_empty() || value.is_empty() {
             return Some(value.clone());
         }
@@ -222,6 +230,18 @@ impl Redaction {
         Self { rules: inner.map(|(pointer, action)| (pointer[1..].to_vec(), *action)).collect(), ..*self }
     }
 
+    /// Returns whether a pointer starts with this name.
+    pub(super) fn names(&self, member: &str) -> bool {
+        self.rules
+            .iter()
+            .any(|(pointer, _)| matches!(&pointer[0], Segment::Name { name, .. } if name == member))
+    }
+
+    /// Appends valid JSON with the rules applied. Returns whether any of them selected something.
+    pub(super) fn write(&self, into: &mut Vec<u8>, json: &str) -> Result<bool, SinkError> {
+        write_redacted(into, json, &self.rules_for(None, false).0, 0)
+    }
+
     /// Returns whether a rule can select a whole item of an array, in any dimension.
     pub(super) fn selects_items(&self) -> bool {
         self.rules.iter().any(|(pointer, _)| pointer.iter().all(Segment::selects_items))
@@ -288,12 +308,15 @@ fn write_redacted(
     depth: usize,
 ) -> Result<bool, SinkError> {
     let bytes = json.as_bytes();
-    if rules.is_empty() || !json.starts_with(['{', '[']) {
+    if rules.is_empty() || !may_have_fields(json) {
         into.extend_from_slice(bytes);
         return Ok(false);
     }
     if depth == MAX_DEPTH {
         return Err(refused("its value is nested too deeply for exclude_fields and mask_fields"));
+    }
+    if json.starts_with('"') {
+        return write_string(into, json, rules, depth);
     }
     into.push(bytes[0]);
     let (start, mut is_changed, mut inner) = (into.len(), false, Vec::new());
@@ -316,6 +339,31 @@ fn write_redacted(
         }
     }
     into.push(bytes[bytes.len() - 1]);
+    Ok(is_changed)
+}
+
+/// Returns whether a value is an object, an array, or a string that may contain one.
+fn may_have_fields(json: &str) -> bool {
+    json.starts_with(['{', '[']) || json.starts_with('"') && json.contains(['{', '[', '\\'])
+}
+
+/// Like [`write_redacted`], for a string. The rules apply to its contents if those are JSON.
+fn write_string(
+    into: &mut Vec<u8>,
+    string: &str,
+    rules: &[Rule<'_>],
+    depth: usize,
+) -> Result<bool, SinkError> {
+    let (text, mut redacted) = (raw_json::unquote(string).unwrap_or_default(), Vec::new());
+    let is_changed = match raw_json::validate(text.as_bytes()) {
+        Some(json) => write_redacted(&mut redacted, json, rules, depth + 1)?,
+        None => false,
+    };
+    if is_changed {
+        write_json(into, &String::from_utf8_lossy(&redacted));
+    } else {
+        into.extend_from_slice(string.as_bytes());
+    }
     Ok(is_changed)
 }
 

@@ -66,6 +66,12 @@ fn a_pointer_hides_every_field_that_it_can_mean_and_leaves_the_rest_as_written()
         ),
         ("/a", " { \"b\": {\"a\": 1} } ", " { \"b\": {\"a\": 1} } ", " { \"b\": {\"a\": 1} } "),
         ("/a", "7", "7", "7"),
+        (
+            "/s/a",
+            r#"{"s":" {\"a\":1,\"b\":2}","s":"{a"}"#,
+            r#"{"s":"{\"a\":\"***\",\"b\":2}","s":"{a"}"#,
+            r#"{"s":"{\"b\":2}","s":"{a"}"#,
+        ),
     ] {
         assert_eq!(redacted(&settings(&[], &[pointer]), &set(value)), masked);
         assert_eq!(redacted(&settings(&[pointer], &[]), &set(value)), excluded);
@@ -97,6 +103,14 @@ fn mask_parsed(value: &mut Value, path: &[&str]) {
         (Value::Object(members), [next, rest @ ..]) => {
             let selected = members.iter_mut().filter(|(name, _)| *next == "*" || name == next);
             selected.for_each(|(_, member)| mask_parsed(member, rest));
+        }
+        (Value::String(text), _) => {
+            let Ok(before) = serde_json::from_str::<Value>(text) else { return };
+            let mut after = before.clone();
+            mask_parsed(&mut after, path);
+            if after != before {
+                *text = after.to_string();
+            }
         }
         _ => {}
     }

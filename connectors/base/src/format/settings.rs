@@ -12,6 +12,7 @@ use tidewire_core::tree::{Change, ChangeView, TreeIdentity};
 use super::columns::{ColumnType, Columns};
 use super::contract::Format;
 use super::debezium::{DebeziumFormat, FlatFormat};
+use super::hidden::{OnNewColumn, TableRules};
 use super::json::JsonFormat;
 use super::message::Message;
 use super::plain::PlainFormat;
@@ -107,6 +108,10 @@ pub struct FormatSettings {
     pub exclude_fields: Vec<String>,
     /// Like `exclude_fields`, but the fields are replaced with the string `***`.
     pub mask_fields: Vec<String>,
+    /// Rules for single tables of a PostgreSQL source, by `SCHEMA.TABLE`.
+    pub tables: BTreeMap<String, TableRules>,
+    /// What a sink does when a table with hidden columns gains another.
+    pub on_new_column: OnNewColumn,
     /// The operation of a set in `debezium` and `flat`. Defaults to an update.
     pub set_op: Option<SetOp>,
     /// The headers to send. Defaults to all.
@@ -149,12 +154,14 @@ impl FormatSettings {
         {
             problems.extend(pointers.iter().filter_map(|text| Some((key, pointer::parse(text).err()?))));
         }
+        problems.extend(self.table_problems().into_iter().map(|message| ("tables", message)));
         let of_columns = Columns::problems(&self.columns, &self.redaction());
         problems.extend(of_columns.into_iter().map(|message| ("columns", message)));
         problems
     }
 
-    /// Returns the excluded and masked fields. An [`Encoder`](super::Encoder) applies them itself.
+    /// Returns the excluded and masked fields, without the rules in `tables`. An [`Encoder`](super::Encoder) applies both
+    /// itself.
     pub fn redaction(&self) -> Redaction {
         Redaction::new(&self.exclude_fields, &self.mask_fields)
     }

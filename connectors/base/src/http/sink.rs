@@ -14,6 +14,7 @@ use super::config::HttpConfig;
 use super::run::{HttpRun, ROOM};
 use super::secrets::id_of;
 use crate::InvalidSettings;
+use crate::format::hidden::ColumnGuard;
 
 /// A sink that posts the changes of a tree to a webhook, with at-least-once delivery.
 ///
@@ -35,6 +36,7 @@ pub struct HttpSink {
     /// The host and port of the receiver. The rest of the URL may be secret.
     receiver: String,
     run: Option<HttpRun>,
+    guard: ColumnGuard,
     /// The maximum size of a request, in bytes. It shrinks when the receiver rejects a request as too large.
     room: usize,
     /// The end of the pause that the receiver requested.
@@ -59,7 +61,16 @@ impl HttpSink {
     pub fn new(config: HttpConfig) -> Result<Self, InvalidSettings> {
         let config = config.validate()?;
         let receiver = config.target().map_err(InvalidSettings::form)?.authority;
-        Ok(Self { config, receiver, run: None, room: ROOM, quiet_until: None, is_known: false, resend: None })
+        Ok(Self {
+            config,
+            receiver,
+            run: None,
+            guard: ColumnGuard::default(),
+            room: ROOM,
+            quiet_until: None,
+            is_known: false,
+            resend: None,
+        })
     }
 
     fn run(&mut self) -> &mut HttpRun {
@@ -97,10 +108,11 @@ impl Sink for HttpSink {
     }
 
     fn delivers_while_idle(&self) -> bool {
-        self.config.resolved
+        self.config.resolved || self.config.format().hides_fields()
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        self.guard = ColumnGuard::of_keys(&self.config.format(), None, ctx);
         self.recognise(ctx)?;
         let left = self.quiet_until.map_or(Duration::ZERO, |until| until - Instant::now().min(until));
         if !left.is_zero() {
@@ -114,6 +126,7 @@ impl Sink for HttpSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        self.guard.check(&batch)?;
         self.run().write(&batch).await
     }
 

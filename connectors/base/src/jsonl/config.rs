@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
-use crate::format::{ColumnType, FormatName, FormatSettings, SetOp};
+use crate::format::{ColumnType, FormatName, FormatSettings, OnNewColumn, SetOp, TableRules};
 use crate::{InvalidSettings, format_option, settings};
 
 settings! {
@@ -30,6 +30,10 @@ settings! {
         pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
         pub mask_fields: Vec<String> = Vec::new(),
+        #[doc = format_option!(tables)]
+        pub tables: BTreeMap<String, TableRules> = BTreeMap::new(),
+        #[doc = format_option!(on_new_column)]
+        pub on_new_column: OnNewColumn = OnNewColumn::default(),
         #[doc = format_option!(set_op)]
         pub set_op: Option<SetOp> = None,
         #[doc = format_option!(resolved)]
@@ -78,6 +82,8 @@ impl JsonlConfig {
             columns: self.columns.clone(),
             exclude_fields: self.exclude_fields.clone(),
             mask_fields: self.mask_fields.clone(),
+            tables: self.tables.clone(),
+            on_new_column: self.on_new_column,
             set_op: self.set_op,
             ..FormatSettings::new(self.format.unwrap_or(FormatName::Json))
         }

@@ -32,7 +32,7 @@ impl LineEncoder {
             message: Message::default(),
             changes: Vec::new().into_iter(),
             // Only columns and redaction can refuse a value.
-            scout: (!settings.columns.is_empty() || !settings.redaction().is_empty()).then(encoder),
+            scout: (!settings.columns.is_empty() || settings.hides_fields()).then(encoder),
             is_scouted: false,
         }
     }

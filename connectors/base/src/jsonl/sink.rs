@@ -14,6 +14,7 @@ use super::last_line::LinePrefixes;
 use super::output::Output;
 use crate::InvalidSettings;
 use crate::event_sink::{RECORD_START, has_events};
+use crate::format::hidden::ColumnGuard;
 use crate::format::{FormatName, FormatSettings};
 use crate::resolved::{ResolvedMarks, mark_prefix};
 
@@ -42,6 +43,7 @@ pub struct JsonlSink {
 /// The state of one run, which starts with `resume`.
 struct FileRun {
     ctx: SinkContext,
+    guard: ColumnGuard,
     encoder: LineEncoder,
     marks: Option<ResolvedMarks>,
     written: Cursor,
@@ -92,10 +94,11 @@ impl Sink for JsonlSink {
     }
 
     fn delivers_while_idle(&self) -> bool {
-        self.writes_marks
+        self.writes_marks || self.format.hides_fields()
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        let guard = ColumnGuard::of_keys(&self.format, None, ctx);
         self.recognise(ctx).await?;
         self.output.open(ctx, self.beginning(ctx)).await?;
         let format = if has_events(ctx) { &FormatSettings::new(FormatName::Value) } else { &self.format };
@@ -104,6 +107,7 @@ impl Sink for JsonlSink {
         let marks = self.writes_marks.then(|| ResolvedMarks::new(ctx));
         self.run = Some(FileRun {
             ctx: ctx.clone(),
+            guard,
             encoder,
             marks,
             written: start,
@@ -116,6 +120,7 @@ impl Sink for JsonlSink {
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         let output = self.output.clone();
         let run = self.run();
+        run.guard.check(&batch)?;
         run.encoder.begin(&run.ctx, &batch)?;
         while let Some(lines) = run.encoder.lines()? {
             run.appended = true; // snapshot rows do not move the cursor, but must still be synced

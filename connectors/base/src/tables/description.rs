@@ -183,6 +183,12 @@ impl TableDescription {
         self.columns.iter().find(|column| column.name == name)
     }
 
+    /// Returns the schema and the name of the topmost table of which this one is a partition.
+    pub fn partition_root(&self) -> Option<&(String, String)> {
+        let is_topmost = |link: &&ParentLink| self.ancestry.iter().all(|other| other.child != link.parent);
+        self.ancestry.iter().filter(|link| link.bound.is_some()).find(is_topmost).map(|link| &link.parent)
+    }
+
     /// Returns PostgreSQL's text form of each key column in a row's key, or `None` if the key is not of this table.
     pub fn key_values(&self, key: &[u8]) -> Option<Vec<String>> {
         let parts = key.strip_prefix(self.prefix.as_bytes())?.split(|byte| *byte == b'/');
@@ -199,6 +205,13 @@ fn unescape(part: &[u8]) -> Option<String> {
         text.extend_from_slice(rest);
     }
     String::from_utf8(text).ok()
+}
+
+impl ColumnDescription {
+    /// Returns the column's number, or else the one that a later catalog has for its name. 0 if neither is known.
+    pub fn latest_number(&self) -> i16 {
+        self.later_number.unwrap_or(self.number)
+    }
 }
 
 impl TypeDescription {

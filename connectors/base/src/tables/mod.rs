@@ -8,8 +8,8 @@ mod description;
 mod event_parts;
 mod events;
 mod position;
-mod renames;
 mod selection;
+mod watch;
 
 pub use description::{
     ColumnDefinition, ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription, TypeKind,
@@ -17,5 +17,6 @@ pub use description::{
 pub use event_parts::EventParts;
 pub use events::{Datum, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent};
 pub use position::{POSITION_FORMAT_2, is_consistent};
-pub use renames::RenameGuard;
 pub use selection::{check_prefixes, is_selected};
+pub use watch::DescriptionWatch;
+pub(crate) use watch::descriptions_in;

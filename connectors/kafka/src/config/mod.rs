@@ -12,7 +12,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize};
-use tidewire_connectors_base::format::{ColumnType, FormatName, FormatSettings, HeaderName, SetOp};
+use tidewire_connectors_base::format::{
+    ColumnType, FormatName, FormatSettings, HeaderName, OnNewColumn, SetOp, TableRules,
+};
 use tidewire_connectors_base::internal::{DecimalEncoding, OutboxConfig, TimeEncoding, UnwrapConfig};
 use tidewire_connectors_base::settings::bounds::{between, mib, millis, seconds};
 use tidewire_connectors_base::{format_option, settings};
@@ -227,6 +229,10 @@ settings! {
         pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
         pub mask_fields: Vec<String> = Vec::new(),
+        #[doc = format_option!(tables)]
+        pub tables: BTreeMap<String, TableRules> = BTreeMap::new(),
+        #[doc = format_option!(on_new_column)]
+        pub on_new_column: OnNewColumn = OnNewColumn::default(),
         #[doc = format_option!(set_op)]
         pub set_op: Option<SetOp> = None,
         /// The headers to send, such as `["dot"]`. Defaults to all. The sink always needs `hlc` to recognize its
@@ -317,6 +323,8 @@ impl KafkaConfig {
             columns: self.columns.clone(),
             exclude_fields: self.exclude_fields.clone(),
             mask_fields: self.mask_fields.clone(),
+            tables: self.tables.clone(),
+            on_new_column: self.on_new_column,
             set_op: self.set_op,
             message_headers: self.message_headers.clone(),
         }

@@ -39,6 +39,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_connectors_base::InvalidSettings;
+use tidewire_connectors_base::internal::ColumnGuard;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
@@ -78,6 +79,7 @@ const FENCED_AGAIN: Duration = Duration::from_mins(1);
 pub struct KafkaSink {
     config: KafkaConfig,
     run: Option<KafkaRun>,
+    guard: ColumnGuard,
     /// Audits the topic during the run.
     watch: Option<TopicWatch>,
     /// The last audit, which outlasts a run.
@@ -105,6 +107,7 @@ impl KafkaSink {
         Ok(Self {
             config: config.validate()?,
             run: None,
+            guard: ColumnGuard::default(),
             watch: None,
             audit: Arc::default(),
             fenced: None,
@@ -192,10 +195,11 @@ impl Sink for KafkaSink {
 
     fn delivers_while_idle(&self) -> bool {
         // After a takeover, a sink must watch for late requests even if it has nothing to deliver.
-        self.config.resolved || !self.config.is_exactly_once()
+        self.config.resolved || !self.config.is_exactly_once() || self.config.format().hides_fields()
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        self.guard = ColumnGuard::of_keys(&self.config.format(), self.config.source.as_deref(), ctx);
         let (audit, mut placement) = (self.audit.clone(), self.placement.clone());
         let run = self.new_run(ctx);
         let position = run.resume(audit.clone(), &mut placement).await;
@@ -205,6 +209,7 @@ impl Sink for KafkaSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        self.guard.check(&batch)?;
         let (watch, run) = self.watched_run();
         let written = TopicWatch::during(watch, run.write(&batch)).await;
         self.judge(written)

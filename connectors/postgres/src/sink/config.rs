@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tidewire_connectors_base::format::{ColumnType, Columns, FormatName, FormatSettings};
+use tidewire_connectors_base::format::{
+    ColumnType, Columns, FormatName, FormatSettings, OnNewColumn, TableRules,
+};
 use tidewire_connectors_base::settings::bounds::seconds;
 use tidewire_connectors_base::{InvalidSettings, format_option, settings};
 use tidewire_core::error::SinkError;
@@ -57,6 +59,10 @@ settings! {
         pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
         pub mask_fields: Vec<String> = Vec::new(),
+        #[doc = format_option!(tables)]
+        pub tables: BTreeMap<String, TableRules> = BTreeMap::new(),
+        #[doc = format_option!(on_new_column)]
+        pub on_new_column: OnNewColumn = OnNewColumn::default(),
         /// The table in which sinks store their positions. Defaults to `tidewire_sinks` in the schema of `table`.
         pub progress_table: Option<String> = None,
         /// Whether each transaction names the tree in a logical message, by which a PostgreSQL source recognizes a
@@ -117,6 +123,8 @@ impl PostgresSinkConfig {
             columns: self.columns.clone(),
             exclude_fields: self.exclude_fields.clone(),
             mask_fields: self.mask_fields.clone(),
+            tables: self.tables.clone(),
+            on_new_column: self.on_new_column,
             ..FormatSettings::new(FormatName::Flat)
         }
     }

@@ -6,6 +6,7 @@ mod database;
 mod errors;
 mod hidden_rows;
 mod mapping;
+mod matched_columns;
 mod pipeline;
 mod progress;
 mod rows;
@@ -22,7 +23,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_connectors_base::InvalidSettings;
-use tidewire_connectors_base::internal::RenameGuard;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
@@ -58,7 +58,6 @@ pub struct PostgresSink {
     config: PostgresSinkConfig,
     run: Option<Run>,
     attempts: Attempts,
-    renames: RenameGuard,
 }
 
 impl std::fmt::Debug for PostgresSink {
@@ -74,7 +73,7 @@ impl PostgresSink {
     /// Fails if the settings are invalid.
     pub fn new(config: PostgresSinkConfig) -> Result<Self, InvalidSettings> {
         config.validate()?;
-        Ok(Self { config, run: None, attempts: Attempts::default(), renames: RenameGuard::default() })
+        Ok(Self { config, run: None, attempts: Attempts::default() })
     }
 
     fn run(&mut self) -> &mut Run {
@@ -109,8 +108,8 @@ impl Sink for PostgresSink {
     }
 
     fn delivers_while_idle(&self) -> bool {
-        // Only a run can report that the source does not exist.
-        self.config.source.is_some()
+        // Only a run can report that the source does not exist, or send rows again whose fields are hidden now.
+        self.config.source.is_some() || self.config.format().hides_fields()
     }
 
     fn stages_changes(&self) -> bool {
@@ -118,7 +117,6 @@ impl Sink for PostgresSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        self.renames = RenameGuard::of_hidden_fields(self.config.format().redaction(), &ctx.changes);
         self.run = None;
         if self.config.source.is_some() {
             let (run, position) = Box::pin(database::resume(&self.config, ctx, &self.attempts)).await?;
@@ -131,7 +129,6 @@ impl Sink for PostgresSink {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-        self.renames.check(&batch)?;
         match self.run() {
             Run::Table(run) => run.write(&batch).await,
             Run::Database(run) => run.write(&batch).await,

@@ -83,12 +83,7 @@ impl RowEncoder {
         self.can_store_key(key) && !self.redaction.is_in_key(key)
     }
 
-    /// Hides the masked and excluded fields. The result is a delete if all of the value is excluded.
-    pub(super) fn redact<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, SinkError> {
-        self.redaction.apply(change)
-    }
-
-    /// Pushes one cell for each data column of a [redacted](Self::redact) change. An error never quotes the value.
+    /// Pushes one cell for each data column of a redacted change. An error never quotes the value.
     pub(super) fn encode(&self, change: &Change, cells: &mut Cells) -> Result<(), SinkError> {
         if !self.can_store_key(&change.key) {
             return Err(rejected("its key is not text; change the type of the key column to bytea"));

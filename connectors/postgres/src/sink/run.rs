@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidewire_connectors_base::internal::{NewestWrite, RenameGuard, TreeLineage};
+use tidewire_connectors_base::format::{FormatSettings, RowRedactor};
+use tidewire_connectors_base::internal::{ColumnGuard, NewestWrite, TreeLineage};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
@@ -18,6 +19,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::chunk::{Chunk, Write};
 use super::errors::Step;
+use super::matched_columns::MatchedColumns;
 use super::progress::Progress;
 use super::startup::{encode_state, full_name};
 use super::writer::TableWriter;
@@ -53,14 +55,18 @@ pub(super) struct PostgresRun {
     next_idle_check: Instant,
     pub(super) snapshot: Option<SnapshotPosition>,
     newest_write: Option<NewestWrite>,
-    renames: RenameGuard,
+    matched: MatchedColumns,
+    guard: ColumnGuard,
+    redactor: RowRedactor,
 }
 
 impl PostgresRun {
-    pub(super) fn new(ctx: SinkContext, writer: TableWriter, from: Cursor) -> Self {
+    pub(super) fn new(ctx: SinkContext, format: &FormatSettings, writer: TableWriter, from: Cursor) -> Self {
         Self {
             lineage: TreeLineage::default(),
-            renames: RenameGuard::of_matched_columns(writer.encoder.matched_columns(), &ctx),
+            matched: MatchedColumns::new(writer.encoder.matched_columns(), &ctx),
+            guard: ColumnGuard::of_keys(format, None, &ctx),
+            redactor: RowRedactor::new(format, &ctx.changes),
             ctx,
             writer,
             chunk: Chunk::default(),
@@ -91,9 +97,10 @@ impl PostgresRun {
     }
 
     pub(super) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
-        self.renames.check(batch)?;
+        self.guard.check(batch)?;
         let changes =
             self.ctx.changes.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
+        self.matched.check(&changes, !batch.rows().is_empty())?;
         self.lineage.refresh(&*self.ctx.log);
         for change in &changes {
             // A delete that finds its row needs no probe, so it must not replace the write of that row.
@@ -127,7 +134,7 @@ impl PostgresRun {
         let (write, encoder) = (write_of(change), &self.writer.encoder);
         // A later range delete would not list a forgotten key, so that key is deleted now.
         if change.kind == Kind::Set && !self.ctx.changes.is_forgotten(change) {
-            let change = encoder.redact(change)?;
+            let change = self.redactor.apply(change)?;
             if change.kind == Kind::Set {
                 return self.chunk.upsert(&change.key, write, |cells| encoder.encode(&change, cells));
             }

@@ -90,7 +90,7 @@ pub(super) async fn resume(
     let writer = TableWriter::prepare(session, config, &table, epoch, &progress).await?;
     writer.session.commit().await?;
 
-    let mut run = PostgresRun::new(ctx.clone(), writer, from);
+    let mut run = PostgresRun::new(ctx.clone(), &config.format(), writer, from);
     if let Some(committed) = committed {
         run.continue_after(committed, &progress);
         if let Some((tenure, watermarks)) = ctx.tenure.as_ref().zip(progress.owner_record().progress) {

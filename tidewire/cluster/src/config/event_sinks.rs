@@ -9,7 +9,7 @@ use super::serde_names::field_names;
 use super::{Delivery, SinkConfig, Types};
 
 /// The settings that apply to rows too. With change events, they go to the wrapper even if the sink has them.
-const FORMAT_KEYS: [&str; 3] = ["schemas_enable", "exclude_fields", "mask_fields"];
+const FORMAT_KEYS: [&str; 5] = ["schemas_enable", "exclude_fields", "mask_fields", "tables", "on_new_column"];
 
 impl Types {
     /// Creates a sink whose type [can be wrapped](Self::can_wrap), and wraps it if its mode asks for that.

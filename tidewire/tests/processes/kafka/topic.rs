@@ -59,6 +59,48 @@ impl Topic {
     }
 }
 
+/// Returns the keys, values and headers of all messages, whether or not they are committed, in each topic whose name
+/// contains `part`.
+#[cfg(all(feature = "postgres", feature = "avro"))]
+pub(in crate::processes) fn read_topics(brokers: &str, part: &str) -> BTreeMap<String, String> {
+    let consumer: BaseConsumer = ClientConfig::new()
+        .set("bootstrap.servers", brokers)
+        .set("group.id", "claims")
+        .set("enable.auto.commit", "false")
+        .set("enable.partition.eof", "true")
+        .set("isolation.level", "read_uncommitted")
+        .set("fetch.wait.max.ms", "100")
+        .create()
+        .expect("a consumer");
+    let (mut all, mut found) = (TopicPartitionList::new(), BTreeMap::<String, String>::new());
+    let metadata = consumer.fetch_metadata(None, Duration::from_secs(60)).expect("the topics");
+    for topic in metadata.topics().iter().filter(|topic| topic.name().contains(part)) {
+        for partition in topic.partitions() {
+            all.add_partition_offset(topic.name(), partition.id(), Offset::Beginning).expect("a position");
+        }
+    }
+    let mut unfinished = all.count();
+    consumer.assign(&all).expect("assigned");
+    drop(all);
+    while unfinished > 0 {
+        match consumer.poll(Duration::from_secs(60)).expect("a message or the end of a partition") {
+            Ok(message) => {
+                let headers =
+                    message.headers().into_iter().flat_map(Headers::iter).map(|header| header.value);
+                let parts = [message.key(), message.payload()].into_iter().chain(headers).flatten();
+                found
+                    .entry(message.topic().to_owned())
+                    .or_default()
+                    .extend(parts.map(String::from_utf8_lossy));
+            }
+            Err(rdkafka::error::KafkaError::PartitionEOF(_)) => unfinished -= 1,
+            // A topic that has just been created may have no leader yet.
+            Err(_) => {}
+        }
+    }
+    found
+}
+
 /// The first committed messages of a topic, so many, as Apache's own consumer sees them; fewer if a minute passes without one.
 pub(super) fn read_in_java(broker: &Broker, topic: &str, count: usize) -> Vec<Message> {
     let count = count.to_string();

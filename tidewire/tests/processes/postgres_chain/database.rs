@@ -21,7 +21,7 @@ pub(in crate::processes) struct Database {
 
 impl Database {
     /// Creates a server and starts it. `scripts/stores run` puts PostgreSQL's programs on the PATH.
-    pub(super) fn new() -> Self {
+    pub(in crate::processes) fn new() -> Self {
         let mut database = Self::create();
         database.start();
         database
@@ -113,7 +113,7 @@ impl Database {
     }
 
     /// Returns a `psql` command that runs SQL on this server.
-    pub(super) fn psql(&self, sql: &str) -> Command {
+    pub(in crate::processes) fn psql(&self, sql: &str) -> Command {
         let mut command = Command::new("psql");
         command.args(["-XAtq", "-d", &self.url(), "-c", sql]).env("PGCLIENTENCODING", "UTF8");
         command

@@ -185,15 +185,13 @@ fn needs_stores_a_sink_without_privileges_follows_migrations_and_hides_columns()
 fn check_that_a_reset_accepts_no_column(server: &Server, origin: &Database, replica: &Database) {
     origin.run("ALTER TABLE users ADD alias text; UPDATE users SET alias = 'a'");
     wait_for_reason(server, "halted", "alias");
-    let waiting = "table_identity #> '{catalog,waiting}'";
-    let before = replica.run(&format!("SELECT {waiting} ->> 'instance' FROM tidewire_sinks"));
+    let halts = || server.log().lines().filter(|line| line.contains(r#"column \"alias\""#)).count();
+    let before = halts();
     run(server, &["sinks", "reset", "replica", "--to", "now"]);
     // This reveals the skipped transaction, even if the sink did not notice it at the start.
     origin.run("UPDATE users SET alias = 'b'");
-    let halted_again = format!(
-        "SELECT {waiting} -> 'columns' -> 0 ->> 1 FROM tidewire_sinks WHERE {waiting} ->> 'instance' <> '{before}'"
-    );
-    wait_for(server, replica, &halted_again, "alias");
+    eventually("the sink halts again", 120, || (halts() > before).then_some(()));
+    wait_for_reason(server, "halted", "alias");
     run(server, &["sinks", "accept", "replica"]);
     run(server, &["sources", "resync", "origin", "--table", "users"]);
     wait_for(server, replica, "SELECT DISTINCT alias FROM users", "b");

@@ -1,5 +1,7 @@
 //! [`EventField`]: one column in a table's messages, with its masks, and with all of its constant bytes prepared.
 
+use std::borrow::Cow;
+
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
 use super::names::avro_name;
@@ -8,10 +10,10 @@ use super::schema::ConnectSchema;
 use super::settings::EventSettings;
 use super::value_type::{TEXT, ValueType};
 use super::values::{hstore_json, write_unavailable, write_value};
-use crate::format::pointer::Segment;
-use crate::format::redaction::{Action, Redaction};
+use crate::format::hidden::{ColumnHiding, HiddenColumns, hide_in_text};
+use crate::format::redaction::Redaction;
 use crate::format::table::fields::FieldType;
-use crate::format::table::{hidden_key, pointer_to};
+use crate::format::table::pointer_to;
 use crate::tables::{Datum, EventTable, TableDescription, TypeDescription};
 
 pub(super) struct EventField {
@@ -34,6 +36,10 @@ enum Hiding {
     Everything,
     /// Parts of a JSON value.
     Parts(Redaction),
+    /// Parts of text that is a JSON document, and all of any other text.
+    PartsOrEverything(Redaction),
+    /// Parts of text that is a JSON document, and nothing of any other text.
+    PartsOrNothing(Redaction),
 }
 
 impl EventField {
@@ -44,14 +50,14 @@ impl EventField {
         settings: &EventSettings,
         encoding: Encoding,
     ) -> Result<Vec<Self>, SinkError> {
-        let (mut fields, redaction) = (Vec::<Self>::new(), settings.format.redaction());
+        let (mut fields, hidden) =
+            (Vec::<Self>::new(), HiddenColumns::new(&settings.format, &table.description));
         // The converter of headers always replaces a null.
         let keeps_null = !settings.replace_null_with_default && encoding != Encoding::Header;
         for index in indexes {
             let name = &table.description.columns[index].name;
             let is_payload = settings.outbox.as_ref().is_some_and(|outbox| outbox.payload == *name);
-            let Some((kind, hiding)) = visible_type(&table.description, index, &redaction, is_payload)?
-            else {
+            let Some((kind, hiding)) = visible_type(&table.description, index, &hidden, is_payload)? else {
                 continue;
             };
             let field = Self::new(table, index, kind.encoded_with(settings), hiding, encoding, keeps_null);
@@ -76,7 +82,10 @@ impl EventField {
         let name =
             if encoding == Encoding::Avro { avro_name(&column.name, b"") } else { column.name.clone() };
         // The default of a hidden column is the value of many rows, so the schema must not show it.
-        let expression = table.defaults.get(&column.name).filter(|_| matches!(hiding, Hiding::Nothing));
+        let expression = table.defaults.get(&column.name).filter(|expression| match hiding {
+            Hiding::PartsOrNothing(_) => !expression.contains('{'),
+            _ => matches!(hiding, Hiding::Nothing),
+        });
         let mut json = Vec::new();
         let default = expression
             .and_then(|expression| kind.default_in(&column.data_type, expression))
@@ -105,7 +114,7 @@ impl EventField {
     }
 
     pub(super) fn is_hidden(&self) -> bool {
-        !matches!(self.hiding, Hiding::Nothing)
+        !matches!(self.hiding, Hiding::Nothing | Hiding::PartsOrNothing(_))
     }
 
     pub(super) fn is_masked(&self) -> bool {
@@ -146,6 +155,16 @@ impl EventField {
                     &redaction.apply_to_json(converted.as_deref().unwrap_or(text)),
                 )
             }
+            (Datum::Text(text), Hiding::PartsOrEverything(redaction)) => write_value(
+                self.start(out),
+                &TEXT,
+                &hide_in_text(redaction, text).unwrap_or(Cow::Borrowed("***")),
+            ),
+            (Datum::Text(text), Hiding::PartsOrNothing(redaction)) => write_value(
+                self.start(out),
+                &TEXT,
+                &hide_in_text(redaction, text).unwrap_or(Cow::Borrowed(text)),
+            ),
         };
         if written.is_none() {
             out.buffer.truncate(start);
@@ -184,7 +203,7 @@ pub(super) fn write_columns(
 fn visible_type(
     table: &TableDescription,
     index: usize,
-    redaction: &Redaction,
+    hidden: &HiddenColumns,
     is_payload: bool,
 ) -> Result<Option<(ValueType, Hiding)>, SinkError> {
     let column = &table.columns[index];
@@ -192,28 +211,22 @@ fn visible_type(
     let kind = ValueType::of(&column.data_type, labels.map_or(&[], |(.., labels)| labels));
     let is_unknown = column.data_type == TypeDescription::unknown();
     let kind = if is_unknown { Some(TEXT) } else { kind };
-    let action = redaction.action_at(&[Segment::named(&column.name)]).map(|(action, _)| action);
-    let inner = redaction.within(&column.name);
-    let hiding = match &kind {
-        _ if action.is_some() || redaction.is_invalid => Hiding::Everything,
-        _ if inner.is_empty() => Hiding::Nothing,
-        _ if is_unknown => Hiding::Everything,
-        Some(kind) if kind.is_json() => Hiding::Parts(inner),
+    let is_text = kind == Some(TEXT);
+    let hiding = match hidden.of(&column.name) {
+        ColumnHiding::Excluded => return Ok(None),
+        ColumnHiding::InJson(rules) | ColumnHiding::InHstore(rules) => Hiding::Parts(rules),
         // Applications store the JSON of an outbox in columns of any type, and only text can be searched.
-        Some(kind) if is_payload && *kind == TEXT => Hiding::Parts(inner),
-        _ if is_payload => Hiding::Everything,
-        // The items of an array share one type, so it is masked as a whole.
-        Some(ValueType::Array(item)) if item.is_json() => Hiding::Everything,
-        Some(ValueType::Array(_) | ValueType::Vector(_)) if inner.selects_items() => Hiding::Everything,
-        _ => Hiding::Nothing,
-    };
-    let is_key = table.key.contains(&column.name);
-    match (kind, hiding) {
-        // The position of a copy contains a key, even if `key_prefixes` leaves its table out.
-        (_, Hiding::Everything | Hiding::Parts(_)) if is_key => {
-            Err(hidden_key(table, &column.name, "remove the table from the publication"))
+        ColumnHiding::InText(rules) | ColumnHiding::InAnyJson(rules) if is_text && is_payload => {
+            Hiding::Parts(rules)
         }
-        (kind, _) if kind.is_none() && !is_key || action == Some(Action::Exclude) => Ok(None),
+        ColumnHiding::InText(rules) if is_text => Hiding::PartsOrEverything(rules),
+        ColumnHiding::InAnyJson(rules) if is_text => Hiding::PartsOrNothing(rules),
+        ColumnHiding::InAnyJson(_) if !is_payload => Hiding::Nothing,
+        ColumnHiding::Nothing => Hiding::Nothing,
+        _ => Hiding::Everything,
+    };
+    match (kind, hiding) {
+        (None, _) if !table.key.contains(&column.name) => Ok(None),
         (_, Hiding::Everything) => Ok(Some((TEXT, Hiding::Everything))),
         (None | Some(ValueType::Unsupported), _) => {
             let name = &column.data_type.element().unwrap_or(&column.data_type).base().name;

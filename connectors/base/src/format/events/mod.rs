@@ -37,9 +37,8 @@ pub use self::settings::{
 use self::unwrapped::UnwrappedRow;
 pub use self::values::split_quoted;
 use super::Message;
-use crate::tables::{
-    Datum, EventTable, EventTransaction, RenameGuard, RowEvent, RowOperation, TableDescription,
-};
+use super::hidden::HiddenColumns;
+use crate::tables::{Datum, EventTable, EventTransaction, RowEvent, RowOperation, TableDescription};
 
 /// The headers that link the delete and the create of a row whose key has changed.
 const NEW_KEY: &str = "__debezium.newkey";
@@ -77,7 +76,9 @@ impl EventEncoder {
     /// table that lacks a column of the outbox.
     pub fn new(settings: &EventSettings, table: &EventTable) -> Result<Self, SinkError> {
         let description = &table.description;
-        RenameGuard::check_columns(settings.format.redaction(), description)?;
+        // The position of a copy contains a key, even if `key_prefixes` leaves its table out.
+        HiddenColumns::new(&settings.format, description)
+            .check(description, "remove the table from the publication")?;
         check_key(description)?;
         let encoding = if settings.is_avro { Encoding::Avro } else { Encoding::Json };
         let index_of = |name: &String| description.columns.iter().position(|column| column.name == *name);

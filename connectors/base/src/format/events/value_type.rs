@@ -161,10 +161,6 @@ impl ValueType {
         !matches!(self, Self::Enum(_) | Self::Vector(_) | Self::Named("data.Tsvector"))
     }
 
-    pub(super) fn is_json(&self) -> bool {
-        matches!(self, Self::Common(FieldType::Json) | Self::Hstore)
-    }
-
     /// Returns the text form of the value that fills a required field if a row lacks it.
     pub(super) fn zero(&self) -> &'static str {
         use FieldType::{Bytes, Date, Json, Text, Time, Timestamp, Uuid, ZonedTimestamp};

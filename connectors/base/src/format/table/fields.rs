@@ -136,10 +136,13 @@ pub fn plain_name(name: &str, separator: &str) -> String {
     if is_plain { name.to_owned() } else { with_checksum(name, separator) }
 }
 
+/// FNV-1a. Its results are stored, so it must never change.
+pub(in crate::format) fn checksum(text: &str) -> u32 {
+    text.bytes().fold(0x811c_9dc5, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+}
+
 fn with_checksum(name: &str, separator: &str) -> String {
-    // FNV-1a.
-    let checksum =
-        name.bytes().fold(0x811c_9dc5_u32, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    let checksum = checksum(name);
     format!("{}{separator}{checksum:08x}", name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_"))
 }
 

@@ -22,12 +22,11 @@ use self::fields::{Field, FieldType};
 #[cfg(feature = "avro")]
 pub(super) use self::json::{json_schema, write_plain};
 use super::debezium::{DebeziumFormat, FlatFormat};
-use super::pointer::Segment;
+use super::hidden::{HiddenColumns, OTHER_TABLES};
 use super::raw_json::{self, Child};
-use super::redaction::{Action, Redaction};
 use super::row::{RowWriter, write_json};
 use super::{Encoder, Format, FormatName, FormatSettings};
-use crate::tables::{RenameGuard, TableDescription};
+use crate::tables::TableDescription;
 
 /// The last field of every row. It is null, or the text of a JSON object with the values that no other field can hold.
 const UNCONVERTED: &str = "__unconverted";
@@ -38,8 +37,6 @@ pub struct TableLayout {
     pub(super) table: TableDescription,
     pub(super) topic: String,
     pub(super) settings: FormatSettings,
-    /// The hidden fields as configured. Those in `settings` also include former names, which may be guesses.
-    configured: Redaction,
     fields: Vec<Field>,
 }
 
@@ -56,26 +53,19 @@ impl TableLayout {
     /// # Errors
     /// Returns a `Config` error if the settings hide a column of the key, which the message key would reveal.
     pub fn new(settings: &FormatSettings, table: &TableDescription, topic: &str) -> Result<Self, SinkError> {
-        let (configured, mut settings) = (settings.redaction(), settings.clone());
-        add_former_names(&mut settings.exclude_fields, table);
-        add_former_names(&mut settings.mask_fields, table);
-        let (redaction, mut fields) = (settings.redaction(), Vec::new());
-        for column in &table.columns {
-            let action = redaction.action_at(&[Segment::named(&column.name)]).map(|(action, _)| action);
-            let mut pointers = settings.exclude_fields.iter().chain(&settings.mask_fields);
-            let is_hidden =
-                action.is_some() || pointers.any(|pointer| within(pointer, &column.name).is_some());
-            if is_hidden && table.key.contains(&column.name) {
-                return Err(hidden_key(table, &column.name, "select other tables with key_prefixes"));
-            }
-            let field = Field::new(column, settings.format);
-            match action {
-                Some(Action::Exclude) => {}
-                Some(Action::Mask) => fields.push(Field { kind: FieldType::Text, is_array: false, ..field }),
-                None => fields.push(field),
-            }
-        }
-        Ok(Self { table: table.clone(), topic: topic.to_owned(), settings, configured, fields })
+        let hidden = HiddenColumns::new(settings, table);
+        hidden.check_key(table, OTHER_TABLES)?;
+        let sent = table.columns.iter().filter(|column| !hidden.excludes(&column.name));
+        let fields = sent.map(|column| match Field::new(column, settings.format) {
+            field if hidden.hides(&column.name) => Field { kind: FieldType::Text, is_array: false, ..field },
+            field => field,
+        });
+        Ok(Self {
+            table: table.clone(),
+            topic: topic.to_owned(),
+            settings: settings.clone(),
+            fields: fields.collect(),
+        })
     }
 
     /// Creates the encoder of the table's changes. A format with a registry must be set once its schema has an ID.
@@ -86,9 +76,8 @@ impl TableLayout {
             FormatName::Flat => Box::new(FlatFormat::new(rows, settings, identity, view.clone())),
             _ => settings.make(identity, &view),
         };
-        let mut encoder = Encoder::with(format, view.clone()).with_settings(settings);
-        encoder.renames = RenameGuard::of_hidden_fields(self.configured.clone(), &view);
-        encoder.renames.only_table = Some(self.table.prefix.clone());
+        let mut encoder = Encoder::with(format, view).with_settings(settings);
+        encoder.redactor.limit_to(&self.table);
         encoder
     }
 
@@ -161,36 +150,10 @@ impl TableLayout {
     }
 }
 
-/// Returns the error for a hidden column of the key.
-pub(super) fn hidden_key(table: &TableDescription, column: &str, alternative: &str) -> SinkError {
-    let message = format!(
-        "column {column:?} cannot be hidden, because it is part of the key of table {:?}, which every message contains; \
-         remove it from mask_fields and exclude_fields, or {alternative}, and reload the configuration",
-        table.display_name()
-    );
-    SinkError::new(SinkErrorKind::Config, message)
-}
-
 /// Returns the value of [`UNCONVERTED`].
 fn unconverted_text(members: &[Child<'_>]) -> Option<String> {
     let member = |member: &Child<'_>| format!("{}:{}", member.quoted_name.unwrap_or_default(), member.value);
     (!members.is_empty()).then(|| format!("{{{}}}", members.iter().map(member).collect::<Vec<_>>().join(",")))
-}
-
-/// Makes the pointers to a column also hide it in rows that were written before it was renamed.
-fn add_former_names(pointers: &mut Vec<String>, table: &TableDescription) {
-    let given = pointers.clone();
-    for column in &table.columns {
-        for former in column.former_names.iter().filter(|former| table.column(former).is_none()) {
-            let rests = given.iter().filter_map(|pointer| within(pointer, &column.name));
-            pointers.extend(rests.map(|rest| pointer_to(former) + rest));
-        }
-    }
-}
-
-/// Returns the rest of a pointer that starts with a column.
-fn within<'a>(pointer: &'a str, column: &str) -> Option<&'a str> {
-    pointer.strip_prefix(&pointer_to(column)).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 pub(super) fn pointer_to(column: &str) -> String {

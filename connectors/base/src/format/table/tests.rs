@@ -100,9 +100,9 @@ fn a_delete_names_its_table_and_has_the_columns_of_its_key() {
 fn a_column_is_found_and_hidden_under_its_former_name() {
     let (table, row) = (table("int8", None), json!({"id": 1, "old": 4111}));
     assert_eq!(after(&debezium(), &table, &row), json!({"id": 1, "c": 4111, UNCONVERTED: null}));
-    let masked = FormatSettings { mask_fields: vec!["/c".into()], ..debezium() };
+    let masked = FormatSettings { mask_fields: vec!["/c".into(), "/old".into()], ..debezium() };
     assert_eq!(after(&masked, &table, &row), json!({"id": 1, "c": "***", UNCONVERTED: null}));
-    let excluded = FormatSettings { exclude_fields: vec!["/c".into()], ..debezium() };
+    let excluded = FormatSettings { exclude_fields: vec!["/c".into(), "/old".into()], ..debezium() };
     assert_eq!(after(&excluded, &table, &row), json!({"id": 1, UNCONVERTED: null}));
     let hidden_key = FormatSettings { mask_fields: vec!["/id".into()], ..debezium() };
     assert_eq!(TableLayout::new(&hidden_key, &table, "t").unwrap_err().kind(), SinkErrorKind::Config);

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidewire_connectors_base::internal::{Hop, NewestWrite, TableDescription, TableState, TreeLineage};
+use tidewire_connectors_base::internal::{
+    ColumnGuard, HiddenColumns, Hop, NewestWrite, TableDescription, TableState, TreeLineage,
+};
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::{Lsn, SeedNumber};
@@ -14,13 +16,9 @@ use tidewire_core::tree::{Change, SourceRecord, SourceRecordKind};
 use tidewire_source::SourceObserver;
 
 use super::definitions::has_redefined_type;
-use super::masks::ColumnMasks;
 use super::source_state::{SourceState, unreadable_record};
 use super::stage::is_sink_table;
-use super::stored::{
-    Alignment, Catalog, ColumnNames, Descriptions, SourceProgress, StoredVersion, WaitingColumns,
-    is_followed, stored_version,
-};
+use super::stored::{Alignment, Catalog, Descriptions, SourceProgress, is_followed, stored_version};
 use super::{command, sources, start_over};
 use crate::PostgresSinkConfig;
 use crate::sink::errors::misconfigured;
@@ -49,8 +47,6 @@ pub(super) struct Plan {
     pub(super) publishable: Option<usize>,
     /// Set if the descriptions have changed.
     pub(super) descriptions: Option<Descriptions>,
-    /// The accepted columns that `descriptions` does not have yet.
-    pub(super) accepted_columns: ColumnNames,
     pub(super) via: BTreeSet<Hop>,
     pub(super) bytes: usize,
     /// Whether there is anything to commit. A source that merely advances its position causes no transaction, which
@@ -63,15 +59,10 @@ pub(super) struct Assembler {
     ctx: Arc<SinkContext>,
     config: PostgresSinkConfig,
     name: String,
-    masks: ColumnMasks,
+    guard: ColumnGuard,
     lineage: TreeLineage,
     source: SourceState,
     descriptions: Descriptions,
-    accepted_columns: ColumnNames,
-    /// The columns that an earlier run has halted for.
-    named_columns: ColumnNames,
-    /// The columns that this run halts for. They must be stored before the halt is reported.
-    pub(super) waiting: Option<WaitingColumns>,
     alignment: Alignment,
     /// The last seed whose rows have all arrived, or `None` during the first snapshot.
     filled_seed: Option<SeedNumber>,
@@ -96,16 +87,16 @@ impl Assembler {
         (from, snapshot): (Cursor, Option<SnapshotPosition>),
     ) -> Result<Self, SinkError> {
         let completed = snapshot.as_ref().filter(|snapshot| snapshot.complete).map(|snapshot| snapshot.seed);
+        let mut guard = ColumnGuard::of_tables(&config.format(), config.source.as_deref(), &ctx);
+        // The destination remembers the columns even if the site has lost its data.
+        catalog.descriptions.iter().for_each(|table| guard.assume_delivered(table));
         Ok(Self {
             config: config.clone(),
             name: config.source.clone().unwrap_or_default(),
-            masks: ColumnMasks::new(config),
+            guard,
             lineage: TreeLineage::default(),
             source: SourceState::new(&ctx.cluster, &progress.sites)?,
             descriptions: catalog.descriptions.clone(),
-            accepted_columns: catalog.accepted_columns.clone(),
-            named_columns: catalog.waiting.columns.clone(),
-            waiting: None,
             alignment: progress.alignment,
             filled_seed: if ctx.owes_rows { completed } else { Some(ctx.seed) },
             loaded_seed: None,
@@ -122,10 +113,9 @@ impl Assembler {
 
     /// Prepares for a snapshot of the whole tree.
     pub(super) fn begin_snapshot(&mut self) -> Result<(), SinkError> {
-        // The old descriptions serve only to notice new columns. They may be from writes that were lost.
-        self.descriptions.0.values_mut().for_each(|(version, _)| *version = StoredVersion::default());
+        // The old descriptions may be from writes that were lost.
+        self.descriptions.0.clear();
         self.load_records()?;
-        self.descriptions.0.retain(|_, (version, _)| *version != StoredVersion::default());
         self.plan = Plan { descriptions: Some(Descriptions::default()), is_due: true, ..Plan::default() };
         self.unpublished_from = Some(Lsn::ZERO);
         Ok(())
@@ -155,6 +145,7 @@ impl Assembler {
     pub(super) fn accept(&mut self, batch: &Batch) -> Result<(), SinkError> {
         // The batch was read before this check, so a seed that precedes it is noticed.
         self.notice_seed()?;
+        self.guard.check(batch)?;
         // These are not decoded, because that would leave out the rows that a former owner has delivered.
         for row in batch.rows() {
             if self.descriptions.table_of(&row.key).is_some() {
@@ -314,8 +305,7 @@ impl Assembler {
         let Some(value) = record.value.as_ref().filter(|_| is_newer) else { return Ok(None) };
         let table = TableDescription::decode(value).ok_or_else(unreadable_record)?;
         // A removed table stays described, so one that cannot be masked would otherwise halt even a sink that starts over.
-        let is_unknown = known.is_none_or(|(version, _)| *version == StoredVersion::default());
-        if is_unknown && !is_followed(&table) && self.masks.check(&table).is_err() {
+        if known.is_none() && !is_followed(&table) && self.check_hidden(&table).is_err() {
             return Ok(None);
         }
         Ok(Some(table).filter(|table| !is_sink_table(&self.config, &table.name)))
@@ -324,10 +314,10 @@ impl Assembler {
     fn describe(&mut self, record: &SourceRecord, below: Lsn) -> Result<(), SinkError> {
         let Some(new) = self.newer_description(record)? else { return Ok(()) };
         let version = stored_version(record.version);
-        self.check_masks(&new)?;
-        // A column that is dropped and added again must be accepted again.
-        self.accepted_columns
-            .retain(|(table, column)| *table != new.display_name() || new.column(column).is_none());
+        self.check_hidden(&new)?;
+        // Rows can come from the tree instead of a batch.
+        self.guard.describe(&new);
+        self.guard.check_described()?;
         let old = self.descriptions.get(&new.prefix).filter(|old| is_followed(old));
         let key_of = |table: &TableDescription| -> Vec<_> {
             table
@@ -364,43 +354,9 @@ impl Assembler {
         Ok(())
     }
 
-    fn check_masks(&mut self, new: &TableDescription) -> Result<(), SinkError> {
-        self.masks.check(new)?;
-        let mut columns = self.unaccepted_columns(new);
-        if columns.is_empty() {
-            return Ok(());
-        }
-        let is_repeated = !columns.is_disjoint(&self.named_columns);
-        // Name the later columns too, so that one command accepts a whole migration.
-        for record in self.current_records()? {
-            if record.kind == SourceRecordKind::Description
-                && let Some(table) = self.newer_description(&record)?
-            {
-                columns.extend(self.unaccepted_columns(&table));
-            }
-        }
-        if is_repeated {
-            // The list must not grow between the operator's reading and accepting it.
-            columns.retain(|column| self.named_columns.contains(column));
-        }
-        let names: Vec<_> =
-            columns.iter().map(|(table, column)| format!("column {column:?} of table {table}")).collect();
-        self.waiting = Some(WaitingColumns { instance: self.ctx.instance.get(), columns });
-        Err(misconfigured(format!(
-            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields and reload the \
-             configuration, or deliver these columns with {}",
-            names.join(", "),
-            command(&self.ctx, "accept")
-        )))
-    }
-
-    /// Names the new columns of a table that wait for `sinks accept`.
-    fn unaccepted_columns(&self, new: &TableDescription) -> ColumnNames {
-        let mut prefixes = [&new.prefix].into_iter().chain(new.former_prefixes.iter().rev());
-        let old = prefixes.find_map(|prefix| self.descriptions.get(prefix));
-        let columns = old.map(|old| self.masks.new_columns(old, new)).unwrap_or_default();
-        let names = columns.into_iter().map(|column| (new.display_name(), column.to_owned()));
-        names.filter(|name| !self.accepted_columns.contains(name)).collect()
+    fn check_hidden(&self, table: &TableDescription) -> Result<(), SinkError> {
+        HiddenColumns::new(&self.config.format(), table)
+            .check(table, "publish only the other tables and reset the sink")
     }
 
     /// Replaces tables that have lost rows or values in the destination.
@@ -525,7 +481,6 @@ impl Assembler {
     pub(super) fn take_plan(&mut self) -> (Plan, SourceProgress) {
         let mut plan = std::mem::take(&mut self.plan);
         plan.descriptions = plan.descriptions.map(|_| self.descriptions.clone());
-        plan.accepted_columns.clone_from(&self.accepted_columns);
         self.is_refilling = plan.has_refill;
         let progress = SourceProgress {
             alignment: self.alignment,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidewire_connectors_base::internal::{ColumnDescription, TableDescription};
 
-use super::stored::{OwnedTable, WrittenColumn, source_number};
+use super::stored::{OwnedTable, WrittenColumn};
 use crate::sink::table::{Table, TableColumn};
 
 pub(super) struct ColumnMap<'a> {
@@ -52,7 +52,7 @@ impl<'a> ColumnMap<'a> {
         let owned = self
             .owned
             .filter(|owned| owned.copies(self.description) && owned.identity.oid == self.table.oid)?;
-        owned.columns.iter().find(|written| written.number != 0 && written.number == source_number(source))
+        owned.columns.iter().find(|written| written.number != 0 && written.number == source.latest_number())
     }
 
     /// Returns the source's column whose values the sink has written to `column`. A restored table has other numbers.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use postgres_protocol::escape::escape_literal;
-use tidewire_connectors_base::internal::{ColumnDefinition, TableDescription};
+use tidewire_connectors_base::format::FormatSettings;
+use tidewire_connectors_base::internal::{ColumnDefinition, HiddenColumns, TableDescription};
 use tidewire_core::error::SinkError;
 use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
 
 use super::hierarchy::quoted;
-use super::masks::ColumnMasks;
 use super::migration::{Migration, Phase};
 use super::planner::is_wider;
 use super::schema::{SchemaRules, name_of};
@@ -38,16 +38,17 @@ const LABELS: &str = "
 /// Plans to add the labels that the destination's enums lack, in the source's order.
 pub(super) async fn missing_labels(
     statements: &mut Statements,
-    masks: &ColumnMasks,
+    format: &FormatSettings,
     tables: &[TableDescription],
 ) -> Result<Migration, SinkError> {
     let (rows, mut migration) = (statements.query(LABELS, &[]).await?, Migration::default());
     let mut existing: BTreeMap<String, Vec<String>> =
         rows.iter().map(|row| (quoted(&(row.get(0), row.get(1))), row.get(2))).collect();
-    let columns = tables.iter().filter(|table| is_followed(table)).flat_map(|table| &table.definitions);
-    for (schema, name, labels) in
-        columns.filter(|column| !masks.hides(column.0)).flat_map(|column| &column.1.enums)
-    {
+    let columns = tables.iter().filter(|table| is_followed(table)).flat_map(|table| {
+        let hidden = HiddenColumns::new(format, table);
+        table.definitions.iter().filter(move |column| !hidden.hides(column.0))
+    });
+    for (schema, name, labels) in columns.flat_map(|column| &column.1.enums) {
         let name = quoted(&(schema.clone(), name.clone()));
         let Some(known) = existing.get_mut(&name) else { continue };
         let mut place = String::new();
@@ -106,8 +107,9 @@ pub(super) async fn differences(
         let name = name_of(description).to_string();
         let existing: BTreeMap<String, ColumnDefinition> = serde_json::from_str(row.get(0))
             .map_err(|error| misconfigured(format!("cannot read the columns of table {name}: {error}")))?;
+        let hidden = HiddenColumns::new(&rules.format, description);
         for (column, wanted) in &description.definitions {
-            let Some(found) = existing.get(column).filter(|_| !rules.masks.excludes(column)) else {
+            let Some(found) = existing.get(column).filter(|_| !hidden.excludes(column)) else {
                 continue;
             };
             match explain(&name, column, wanted, found) {
@@ -129,11 +131,8 @@ fn notice_once(
 ) {
     let Some(what) = indirect_difference(wanted, found) else { return };
     // A table can have thousands of partitions, so they share one notice.
-    let root = table
-        .ancestry
-        .iter()
-        .find(|link| link.bound.is_some() && table.ancestry.iter().all(|other| other.child != link.parent));
-    let (schema, name) = root.map_or((&table.schema, &table.name), |link| (&link.parent.0, &link.parent.1));
+    let (schema, name) =
+        table.partition_root().map_or((&table.schema, &table.name), |root| (&root.0, &root.1));
     // Names can contain tabs and line breaks, which separate stored findings. JSON escapes them.
     let part = to_json(&(schema, name, column));
     let kind = format!("generated_column:{part}");

@@ -11,7 +11,6 @@ mod bounds;
 mod columns;
 mod definitions;
 mod hierarchy;
-mod masks;
 mod migration;
 mod planner;
 mod replica_role;

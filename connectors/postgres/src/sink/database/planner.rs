@@ -9,7 +9,7 @@ use super::attempts::{Attempts, Obstacle};
 use super::columns::ColumnMap;
 use super::hierarchy::{Hierarchy, bound_of, quoted};
 use super::migration::{Migration, Phase};
-use super::stored::{Catalog, QualifiedName, source_number};
+use super::stored::{Catalog, QualifiedName};
 use super::target::own_rows;
 use crate::names::quote_identifier;
 use crate::sink::table::TableColumn;
@@ -233,7 +233,7 @@ impl Planner<'_> {
                 self.migration.losing_values.insert(each);
             }
             // A column without a number may turn out to be this one under a new name.
-            self.migration.is_doubtful |= wanted.iter().any(|column| source_number(column.source) == 0);
+            self.migration.is_doubtful |= wanted.iter().any(|column| column.source.latest_number() == 0);
             self.migration.refuse(format!(
                 "table {owner} has columns that the source no longer has, and the sink drops none"
             ));

@@ -47,8 +47,6 @@ pub(in crate::sink) struct DatabaseRun {
     job: Option<Job>,
     /// The first error. Nothing may be committed after it, because the plan may have half of a batch.
     failure: Option<SinkError>,
-    /// Stores the columns that `failure` names.
-    storing_columns: Option<BoxFuture<'static, Result<(), SinkError>>>,
     /// The position in the progress table.
     committed: Option<Cursor>,
     /// It is ahead of `committed` if the log has no changes in between.
@@ -61,7 +59,7 @@ pub(in crate::sink) struct DatabaseRun {
 }
 
 impl DatabaseRun {
-    pub(super) async fn new(
+    pub(super) fn new(
         ctx: Arc<SinkContext>,
         assembler: Assembler,
         writer: DatabaseWriter,
@@ -73,7 +71,6 @@ impl DatabaseRun {
             writer: Arc::new(Mutex::new(writer)),
             job: None,
             failure: None,
-            storing_columns: None,
             committed,
             durable: assembler.reached,
             reported: assembler.reached,
@@ -84,7 +81,7 @@ impl DatabaseRun {
         };
         run.show(run.assembler.unpublished_from);
         let advanced = run.assembler.advance();
-        run.keep_failure(advanced).await?;
+        run.keep_failure(advanced)?;
         Ok(run)
     }
 
@@ -110,31 +107,14 @@ impl DatabaseRun {
         }
     }
 
-    /// Cancel-safe.
-    async fn keep_failure(&mut self, result: Result<(), SinkError>) -> Result<(), SinkError> {
-        let is_first = self.failure.is_none();
+    fn keep_failure(&mut self, result: Result<(), SinkError>) -> Result<(), SinkError> {
         self.failure = self.failure.take().or(result.err());
-        if let Some(waiting) = self.assembler.waiting.take().filter(|_| is_first) {
-            let (earlier, writer) = (self.job.take().map(|job| job.work), self.writer.clone());
-            let work = async move {
-                if let Some(earlier) = earlier {
-                    earlier.await?;
-                }
-                writer.lock().await.store_waiting(waiting).await
-            };
-            self.storing_columns = Some(work.boxed());
-        }
-        if let Some(work) = &mut self.storing_columns {
-            let stored = work.await;
-            self.storing_columns = None;
-            self.failure = stored.err().or(self.failure.take());
-        }
         self.failure.clone().map_or(Ok(()), Err)
     }
 
     pub(in crate::sink) async fn write(&mut self, batch: &Batch) -> Result<(), SinkError> {
         let accepted = self.assembler.accept(batch);
-        self.keep_failure(accepted).await?;
+        self.keep_failure(accepted)?;
         if self.assembler.plan.bytes >= MAX_PLAN_BYTES {
             self.finish_job().await?;
             self.start_commit();
@@ -170,13 +150,13 @@ impl DatabaseRun {
             self.ctx.publication.end_halt();
         }
         let commits = self.job.take().and_then(|job| job.commits);
-        self.keep_failure(result).await?;
+        self.keep_failure(result)?;
         let advanced = self.assembler.committed();
         if let Some((position, unpublished_from)) = commits {
             (self.committed, self.durable) = (Some(position), position);
             self.show(unpublished_from);
         }
-        self.keep_failure(advanced).await?;
+        self.keep_failure(advanced)?;
         if !self.assembler.plan.is_due {
             self.durable = self.assembler.reached;
         }

@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidewire_connectors_base::internal::{self as source, TableDescription, TypeDescription};
+use tidewire_connectors_base::format::FormatSettings;
+use tidewire_connectors_base::internal::{self as source, HiddenColumns, TableDescription, TypeDescription};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
@@ -15,7 +16,6 @@ use super::attempts::Obstacle;
 use super::columns::ColumnMap;
 use super::definitions::differences;
 use super::hierarchy::Hierarchy;
-use super::masks::ColumnMasks;
 use super::migration::{Migration, Phase};
 use super::planner::{Planner, UniqueIndex, WantedColumn};
 use super::statements::Statements;
@@ -117,7 +117,8 @@ pub(super) async fn check_empty(statements: &mut Statements, tables: &[String]) 
 
 pub(super) struct SchemaRules {
     pub(super) ctx: Arc<SinkContext>,
-    pub(super) masks: ColumnMasks,
+    /// The settings that hide columns.
+    pub(super) format: FormatSettings,
     pub(super) creates_tables: bool,
     /// The statement that turns off ordinary triggers and foreign keys, if the user may do that.
     pub(super) as_replica: Option<&'static str>,
@@ -294,17 +295,21 @@ impl SchemaRules {
 
     /// Checks the definitions and the hidden columns of tables. This follows the migration, because a new table or column
     /// can get a type that only has the right name.
-    pub(super) async fn verify(
+    pub(super) async fn verify<'a>(
         &self,
         statements: &mut Statements,
-        targets: &[&Target],
+        targets: &[&'a Target],
     ) -> Result<(), SinkError> {
-        let mut masked: Vec<&Table> = targets.iter().map(|target| &target.table).collect();
-        masked.retain(|table| table.columns.iter().any(|column| self.masks.hides(&column.name)));
-        let oids: Vec<u32> = masked.iter().map(|table| table.oid).collect();
+        let with_rules =
+            |target: &&'a Target| (&target.table, HiddenColumns::new(&self.format, &target.description));
+        let mut masked: Vec<_> = targets.iter().map(with_rules).collect();
+        masked.retain(|(table, hidden)| table.columns.iter().any(|column| hidden.hides(&column.name)));
+        let oids: Vec<u32> = masked.iter().map(|(table, _)| table.oid).collect();
         let indexes = unique_indexes(statements, &oids).await?;
-        let mut problems: Vec<_> =
-            masked.iter().flat_map(|table| self.mask_problems(table, &indexes[&table.oid])).collect();
+        let mut problems: Vec<_> = masked
+            .iter()
+            .flat_map(|(table, hidden)| Self::mask_problems(table, hidden, &indexes[&table.oid]))
+            .collect();
         let prepared = targets.iter().map(|target| (&target.description, target.table.oid)).collect();
         let differing = Box::pin(differences(statements, self, prepared)).await?;
         problems.extend(differing.into_iter().map(|(_, problem)| problem));
@@ -320,8 +325,8 @@ impl SchemaRules {
         let (mut wanted, mut owners) = (Vec::new(), Vec::new());
         let (mut schemas, mut names, mut modifiers) = (Vec::new(), Vec::new(), Vec::new());
         for (table, _) in tables {
-            let mut columns = Vec::new();
-            for source in table.columns.iter().filter(|column| !self.masks.excludes(&column.name)) {
+            let (mut columns, hidden) = (Vec::new(), HiddenColumns::new(&self.format, table));
+            for source in table.columns.iter().filter(|column| !hidden.excludes(&column.name)) {
                 for candidate in candidates(&source.data_type) {
                     owners.push((wanted.len(), columns.len()));
                     schemas.push(candidate.schema);
@@ -349,20 +354,19 @@ impl SchemaRules {
     }
 
     /// Explains which hidden columns of a table cannot be written, and what to do.
-    fn mask_problems(&self, table: &Table, indexes: &[UniqueIndex]) -> Vec<String> {
+    fn mask_problems(table: &Table, hidden: &HiddenColumns, indexes: &[UniqueIndex]) -> Vec<String> {
         let (mut problems, name) = (Vec::new(), &table.name);
         let unique: Vec<_> =
             indexes.iter().flat_map(|index| index.columns.iter().chain(&index.inputs)).cloned().collect();
-        for column in
-            table.columns.iter().filter(|column| self.masks.hides(&column.name) && !column.is_computed)
+        for column in table.columns.iter().filter(|column| hidden.hides(&column.name) && !column.is_computed)
         {
             let is_text = column.kind == TypeKind::Text
                 || column.base_type == "bpchar"
                 || column.base_type.ends_with("citext");
-            let problem = match self.masks.excludes(&column.name) {
+            let problem = match hidden.excludes(&column.name) {
                 true if column.is_required => "is excluded, but NOT NULL; allow nulls or give it a default",
                 false if !is_text => {
-                    "is masked, but does not hold text; move it to exclude_fields and reload the configuration"
+                    "is masked, but does not hold text; list all of it in exclude_fields and reload the configuration"
                 }
                 false if unique.contains(&column.name) => "is masked, but unique; drop that index",
                 _ => continue,

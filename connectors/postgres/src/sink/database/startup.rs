@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_connectors_base::format::RowRedactor;
 use tidewire_connectors_base::internal::TableDescription;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::Cursor;
@@ -14,7 +15,6 @@ use super::assembler::Assembler;
 use super::attempts::{Attempts, Obstacle, PATIENCE, retrying_halts};
 use super::definitions::{COPY_NOTE, missing_labels};
 use super::hierarchy::Hierarchy;
-use super::masks::ColumnMasks;
 use super::replica_role;
 use super::run::DatabaseRun;
 use super::schema::{SchemaRules, check_empty};
@@ -78,12 +78,13 @@ pub(in crate::sink) async fn resume(
         config.mask_fields.clone(),
     );
     let stored = progress.source.as_ref().filter(|_| loss.is_none());
+    let has_changed = writer.catalog.settings != settings || writer.catalog.table_rules != config.tables;
     let reason = snapshot_reason(stored, committed.is_some(), ctx.is_new)
-        .or((writer.catalog.settings != settings).then_some("the source or the hidden fields have changed"));
+        .or(has_changed.then_some("the source or the hidden fields have changed"));
     if is_starting_over {
         ctx.findings.set_note(COPY_NOTE, Some(&format!("{:x}", ctx.instance.get())));
         progress = progress.without_position();
-        writer.catalog.settings = settings;
+        (writer.catalog.settings, writer.catalog.table_rules) = (settings, config.tables.clone());
         writer.catalog.tables.values_mut().for_each(OwnedTable::start_over);
         writer.stage.clear(&mut writer.statements).await?;
     } else if let Some(reason) = reason {
@@ -103,20 +104,14 @@ pub(in crate::sink) async fn resume(
     let snapshot = committed.and(progress.snapshot());
     let mut assembler = Assembler::new(ctx.clone(), config, (&writer.catalog, &source), (from, snapshot))?;
     assembler.newest_write = committed.and(progress.newest_write);
-    if let Err(error) = examine(&mut writer, &mut assembler, is_starting_over, limit).await {
-        if let Some(waiting) = assembler.waiting.take() {
-            writer.catalog.waiting = waiting;
-            store(&mut writer, &progress, limit).await?;
-        }
-        return Err(error);
-    }
+    examine(&mut writer, &mut assembler, is_starting_over, limit).await?;
     store(&mut writer, &progress, limit).await?;
     if let Some((tenure, watermarks)) =
         ctx.tenure.as_ref().zip(committed.and(progress.owner_record().progress))
     {
         tenure.resume_from(&watermarks);
     }
-    Ok((DatabaseRun::new(ctx, assembler, writer, committed).await?, committed.and(Some(from))))
+    Ok((DatabaseRun::new(ctx, assembler, writer, committed)?, committed.and(Some(from))))
 }
 
 /// Creates the stage if it is missing. If it is not the known one, the stored OIDs may belong to unrelated tables.
@@ -157,7 +152,7 @@ async fn examine(
         if attempts.has_met(&Obstacle::Label) {
             // A label cannot be used by the transaction that adds it, so this is not part of the publication.
             let newest = assembler.newest_descriptions()?;
-            let labels = missing_labels(&mut writer.statements, &writer.rules.masks, &newest).await?;
+            let labels = missing_labels(&mut writer.statements, &writer.rules.format, &newest).await?;
             writer.rules.approve(&mut writer.statements, &labels).await?;
             SchemaRules::migrate(&mut writer.statements, &labels, |_| true);
         }
@@ -172,12 +167,10 @@ async fn new_writer(
     config: &PostgresSinkConfig,
     ctx: &Arc<SinkContext>,
     session: Session,
-    mut catalog: Catalog,
+    catalog: Catalog,
     attempts: &Attempts,
 ) -> Result<DatabaseWriter, SinkError> {
-    catalog.apply_acceptance(ctx);
     let as_replica = replica_role::find_statement(&session.client, WITHOUT_POLICIES).await?;
-    let masks = ColumnMasks::new(config);
     Ok(DatabaseWriter {
         statements: Statements::new(
             session.client.clone(),
@@ -185,8 +178,13 @@ async fn new_writer(
             ctx.publication.clone(),
             attempts.clone(),
         ),
-        rules: SchemaRules { ctx: ctx.clone(), masks, creates_tables: config.create_tables, as_replica },
-        redaction: config.format().redaction(),
+        rules: SchemaRules {
+            ctx: ctx.clone(),
+            format: config.format(),
+            creates_tables: config.create_tables,
+            as_replica,
+        },
+        redactor: RowRedactor::new(&config.format(), &ctx.changes),
         stage: Stage::new(session.table.clone(), false),
         catalog,
         has_new_catalog: false,

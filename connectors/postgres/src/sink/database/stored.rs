@@ -1,14 +1,14 @@
 //! What a sink for a whole database adds to its row in the progress table.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
+use tidewire_connectors_base::format::TableRules;
 use tidewire_connectors_base::internal::{
     ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription,
 };
 use tidewire_core::id::Version;
-use tidewire_core::sink::SinkContext;
 
 use super::hierarchy::quoted;
 use crate::TableName;
@@ -59,10 +59,10 @@ pub(super) struct StoredSite {
 pub(in crate::sink) struct Catalog {
     /// The settings that determine the rows: the source, and the excluded and masked fields.
     pub(super) settings: (String, Vec<String>, Vec<String>),
+    /// The setting `tables`, which determines the rows too.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) table_rules: BTreeMap<String, TableRules>,
     pub(super) descriptions: Descriptions,
-    pub(super) waiting: WaitingColumns,
-    /// The new columns that an operator has accepted, until they are in `descriptions`.
-    pub(super) accepted_columns: ColumnNames,
     /// The tables that the sink has written, by the prefix of their keys.
     pub(super) tables: BTreeMap<String, OwnedTable>,
     /// The OID of the stage. If it changes, the database may have been restored, and the other OIDs mean nothing.
@@ -100,25 +100,6 @@ impl Catalog {
     pub(super) fn starts_empty(&self, prefix: &str) -> bool {
         self.tables.get(prefix).is_none_or(|owned| owned.is_replaced)
     }
-
-    /// Accepts the waiting columns if an operator has run `sinks accept` since the halt that named them.
-    pub(super) fn apply_acceptance(&mut self, ctx: &SinkContext) {
-        // The command creates an instance, whose flag stays set until one of its runs has started.
-        if ctx.restart.is_accepted && ctx.instance.get() != self.waiting.instance {
-            self.accepted_columns.append(&mut self.waiting.columns);
-        }
-    }
-}
-
-/// Pairs of a table's name and a column's name.
-pub(super) type ColumnNames = BTreeSet<(String, String)>;
-
-/// The new columns that the last halt has named. `sinks accept` covers only these.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct WaitingColumns {
-    /// The instance of the sink that has halted.
-    pub(super) instance: u64,
-    pub(super) columns: ColumnNames,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,7 +141,7 @@ impl OwnedTable {
                     .filter(|source| source.former_names.iter().all(|former| table.column(former).is_none()));
                 self.columns.push(WrittenColumn {
                     name: own.name.clone(),
-                    number: source.map_or(0, source_number),
+                    number: source.map_or(0, ColumnDescription::latest_number),
                     own_number: own.number().to_owned(),
                     ..WrittenColumn::default()
                 });
@@ -184,16 +165,12 @@ impl WrittenColumn {
     pub(super) fn new(source: &ColumnDescription, own: &TableColumn) -> Self {
         Self {
             name: source.name.clone(),
-            number: source_number(source),
+            number: source.latest_number(),
             data_type: Some(source.data_type.clone()),
             own_number: own.number().to_owned(),
             own_version: own.version.clone(),
         }
     }
-}
-
-pub(super) fn source_number(column: &ColumnDescription) -> i16 {
-    column.later_number.unwrap_or(column.number)
 }
 
 /// The source's tables by the prefix of their keys. No prefix starts with another.

@@ -4,14 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tidewire_connectors_base::format::Cell;
-use tidewire_connectors_base::internal::{TableDescription, raw_json};
+use tidewire_connectors_base::internal::{HiddenColumns, TableDescription, raw_json};
 use tidewire_core::error::SinkError;
 use tidewire_core::sink::SinkContext;
 use tokio_postgres::types::Type;
 
 use super::columns::ColumnMap;
 use super::command;
-use super::masks::ColumnMasks;
 use super::stage::StagedRow;
 use super::statements::{PAGE_BYTES, RowStatement, Statements};
 use super::stored::{OwnedTable, WrittenColumn};
@@ -74,12 +73,12 @@ impl Target {
         ctx: &SinkContext,
         description: &TableDescription,
         table: Table,
-        masks: &ColumnMasks,
+        hidden: &HiddenColumns,
         owned: Option<&OwnedTable>,
     ) -> Self {
         let map = ColumnMap::new(description, &table, owned);
         let (mut columns, mut kinds, mut written) = (Vec::new(), Vec::new(), Vec::new());
-        for source in description.columns.iter().filter(|column| !masks.excludes(&column.name)) {
+        for source in description.columns.iter().filter(|column| !hidden.excludes(&column.name)) {
             if let Some(column) = map.get(&source.name).filter(|column| !column.is_computed) {
                 columns.push(column);
                 kinds.push(column.kind);

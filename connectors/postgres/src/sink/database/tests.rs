@@ -18,7 +18,7 @@ use tidewire_core::id::{
 };
 use tidewire_core::random::Random;
 use tidewire_core::record::{BlockBuilder, Mutation};
-use tidewire_core::sink::{MemFeed, SinkContext};
+use tidewire_core::sink::{Findings, MemFeed, SinkContext};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::{Change, ChangeView, LogView, SourceRecord, SourceRecordKind, SourceView};
 use tidewire_source::SourceObserver;
@@ -343,22 +343,21 @@ fn the_halt_names_every_column_that_accepting_would_deliver() {
 #[test]
 fn accepting_covers_only_the_columns_that_the_halt_has_named() {
     let script = Script::new();
-    let mut catalog = Catalog { descriptions: script.sink.descriptions().clone(), ..Catalog::default() };
+    let catalog = Catalog { descriptions: script.sink.descriptions().clone(), ..Catalog::default() };
+    let findings = Findings::default();
     let mut config = PostgresSinkConfig::for_source("postgres://me@127.0.0.1/db", "db");
     config.mask_fields = vec!["/secret".into()];
     // Starts a run, and returns the columns that it halts for.
-    let mut start = |instance, is_accepted| {
+    let start = |instance, is_accepted| {
         let (tree, end) = (script.tree.clone(), script.tree.log.end());
         let (log, tasks) = (Arc::new(tree.log.clone()), Tasks::new(Threads::Inline));
         let mut ctx = SinkContext::new("out", log, tree, end, tasks, Random::from_seed(1));
         (ctx.instance, ctx.restart.is_accepted) = (SinkInstance::new(instance), is_accepted);
-        catalog.apply_acceptance(&ctx);
+        ctx.findings = findings.clone();
         let stored = (&catalog, &SourceProgress::default());
         let mut sink = Assembler::new(Arc::new(ctx), &config, stored, (end, None)).unwrap();
-        let has_halted = sink.begin_snapshot().is_err();
-        assert_eq!(has_halted, sink.waiting.is_some());
-        catalog.waiting = sink.waiting.unwrap_or_default();
-        catalog.waiting.columns.iter().map(|(_, column)| column.as_str()).collect::<String>()
+        let halt = sink.begin_snapshot().err().map(|error| error.to_string()).unwrap_or_default();
+        halt.split('"').skip(1).step_by(2).collect::<String>()
     };
     script.push(&[table("t", &["id", "secret", "nick"]), site_a(1, true)]);
     assert_eq!(start(1, true), "nick", "accepted before the halt");

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use tidewire_connectors_base::format::Redaction;
-use tidewire_connectors_base::internal::{RenameGuard, TableDescription};
-use tidewire_core::error::SinkError;
+use tidewire_connectors_base::format::RowRedactor;
+use tidewire_connectors_base::internal::{HiddenColumns, TableDescription};
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::KeyRange;
 use tidewire_core::id::{Lsn, Version};
 use tidewire_core::record::Kind;
@@ -19,7 +19,7 @@ use super::migration::{Migration, Phase};
 use super::schema::{SchemaRules, check_empty};
 use super::stage::{Stage, StagedRow};
 use super::statements::{PAGE_ROWS, Statements};
-use super::stored::{Catalog, OwnedTable, QualifiedName, SourceProgress, WaitingColumns, is_followed};
+use super::stored::{Catalog, OwnedTable, QualifiedName, SourceProgress, is_followed};
 use super::target::{Target, own_rows};
 use super::{command, sources, start_over};
 use crate::marks::Mark;
@@ -38,7 +38,7 @@ pub(super) struct DatabaseWriter {
     pub(super) session: Session,
     pub(super) statements: Statements,
     pub(super) rules: SchemaRules,
-    pub(super) redaction: Redaction,
+    pub(super) redactor: RowRedactor,
     pub(super) stage: Stage,
     pub(super) catalog: Catalog,
     /// Whether the progress table has an older catalog.
@@ -64,7 +64,7 @@ impl DatabaseWriter {
         mut progress: Progress,
         source: SourceProgress,
     ) -> Result<(), SinkError> {
-        let Plan { mut operations, publishable, descriptions, accepted_columns, via, .. } = plan;
+        let Plan { mut operations, publishable, descriptions, via, .. } = plan;
         let role = self.rules.as_replica.unwrap_or_default();
         self.statements.send(
             Step::Begin,
@@ -77,7 +77,6 @@ impl DatabaseWriter {
         if let Some(descriptions) = descriptions {
             self.targets.retain(|prefix, target| descriptions.get(prefix) == Some(&target.description));
             (self.catalog.descriptions, self.has_new_catalog) = (descriptions, true);
-            self.catalog.accepted_columns = accepted_columns;
             self.is_schema_checked = false;
         }
         let later = operations.split_off(publishable.unwrap_or(0));
@@ -99,14 +98,6 @@ impl DatabaseWriter {
             self.statements.attempts.clear();
         }
         Ok(())
-    }
-
-    /// Stores the columns that the sink halts for, and leaves the progress unchanged.
-    pub(super) async fn store_waiting(&mut self, waiting: WaitingColumns) -> Result<(), SinkError> {
-        (self.catalog.waiting, self.has_new_catalog) = (waiting, true);
-        self.statements.send(Step::Begin, format!("{}; {WITHOUT_POLICIES}", self.session.begin_sql()), 0);
-        self.send_progress(Some(self.stored.1.clone()));
-        self.commit_with_catalog().await
     }
 
     async fn commit_with_catalog(&mut self) -> Result<(), SinkError> {
@@ -239,23 +230,23 @@ impl DatabaseWriter {
     }
 
     /// Returns the last change of each key in key order, without the hidden fields.
-    fn last_changes(&self, mut rows: Vec<StagedRow>) -> Result<Vec<StagedRow>, SinkError> {
+    fn last_changes(&mut self, mut rows: Vec<StagedRow>) -> Result<Vec<StagedRow>, SinkError> {
         rows.reverse();
         rows.sort_by(|a, b| a.0.cmp(&b.0));
         rows.dedup_by(|a, b| a.0 == b.0);
-        if !self.redaction.is_empty() {
-            for value in rows.iter_mut().filter_map(|(_, value)| value.as_mut()) {
-                *value = self.redact(value.clone())?;
+        if !self.redactor.is_empty() {
+            for (key, value) in rows.iter_mut().filter_map(|(key, value)| Some((key, value.as_mut()?))) {
+                *value = self.redact(key.clone(), value.clone())?;
             }
         }
         Ok(rows)
     }
 
-    fn redact(&self, value: Bytes) -> Result<Bytes, SinkError> {
+    fn redact(&mut self, key: Bytes, value: Bytes) -> Result<Bytes, SinkError> {
         let ctx = &self.rules.ctx;
         let row = Change {
             kind: Kind::Set,
-            key: Bytes::new(),
+            key,
             end_key: None,
             value,
             deadline_ms: None,
@@ -267,7 +258,10 @@ impl DatabaseWriter {
             cross_tree: None,
             merged: None,
         };
-        self.redaction.apply(&row).map(|row| row.value.clone()).map_err(|error| {
+        self.redactor.apply(&row).map(|row| row.value.clone()).map_err(|error| {
+            if error.kind() != SinkErrorKind::Record {
+                return error;
+            }
             misconfigured(format!(
                 "a row cannot be masked: {error}; correct or resync it, and run {}",
                 command(ctx, "reset")
@@ -300,16 +294,11 @@ impl DatabaseWriter {
         }
         self.targets.remove(&prefix);
         let (ctx, mut rest) = (self.rules.ctx.clone(), Some(KeyRange::with_prefix(prefix)));
-        // These rows are in no batch, so the sink's own guard does not see them.
-        let mut renames = RenameGuard::of_hidden_fields(self.redaction.clone(), &ctx.changes);
         while let Some(keys) = rest.filter(|_| below > Lsn::ZERO) {
             let (view, range) = (ctx.changes.clone(), keys.clone());
             let page = ctx.tasks.blocking(move || view.try_rows_of(&range, below)).await;
             let page = page.and_then(|page| page).map_err(SinkError::unreadable_value)?;
             rest = page.after.map(|after| keys.after(&after));
-            for row in &page.rows {
-                renames.check_one(&row.key, row.value.as_deref().unwrap_or_default(), true)?;
-            }
             let rows = page.rows.into_iter().map(|row| (row.key, row.value)).collect();
             self.stage_rows(rows).await?;
         }
@@ -486,12 +475,13 @@ impl DatabaseWriter {
     }
 
     fn set_targets(&mut self, tables: Vec<(TableDescription, Option<Table>)>) {
-        let (SchemaRules { ctx, masks, .. }, mut marks) = (&self.rules, Vec::new());
+        let (SchemaRules { ctx, format, .. }, mut marks) = (&self.rules, Vec::new());
         for (description, table) in tables {
             let Some(table) = table else { continue };
             marks.push(Mark::Table { tree: ctx.tree.as_str(), oid: table.oid }.sql());
+            let hidden = HiddenColumns::new(format, &description);
             let target =
-                Target::new(ctx, &description, table, masks, self.catalog.tables.get(&description.prefix));
+                Target::new(ctx, &description, table, &hidden, self.catalog.tables.get(&description.prefix));
             self.targets.insert(description.prefix, target);
         }
         if self.session.marks_transactions() {

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::internal::{
-    ColumnDefinition, ColumnDescription, EventTable, TableDescription, TableState, TypeDescription,
+    ColumnDefinition, ColumnDescription, EventTable, ParentLink, TableDescription, TableState,
+    TypeDescription,
 };
 use tidewire_core::tree::SourceKeys;
 use tidewire_source::{SourceContext, SourceError};
@@ -30,6 +31,15 @@ const MESSAGE_KEY: &str = "
     SELECT (indkey::int2[])[0:CASE WHEN indisprimary THEN indnkeyatts ELSE indnatts END - 1]
     FROM pg_index JOIN pg_class i ON i.oid = indexrelid WHERE indrelid = $1 AND indisunique AND indexprs IS NULL
     ORDER BY indisprimary DESC, indisclustered DESC, relname LIMIT 1";
+
+/// The links from a table to its parents, and from those to theirs.
+const ANCESTRY: &str = "
+    WITH RECURSIVE links AS (
+        SELECT inhrelid, inhparent FROM pg_inherits WHERE inhrelid = $1
+        UNION SELECT i.inhrelid, i.inhparent FROM pg_inherits i JOIN links ON i.inhrelid = links.inhparent)
+    SELECT cn.nspname::text, c.relname::text, pn.nspname::text, p.relname::text, pg_get_expr(c.relpartbound, 0)
+    FROM links JOIN pg_class c ON c.oid = inhrelid JOIN pg_namespace cn ON cn.oid = c.relnamespace
+    JOIN pg_class p ON p.oid = inhparent JOIN pg_namespace pn ON pn.oid = p.relnamespace ORDER BY c.oid, p.oid";
 
 /// A column as the catalog shows it now.
 struct CatalogColumn {
@@ -137,6 +147,22 @@ impl Schemas {
         Ok(history)
     }
 
+    /// Returns the ancestors, whose rules for hidden columns apply to the table too. One that was dropped or detached keeps
+    /// its former ones.
+    async fn read_ancestry(&self, catalog: &Catalog<'_>, oid: u32) -> Result<Vec<ParentLink>, SourceError> {
+        let rows = catalog.query(ANCESTRY, &[(&oid, Type::OID)]).await?;
+        if let Some(stored) = self.find(oid).filter(|_| rows.is_empty()) {
+            return Ok(stored.description.ancestry.clone());
+        }
+        let links = rows.iter().map(|row| ParentLink {
+            child: (row.get(0), row.get(1)),
+            parent: (row.get(2), row.get(3)),
+            bound: row.get(4),
+            ..ParentLink::default()
+        });
+        Ok(links.collect())
+    }
+
     /// Describes a relation of the stream's transaction with this ID and commit, or else one from the catalog.
     pub(super) async fn describe(
         &mut self,
@@ -160,6 +186,7 @@ impl Schemas {
             state: TableState::Current,
             server: self.server,
             oid: relation.oid,
+            ancestry: self.read_ancestry(catalog, relation.oid).await?,
             ..TableDescription::default()
         };
         let history = self.read_history(catalog, relation.oid).await?;

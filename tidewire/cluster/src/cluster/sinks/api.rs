@@ -234,8 +234,8 @@ impl Cluster {
                 }
                 let begins = async {
                     cluster.note_missed_deletes(&place).await?;
-                    // `unseen` wakes a dormant sink. The sink for a whole database, which is never dormant, would take
-                    // it for `sinks accept` and deliver new columns of masked tables.
+                    // `unseen` wakes a dormant sink. A sink with hidden fields, which is never dormant, would take it
+                    // for `sinks accept` and deliver new columns.
                     let unseen = cluster.0.sinks.runs_while_idle.lock().get(&place) == Some(&false);
                     let begun = StoredSink { unseen, ..StoredSink::begun(&cluster.0.random) };
                     let (from, sink) = match to {
@@ -423,6 +423,10 @@ impl Cluster {
             config::OnPositionLost::Resnapshot => OnPositionLost::Resnapshot,
         };
         let built = KeyPrefixes::new(built, sink.key_prefixes.clone());
-        Ok((Box::new(built.with_hidden_fields(sink.hidden_fields())), options))
+        #[cfg(any(feature = "server", feature = "jsonl", feature = "http"))]
+        if self.0.types.is_plugin_sink(&sink.kind) {
+            return Ok((Box::new(built.with_hidden_fields(sink.hidden_fields())), options));
+        }
+        Ok((Box::new(built), options))
     }
 }

@@ -3,14 +3,16 @@
 //! A sink delivers in log order and has already moved past its dead letters. Delivering the original record
 //! later could overwrite newer changes to its key, so a replay sends the key's current value instead.
 
+use std::sync::Arc;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use tidewire_connectors::format::{FormatSettings, Redaction};
+use tidewire_connectors::format::RowRedactor;
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::sink::DeadLetter;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{ChangeView, Tree};
 
 use super::registry::{kept_key, stored};
 use super::resend::dot_text;
@@ -44,15 +46,17 @@ impl Cluster {
         };
         match action {
             LetterAction::List => {
-                let redaction = self.sink_redaction(tree, name).await?;
-                let lines = letters.iter().map(|letter| summary(names.as_ref(), letter, &redaction));
+                let mut redactor = self.sink_redactor(tree, name).await?;
+                let lines = letters.iter().map(|letter| {
+                    summary(names.as_ref(), letter, &redactor.dead_letter(&letter.key, &letter.value).0)
+                });
                 Ok(ListSinkDeadLetters::respond(SinkDeadLetters { dead_letters: lines.collect() }))
             }
             LetterAction::Show(dot) => {
                 let letter = find(&dot)?;
-                let redaction = self.sink_redaction(tree, name).await?;
-                let summary = summary(names.as_ref(), letter, &redaction);
-                let value = redaction.dead_letter_value(&letter.key, &letter.value);
+                let (key, value) =
+                    self.sink_redactor(tree, name).await?.dead_letter(&letter.key, &letter.value);
+                let summary = summary(names.as_ref(), letter, &key);
                 let value_base64 = value.map(|value| STANDARD.encode(value));
                 Ok(GetSinkDeadLetter::respond(SinkDeadLetterContents { summary, value_base64 }))
             }
@@ -74,22 +78,21 @@ impl Cluster {
     }
 
     /// Returns the fields that a sink hides according to its current settings.
-    async fn sink_redaction(&self, tree: &str, name: &str) -> Result<Redaction, Error> {
+    async fn sink_redactor(&self, tree: &str, name: &str) -> Result<RowRedactor, Error> {
         let kept = self.0.meta.store().get(&kept_key(tree, name)).await?.and_then(|bytes| stored(&bytes));
         let config = self.0.config();
         // The file may still list a sink that was removed and then added again by a command.
         let sink = kept.as_ref().or(config.sinks.iter().find(|sink| sink.tree == tree && sink.name == name));
-        let [exclude_fields, mask_fields] = sink.map(SinkConfig::hidden_fields).unwrap_or_default();
-        Ok(FormatSettings { exclude_fields, mask_fields, ..FormatSettings::default() }.redaction())
+        let view: Arc<dyn ChangeView> = Arc::new(self.tree(tree).await?);
+        Ok(RowRedactor::new(&sink.map(SinkConfig::hidden_fields).unwrap_or_default(), &view))
     }
 }
 
-/// A dead letter without its value.
-fn summary(tree: Option<&Tree>, letter: &DeadLetter, redaction: &Redaction) -> SinkDeadLetter {
+/// A dead letter without its value. `key` is its key as it may be shown.
+fn summary(tree: Option<&Tree>, letter: &DeadLetter, key: &[u8]) -> SinkDeadLetter {
     let dot = dot_text(tree, letter);
     let origin = dot.split('/').next().unwrap_or_default();
-    let key = redaction.dead_letter_key(&letter.key);
-    let (key, key_base64) = text_or_base64(&key);
+    let (key, key_base64) = text_or_base64(key);
     SinkDeadLetter {
         cursor: letter.at.to_string(),
         op: op_name(letter.kind),

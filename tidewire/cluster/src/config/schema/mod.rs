@@ -14,7 +14,8 @@ use std::sync::LazyLock;
 use connectors::{sink_keys, source_keys, with_event_keys};
 pub(crate) use setting::SettingSchema;
 use setting::settings_of;
-pub(crate) use value_kind::{ValueKind, did_you_mean};
+pub(crate) use tidewire_connectors::settings::did_you_mean;
+pub(crate) use value_kind::ValueKind;
 
 use super::declaration::DeclaredSection;
 use super::{

@@ -1,5 +1,7 @@
 //! [`ValueKind`]: the TOML values that a setting accepts, and the error message for any other value.
 
+use tidewire_connectors::settings::did_you_mean;
+
 use crate::config::{ByteSize, HumanDuration};
 
 /// The type of a key's value.
@@ -99,14 +101,4 @@ fn shown(value: &toml::Value) -> String {
         toml::Value::Array(items) if items.len() > 4 => "a list".to_owned(),
         other => other.to_string(),
     }
-}
-
-/// Returns `; did you mean "x"?` for the closest candidate, or an empty string if none is close.
-pub(crate) fn did_you_mean<'a>(given: &str, candidates: impl Iterator<Item = &'a str>) -> String {
-    let given = given.to_lowercase();
-    candidates
-        .map(|candidate| (strsim::jaro_winkler(&given, &candidate.to_lowercase()), candidate))
-        .filter(|(likeness, _)| *likeness > 0.7)
-        .max_by(|(a, _), (b, _)| a.total_cmp(b))
-        .map_or_else(String::new, |(_, nearest)| format!("; did you mean {nearest:?}?"))
 }

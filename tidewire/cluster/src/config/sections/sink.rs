@@ -148,12 +148,20 @@ settings! {
 }
 
 impl SinkConfig {
-    /// Returns `exclude_fields` and `mask_fields`, which every type of sink names alike.
-    pub(crate) fn hidden_fields(&self) -> [Vec<String>; 2] {
-        ["exclude_fields", "mask_fields"].map(|key| {
-            let pointers = self.settings.get(key).and_then(|list| list.as_array()).into_iter().flatten();
-            pointers.filter_map(|pointer| pointer.as_str().map(str::to_owned)).collect()
-        })
+    /// Returns the settings that hide fields, which every type of sink names alike. A plugin may use one of those names
+    /// for something else.
+    #[cfg(any(feature = "server", feature = "jsonl", feature = "http"))]
+    pub(crate) fn hidden_fields(&self) -> tidewire_connectors::format::FormatSettings {
+        fn read<T: serde::de::DeserializeOwned + Default>(sink: &SinkConfig, key: &str) -> T {
+            sink.settings.get(key).and_then(|value| value.clone().try_into().ok()).unwrap_or_default()
+        }
+        tidewire_connectors::format::FormatSettings {
+            exclude_fields: read(self, "exclude_fields"),
+            mask_fields: read(self, "mask_fields"),
+            tables: read(self, "tables"),
+            on_new_column: read(self, "on_new_column"),
+            ..Default::default()
+        }
     }
 
     /// Creates a sink of the type `kind` with default settings. Add the keys of that type to `settings`.

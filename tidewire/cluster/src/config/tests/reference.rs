@@ -10,7 +10,17 @@ const SHARED: &[(&str, &str, &[&str])] = &[
     (
         "formats",
         "the jsonl sink",
-        &["format", "schemas_enable", "columns", "exclude_fields", "mask_fields", "set_op", "resolved"],
+        &[
+            "format",
+            "schemas_enable",
+            "columns",
+            "exclude_fields",
+            "mask_fields",
+            "tables",
+            "on_new_column",
+            "set_op",
+            "resolved",
+        ],
     ),
     (
         "change events",

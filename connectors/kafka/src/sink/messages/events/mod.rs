@@ -12,7 +12,7 @@ mod routes;
 use std::collections::BTreeSet;
 
 use tidewire_connectors_base::format::Message;
-use tidewire_connectors_base::internal::EventParts;
+use tidewire_connectors_base::internal::{ColumnGuard, EventParts};
 use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Batch;
@@ -36,6 +36,7 @@ pub(crate) struct Events {
     follower: Option<BlockFollower>,
     parts: EventParts,
     routes: TableRoutes,
+    guard: ColumnGuard,
     pub(crate) removed: RemovedTopics,
     /// The client that registers the schemas of all tables.
     #[cfg(feature = "avro")]
@@ -57,6 +58,8 @@ impl Events {
         let follower = self.follower.insert(BlockFollower::new(committed, &out.run.ctx.random));
         (blocks.sent, blocks.adopted) = (Some(follower.progress()), stored.adopted);
         adoption::note_accepted_keys(&out.run, &blocks.adopted);
+        let RunContext { config, ctx, .. } = &out.run;
+        self.guard = ColumnGuard::of_tables(&config.format(), config.source.as_deref(), ctx);
         blocks.report(&out.run);
         Ok(())
     }
@@ -97,7 +100,7 @@ impl Events {
         once: &mut ExactlyOnce,
         block: &EventBlock,
     ) -> Result<(), SinkError> {
-        let events = self.routes.read(block, &out.run, &out.topics);
+        let events = self.routes.read(block, &out.run, &out.topics, &mut self.guard);
         once.blocks.current = match &events {
             Ok(events) if !events.is_empty() => BlockContents::Changes,
             Ok(_) if self.routes.added.is_empty() => BlockContents::Position,

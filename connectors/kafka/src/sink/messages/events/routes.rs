@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidewire_connectors_base::internal::{
-    EventEncoder, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent, check_prefixes,
-    event_topic, is_selected,
+    ColumnGuard, EventEncoder, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent,
+    check_prefixes, event_topic, is_selected,
 };
 use tidewire_core::error::SinkError;
 use tidewire_core::sink::EventBlock;
@@ -70,6 +70,7 @@ impl TableRoutes {
         block: &'a EventBlock,
         run: &RunContext,
         topics: &SinkTopics,
+        guard: &mut ColumnGuard,
     ) -> Result<Vec<RoutedEvent<'a>>, SinkError> {
         if block.is_first {
             *self = Self::default();
@@ -83,13 +84,14 @@ impl TableRoutes {
         while !rest.is_empty() {
             match TableEvent::read(&mut rest).ok_or_else(damaged)? {
                 TableEvent::Table(table) => {
-                    self.describe(&table, run)?;
+                    self.describe(&table, run, guard)?;
                     described.push(table.description.prefix);
                 }
                 // A source that has a position was only reset.
                 TableEvent::Announced(_) if !block.position.is_empty() => {}
                 TableEvent::Announced(tables) => {
                     check_prefixes(&run.ctx.key_prefixes, &described)?;
+                    guard.check_described()?;
                     let topic = |oid| match self.current.get(oid)? {
                         TableTarget::Route(route) => Some(self.routes[route].topic.clone()),
                         _ => None,
@@ -101,6 +103,7 @@ impl TableRoutes {
                 TableEvent::Change(event)
                     if event.operation == RowOperation::Truncate && !run.config.send_truncates => {}
                 TableEvent::Change(event) => {
+                    guard.check_described()?;
                     let route = match self.current.get(&event.table).ok_or_else(damaged)? {
                         TableTarget::Nowhere => None,
                         TableTarget::Route(route) => Some(*route),
@@ -118,7 +121,12 @@ impl TableRoutes {
     }
 
     /// Replaces the routes of a table.
-    fn describe(&mut self, table: &EventTable, run: &RunContext) -> Result<(), SinkError> {
+    fn describe(
+        &mut self,
+        table: &EventTable,
+        run: &RunContext,
+        guard: &mut ColumnGuard,
+    ) -> Result<(), SinkError> {
         let target = if !is_selected(table, &run.ctx.key_prefixes)? {
             TableTarget::Nowhere
         } else if run.topic.contains(ROUTE) {
@@ -133,6 +141,9 @@ impl TableRoutes {
                 run,
             )?))
         };
+        if !matches!(target, TableTarget::Nowhere) {
+            guard.describe(&table.description);
+        }
         match self.current.insert(table.description.oid, target) {
             Some(TableTarget::Route(route)) => self.replaced.push(route),
             Some(TableTarget::Outbox(outbox)) => self.replaced.extend(outbox.by_topic.into_values()),

@@ -1,0 +1,304 @@
+//! [`ColumnGuard`]: halts a sink before it sends a column that its settings may have been meant to hide.
+//!
+//! That is the case if the settings name a table or a column that has never existed, if a table with hidden columns gains
+//! another, if a hidden column or a table with rules is renamed, and if a hidden column is part of a key.
+
+use std::collections::BTreeMap;
+
+use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::feed::{Batch, KeyRange};
+use tidewire_core::id::Lsn;
+use tidewire_core::sink::SinkContext;
+use tidewire_core::tree::SourceRecord;
+
+use super::columns::HiddenColumns;
+use super::memory::{ColumnMemory, id_of};
+use super::references::Reference;
+use super::rows::{OTHER_TABLES, RowRedactor};
+use super::{OnNewColumn, resend};
+use crate::event_sink::has_events;
+use crate::format::FormatSettings;
+use crate::tables::{DescriptionWatch, TableDescription, TableState, descriptions_in};
+
+/// The note with the [`ColumnMemory`].
+const NOTE: &str = "columns";
+/// The most tables and columns that one halt names.
+const MAX_NAMED: usize = 50;
+
+/// Guards one run of a sink. The default lets everything pass.
+#[derive(Default)]
+pub struct ColumnGuard(Option<Box<ActiveGuard>>);
+
+impl ColumnGuard {
+    /// Guards a sink of keys, which must call [`check`](Self::check). If it hides more than before, it gets the affected
+    /// rows again. `source` limits it to the tables of one source.
+    pub fn of_keys(settings: &FormatSettings, source: Option<&str>, ctx: &SinkContext) -> Self {
+        if has_events(ctx) {
+            return Self::default();
+        }
+        if !ctx.changes.has_stream_items() {
+            resend::request_rows(settings, ctx);
+        }
+        let mut guard = Self::of_tables(settings, source, ctx);
+        if let Some(active) = &mut guard.0 {
+            active.rows = Some(RowRedactor::new(settings, &ctx.changes));
+        }
+        guard
+    }
+
+    /// Guards a sink that reads the descriptions itself, and checks each with [`HiddenColumns::check`].
+    pub fn of_tables(settings: &FormatSettings, source: Option<&str>, ctx: &SinkContext) -> Self {
+        if !settings.hides_fields() {
+            ctx.findings.set_note(NOTE, None);
+            return Self::default();
+        }
+        Self(Some(Box::new(ActiveGuard::new(settings, source, ctx))))
+    }
+
+    /// Takes the columns of a table as delivered, unless the guard knows that table.
+    pub fn assume_delivered(&mut self, table: &TableDescription) {
+        if let Some(active) = self.0.as_mut().filter(|active| !active.memory.knows(table)) {
+            active.memory.new_columns(table, &HiddenColumns::new(&active.settings, table));
+        }
+    }
+
+    /// Notes the shape of rows that follow. The next check reports what is wrong with it.
+    pub fn describe(&mut self, table: &TableDescription) {
+        let Some(active) = &mut self.0 else { return };
+        active.described.push(table.clone());
+        active.is_checked = false;
+    }
+
+    /// Call this before sending a row of any table that was [described](Self::describe). It costs nothing unless one
+    /// was described since the last call.
+    ///
+    /// # Errors
+    /// Returns a `Config` error, which `on_poison` cannot skip.
+    pub fn check_described(&mut self) -> Result<(), SinkError> {
+        self.0.as_mut().filter(|active| !active.is_checked).map_or(Ok(()), |active| active.check(None))
+    }
+
+    /// Call this before sending any part of a batch.
+    ///
+    /// # Errors
+    /// Returns a `Config` error, which `on_poison` cannot skip. Snapshot rows get a `Transient` error while a seed is
+    /// being merged.
+    pub fn check(&mut self, batch: &Batch) -> Result<(), SinkError> {
+        self.0.as_mut().map_or(Ok(()), |active| active.check(Some(batch)))
+    }
+}
+
+struct ActiveGuard {
+    settings: FormatSettings,
+    source: Option<String>,
+    ctx: SinkContext,
+    watch: DescriptionWatch,
+    /// The position of the newest description. No later batch has one.
+    described_until: Lsn,
+    /// The descriptions that the sink has passed in since the last check.
+    described: Vec<TableDescription>,
+    /// The prefixes of the tables that wait for their first copy.
+    uncopied: Vec<String>,
+    /// Whether the source has got past describing its tables.
+    has_all_tables: bool,
+    /// Whether nothing has changed since a check that left no question open.
+    is_checked: bool,
+    memory: ColumnMemory,
+    /// The references that have neither matched nor been accepted.
+    unmatched: Vec<Reference>,
+    /// A text for each column that waits for `sinks accept`.
+    gained: BTreeMap<u32, String>,
+    /// Set for a sink of keys, which may be a plugin that knows nothing of tables.
+    rows: Option<RowRedactor>,
+    has_forbidden_rows: bool,
+    /// Whether this run has let a batch pass, whose commit may still be in flight.
+    has_passed: bool,
+}
+
+impl ActiveGuard {
+    fn new(settings: &FormatSettings, source: Option<&str>, ctx: &SinkContext) -> Self {
+        let mut memory = ColumnMemory::decode(ctx.findings.note(NOTE).as_deref());
+        // The command creates an instance, whose flag stays set until one of its runs has started.
+        let ((site, instance), (own_site, own_instance)) = (memory.halted, place_of(ctx));
+        if ctx.restart.is_accepted && site == own_site && instance != own_instance {
+            memory.approved.append(&mut memory.waiting);
+            ctx.findings.set_note(NOTE, Some(&memory.encode()));
+        }
+        ctx.findings.share_notes();
+        let mut unmatched = Reference::all(settings);
+        unmatched.retain(|reference| !memory.approved.contains(&reference.id));
+        Self {
+            settings: settings.clone(),
+            source: source.map(str::to_owned),
+            ctx: ctx.clone(),
+            watch: DescriptionWatch::new(ctx.changes.clone()),
+            described_until: Lsn::ZERO,
+            described: Vec::new(),
+            uncopied: Vec::new(),
+            has_all_tables: false,
+            is_checked: false,
+            memory,
+            unmatched,
+            gained: BTreeMap::new(),
+            rows: None,
+            has_forbidden_rows: false,
+            has_passed: false,
+        }
+    }
+
+    fn check(&mut self, batch: Option<&Batch>) -> Result<(), SinkError> {
+        // The tree's descriptions come first, so that a new sink starts from the columns that its operator sees.
+        let current = self.watch.changed(batch.is_some_and(|batch| !batch.rows().is_empty()))?;
+        for (record, table) in &current {
+            self.described_until = self.described_until.max(record.lsn);
+            if self.is_selected(record, table) {
+                self.examine(table)?;
+                self.rows.iter_mut().for_each(|rows| rows.describe(table));
+            }
+        }
+        if !current.is_empty() {
+            self.has_forbidden_rows = self.rows.as_ref().is_some_and(RowRedactor::has_forbidden_rows);
+        }
+        // The log can have rows with a column that has been dropped again since.
+        let behind = batch.filter(|batch| batch.start().lsn <= self.described_until);
+        let logged = behind.zip(self.ctx.changes.sources()).map(|(batch, sources)| sources.records_in(batch));
+        for (record, table) in descriptions_in(logged.unwrap_or_default())? {
+            if self.is_selected(&record, &table) {
+                self.examine(&table)?;
+            }
+        }
+        for table in std::mem::take(&mut self.described) {
+            self.examine(&table)?;
+        }
+        if !self.is_checked {
+            self.report(batch)?;
+        }
+        self.has_passed |= self.rows.is_some();
+        batch.filter(|_| self.has_forbidden_rows).map_or(Ok(()), |batch| self.check_rows(batch))
+    }
+
+    fn is_selected(&self, record: &SourceRecord, table: &TableDescription) -> bool {
+        let overlaps =
+            |prefix: &String| table.prefix.starts_with(prefix) || prefix.starts_with(&table.prefix);
+        self.source.as_ref().is_none_or(|source| *source == record.source)
+            && (self.ctx.key_prefixes.is_empty() || self.ctx.key_prefixes.iter().any(overlaps))
+    }
+
+    fn examine(&mut self, table: &TableDescription) -> Result<(), SinkError> {
+        let (hidden, name) = (HiddenColumns::new(&self.settings, table), table.display_name());
+        self.is_checked = false;
+        if let Some(entry) = self.memory.lost_entry(&self.settings, table) {
+            return Err(halt(format!(
+                "the rules for table {entry:?} no longer apply to table {name:?}, which was renamed or detached; add \
+                 rules for \"{}.{}\" to tables, and reload the configuration",
+                table.schema, table.name
+            )));
+        }
+        // This cannot wait for a row, because by then the table may have another key than the row has.
+        if self.rows.is_some() && !matches!(table.state, TableState::Removed | TableState::LeftOut) {
+            hidden.check_key(table, OTHER_TABLES)?;
+        }
+        match table.state {
+            TableState::Uncopied => self.uncopied.push(table.prefix.clone()),
+            TableState::Current | TableState::Stale => {
+                (self.has_all_tables, self.uncopied) = (true, Vec::new())
+            }
+            TableState::LeftOut | TableState::Removed => {}
+        }
+        if table.state != TableState::Removed {
+            let matched = self.unmatched.extract_if(.., |reference| reference.compare(table));
+            self.memory.approved.extend(matched.map(|reference| reference.id));
+        }
+        if self.settings.on_new_column == OnNewColumn::Stop {
+            for (id, column) in self.memory.new_columns(table, &hidden) {
+                // A rename has more precise advice.
+                hidden.check_name(table, column)?;
+                self.gained.insert(id, format!("column {column:?} of table {name}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a reference that has not matched yet is a mistake. A new source describes its tables before it
+    /// writes a row, but may need several batches for that.
+    fn are_references_due(&self, batch: Option<&Batch>) -> Result<bool, SinkError> {
+        let view = &self.ctx.changes;
+        let mut is_due = self.has_all_tables;
+        if let Some(batch) = batch.filter(|_| !is_due) {
+            is_due =
+                !view.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?.is_empty();
+        }
+        for prefix in &self.uncopied {
+            if is_due {
+                break;
+            }
+            let page = view.try_rows_of(&KeyRange::with_prefix(prefix.clone()), Lsn::new(u64::MAX));
+            is_due = !page.map_err(SinkError::unreadable_value)?.rows.is_empty();
+        }
+        Ok(is_due)
+    }
+
+    /// Stores what the guard has learned, and halts at anything that needs the operator.
+    fn report(&mut self, batch: Option<&Batch>) -> Result<(), SinkError> {
+        let overdue = self.unmatched.iter().filter(|reference| reference.is_overdue());
+        let mut unknown: BTreeMap<_, _> =
+            overdue.map(|reference| (reference.id, reference.explain())).collect();
+        let is_final = unknown.is_empty() || self.are_references_due(batch)?;
+        unknown.retain(|_, _| is_final);
+        let is_unknown = !unknown.is_empty();
+        let mut named = Vec::from_iter(if is_unknown { unknown } else { self.gained.clone() });
+        let is_repeated = named.iter().any(|(id, _)| self.memory.waiting.contains(id));
+        if is_repeated {
+            // The list must not grow between the operator's reading and accepting it.
+            named.retain(|(id, _)| self.memory.waiting.contains(id));
+        }
+        named.sort_by(|a, b| a.1.cmp(&b.1));
+        let (ids, texts): (_, Vec<_>) = named.into_iter().take(MAX_NAMED).unzip();
+        if !texts.is_empty() {
+            (self.memory.waiting, self.memory.halted) = (ids, place_of(&self.ctx));
+        }
+        self.ctx.findings.set_note(NOTE, Some(&self.memory.encode()));
+        if texts.is_empty() {
+            self.is_checked = is_final;
+            return Ok(());
+        }
+        if self.has_passed && !is_repeated {
+            // `sinks accept` ignores the position in the destination, so a run must read that first. Otherwise an
+            // exactly-once sink could repeat its last commit.
+            return Err(SinkError::new_run("the sink is about to halt"));
+        }
+        let accept = format!("`tidewire sinks accept {} --tree {}`", self.ctx.sink, self.ctx.tree);
+        if is_unknown {
+            let ended =
+                texts.iter().map(|text| if text.ends_with('?') { text.clone() } else { format!("{text};") });
+            return Err(halt(format!(
+                "{} correct that and reload the configuration, or run {accept} if it is yet to come or is meant for other \
+                 keys",
+                ended.collect::<Vec<_>>().join(" ")
+            )));
+        }
+        Err(halt(format!(
+            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields and reload the \
+             configuration, or deliver these columns with {accept}",
+            texts.join(", ")
+        )))
+    }
+
+    /// Halts at a row with a hidden key or a renamed column. The sink itself rejects what is merely not JSON.
+    fn check_rows(&mut self, batch: &Batch) -> Result<(), SinkError> {
+        let Some(rows) = &mut self.rows else { return Ok(()) };
+        let changes =
+            self.ctx.changes.try_decode(batch, batch.start().lsn).map_err(SinkError::unreadable_value)?;
+        let mut errors = changes.iter().filter_map(|change| rows.apply(change).err());
+        errors.find(|error| error.kind() != SinkErrorKind::Record).map_or(Ok(()), Err)
+    }
+}
+
+/// Identifies the site and the instance of a sink.
+fn place_of(ctx: &SinkContext) -> (u32, u64) {
+    (id_of(&[ctx.cluster.as_str()]), ctx.instance.get())
+}
+
+fn halt(message: String) -> SinkError {
+    SinkError::new(SinkErrorKind::Config, message)
+}
