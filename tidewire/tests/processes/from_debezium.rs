@@ -80,6 +80,7 @@ fn the_check_accepts_every_kind_of_translated_connector() {
         (String::new(), if cfg!(feature = "kafka-full") { login } else { "" }),
         (others.to_owned(), "producer.max.request.size=5000000\nproducer.compression.type=zstd"),
         ([unwrap, others].concat(), ""),
+        ("column.include.list=public.a.(id|b),s.c.id".to_owned(), ""),
         (unwrap.to_owned(), &avro),
         ([outbox, others, "transforms.t.table.expand.json.payload=true"].concat(), ""),
         ([outbox, "value.converter=StringConverter"].concat(), ""),
@@ -164,7 +165,7 @@ fn needs_stores_the_printed_sql_selects_the_tables_and_columns_of_the_connector(
     assert_eq!(schema.run(&published), ["a|f|(id > 1)", "B'$sql$|f|NULL", "c|f|NULL"]);
     assert_eq!(schema.run(&position).len(), 0, "there is no such slot");
     assert_eq!(columns(&times), ["a|t0", "a|t3"]);
-    assert_eq!(columns(&hidden), ["B'$sql$|PIN", "c|pin"]);
+    assert_eq!(columns(&hidden), ["B'$sql$|PIN", "B'$sql$|pin"]);
 
     // Without a publication of Debezium's, the lists alone decide.
     for other in ["plugin.name=wal2json", "publication.name=missing"] {

@@ -39,7 +39,8 @@ pub(super) fn translate(options: &mut Options, source: &mut Section) {
             .step("Put the database password into the file postgres.password, next to the configuration.");
     }
     let (parameters, ca_file) = tls(options);
-    source.set("url", format!("postgres://{user}@{address}/{database}?{parameters}"));
+    let query = if parameters.is_empty() { String::new() } else { format!("?{}", parameters.join("&")) };
+    source.set("url", format!("postgres://{user}@{address}/{database}{query}"));
     if has_password {
         source.set("password_file", "postgres.password");
     }
@@ -74,12 +75,19 @@ fn address(options: &mut Options) -> String {
 }
 
 /// Returns the parameters of the URL, and the file with the CA certificates.
-fn tls(options: &mut Options) -> (String, Option<String>) {
+fn tls(options: &mut Options) -> (Vec<String>, Option<String>) {
     let modes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
-    let driver_default =
-        if options.take_flag("database.ssl") == Some(true) { "verify-full" } else { "prefer" };
-    let mode = options.take_choice("database.sslmode", &modes).unwrap_or(driver_default);
-    let mut parameters = format!("sslmode={}", if mode == "allow" { "prefer" } else { mode });
+    let of_driver = (options.take_flag("database.ssl") == Some(true)).then_some("verify-full");
+    let mode = options.take_choice("database.sslmode", &modes).or(of_driver);
+    let mut parameters =
+        Vec::from_iter(mode.map(|mode| format!("sslmode={}", if mode == "allow" { "prefer" } else { mode })));
+    let mode = mode.unwrap_or_else(|| {
+        options.report.change(
+            "The connector sets no database.sslmode. Tidewire then requires TLS and verifies the server, unless that is \
+             on loopback. For a private CA, set ca_file. See docs/connect/postgres-urls.md.",
+        );
+        "verify-full"
+    });
     let mut ca_file = options.take("database.sslrootcert");
     let has_certificate = options.has("database.sslcert") || options.has("database.sslkey");
     if options.has("database.sslfactory") && mode != "disable" {
@@ -104,7 +112,7 @@ fn tls(options: &mut Options) -> (String, Option<String>) {
         options.report.step(format!("Copy the database's CA certificate to {file}."));
     }
     if has_certificate {
-        parameters += "&sslcert=postgres-client.pem&sslkey=postgres-client.key";
+        parameters.push("sslcert=postgres-client.pem&sslkey=postgres-client.key".to_owned());
         options.report.step(
             "Save the client certificate for the database as postgres-client.pem, and its key as postgres-client.key. \
              Both must be PEM files, and the key must not be encrypted.",

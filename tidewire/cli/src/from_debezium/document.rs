@@ -20,9 +20,15 @@ impl Section {
     }
 
     /// Adds a table, whose `name` includes that of this section.
-    pub(super) fn add_table(&mut self, name: &'static str, table: &Self) {
+    pub(super) fn add_table(&mut self, name: &str, table: &Self) {
         self.tables += &format!("\n[{name}]\n{}", table.settings);
     }
+}
+
+/// Returns text as one part of a table's name.
+pub(super) fn quoted_key(text: &str) -> String {
+    // TOML's own strings may span lines, which a key must not. Those of JSON are valid keys.
+    serde_json::Value::from(text).to_string()
 }
 
 pub(super) fn render(topic_prefix: &str, source: &Section, sink: &Section) -> String {

@@ -126,7 +126,7 @@ fn values_are_escaped_for_the_url_and_for_toml() {
     translate(
         "database.user=a@b:\"\ndatabase.dbname=x/y#\ndatabase.hostname=::1\ndatabase.sslrootcert=C:\\'\"",
     )
-    .assert_has("sources", "url = 'postgres://a%40b%3A%22@[::1]:5432/x%2Fy%23?sslmode=prefer'")
+    .assert_has("sources", "url = 'postgres://a%40b%3A%22@[::1]:5432/x%2Fy%23'")
     .assert_has("sources", r#"ca_file = "C:\\'\"""#);
     translate("topic.prefix=_My.Shop").assert_has("sinks", "tree = 'my.shop'");
 }
@@ -193,7 +193,7 @@ fn the_release_chooses_between_two_names_and_a_single_one_always_counts() {
     translate_with("1.9", "database.server.name=old", "").assert_has("sinks", "tree = 'old'");
     translate("database.server.name=old").assert_has("sinks", "tree = 'shop'");
     translate("column.blacklist=a.b.c")
-        .assert_has("sinks", "exclude_fields = ['/c']")
+        .assert_has("sinks", "tables.'a.b'.exclude_fields = ['/c']")
         .assert_says("column.blacklist is translated, although Debezium 2.7 ignores it");
 }
 
@@ -201,12 +201,23 @@ fn the_release_chooses_between_two_names_and_a_single_one_always_counts() {
 fn a_hidden_column_is_translated_exactly_or_refused() {
     translate(r"column.exclude.list=public.a.(pin|Tax_?id), .*\.x/y,^s[.]\w+[.]z$").assert_has(
         "sinks",
-        "exclude_fields = ['/Tax_id', '/Taxid', '/pin', '/tax_id', '/taxid', '/x~1y', '/z']",
+        "exclude_fields = ['/x~1y', '/z']\ntables.'public.a'.exclude_fields = ['/Tax_id', '/Taxid', '/pin']
+         on_new_column = 'send'",
     );
     translate("column.exclude.list=.*.pin,public.*.tan")
         .assert_has("sinks", "exclude_fields = ['/pin', '/tan']")
         .assert_says("public.*.tan may also hide columns such as old_tan");
-    translate("column.mask.with.3.chars=public.a.b").assert_has("sinks", "mask_fields = ['/b']");
+    translate("column.mask.with.3.chars=public.a.b")
+        .assert_has("sinks", "tables.'public.a'.mask_fields = ['/b']");
+    translate("column.include.list=public.a.(id|b),s.c/d.id\ncolumn.mask.with.3.chars=public.a.b").assert_has(
+        "sinks",
+        "key_prefixes = ['a/', 's.c%2Fd/']
+         tables = { 'public.a' = { columns = ['b', 'id'], mask_fields = ['/b'] }, 's.c/d' = { columns = ['id'] } }",
+    );
+    for pattern in [r".*\.id", r"public\.a\..*"] {
+        translate(&format!("column.include.list={pattern}")).assert_refuses("column.include.list");
+    }
+    assert_eq!(translate("").section("sinks").get("on_new_column"), None);
     for pattern in [
         ".*pin",
         r"public.\w+.p.n",
@@ -218,9 +229,7 @@ fn a_hidden_column_is_translated_exactly_or_refused() {
     ] {
         translate(&format!("column.exclude.list=a.b.c,{pattern}")).assert_refuses("column.exclude.list");
     }
-    for name in
-        ["column.include.list", "column.whitelist", "column.mask.with.12.chars", "column.truncate.to.3.chars"]
-    {
+    for name in ["column.mask.with.12.chars", "column.truncate.to.3.chars"] {
         translate(&format!("{name}=a.b.c")).assert_refuses(name);
     }
     translate("column.mask.hash.v2.SHA-256.with.salt.hunter2=a.b.c")
