@@ -264,7 +264,7 @@ impl Api {
             (Resource::Changes(tree), &Method::HEAD) => self.tree(&tree).and_then(|_| changes_head(query))?,
             (Resource::Changes(tree), _) => self.changes(&self.tree(&tree)?, query).await?,
             (Resource::Reader(tree, name), _) => acknowledge(&self.tree(&tree)?, &name, query).await?,
-            (Resource::Admin(route), _) => self.admin(route, parts, query, body).await?,
+            (Resource::Admin(route), method) => self.admin(route, method, query, body).await?,
             (Resource::Streams(tree), _) => self.list_streams(&self.tree(&tree)?, query)?,
             (Resource::Stream(tree, path), _) => self.stream(&self.tree(&tree)?, &path, parts, body).await?,
             (Resource::Digest(tree), _) => self.digest(self.tree(&tree)?, headers).await?,

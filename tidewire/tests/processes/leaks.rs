@@ -117,26 +117,21 @@ fn an_empty_list_never_widens_what_a_peer_may_do() {
         let (code, text) = server.tidewire(&["peers", "set", "b", setting]);
         assert!(code == Some(2) && text.contains("an empty list is not allowed"), "{setting}: {text}");
     }
-    let post = |path: &str, client: &str, body: Value| {
-        api.post(path, &[("Content-Type", "application/json"), ("User-Agent", client)], &body.to_string())
-    };
+    let post =
+        |path: &str, body: Value| api.post(path, &[("Content-Type", "application/json")], &body.to_string());
     let peer = |key: &str| json!({"id": "c", "url": "http://127.0.0.1:2", key: []});
     for (status, text) in [
-        post("/v1/admin/peers/b/set", "curl", json!({"trees": []})),
-        post("/v1/admin/peers/b/set", "tidewire/0.6.0", json!({"trees": []})),
-        post("/v1/admin/peers", "curl", peer("trees")),
-        post("/v1/admin/peers", "tidewire/0.7.0", peer("trees")),
-        post("/v1/admin/peers", "tidewire/0.6.0", peer("rights")),
+        post("/v1/admin/peers/b/set", json!({"trees": []})),
+        post("/v1/admin/peers", peer("trees")),
+        post("/v1/admin/peers", peer("rights")),
     ] {
         assert!(status == 400 && text.contains("an empty list is not allowed"), "{status}: {text}");
     }
     assert_eq!((limits("b"), limits("c")), (Some([true; 2]), None));
 
     assert_eq!(server.tidewire(&["peers", "set", "b", "trees=", "rights="]).0, Some(0));
-    // This is how the commands of 0.6 add a peer without limits.
-    assert_eq!(post("/v1/admin/peers", "tidewire/0.6.0", peer("trees")).0, 200);
     assert_eq!(server.tidewire(&["peers", "add", "d", "http://127.0.0.1:3"]).0, Some(0));
-    assert_eq!(["b", "c", "d"].map(limits), [Some([false; 2]); 3]);
+    assert_eq!(["b", "d"].map(limits), [Some([false; 2]); 2]);
 }
 
 #[cfg(feature = "http")]

@@ -1,5 +1,7 @@
 //! Translates the converters of keys, values and headers, which the connector or the worker may set.
 
+use tidewire_cluster::internal::plaintext_host;
+
 use super::document::Section;
 use super::options::{Options, WORKER};
 use super::report::shown_name;
@@ -94,6 +96,12 @@ pub(super) fn translate(options: &mut Options, shape: &Shape, sink: &mut Section
                     .report
                     .step("Set the url of the sink's schema_registry to the worker's schema.registry.url.");
                 registry.comment("Replace this with the worker's schema.registry.url.");
+            }
+            if username.is_some() && plaintext_host(url).is_some() {
+                options.report.step(
+                    "Change the url of the sink's schema_registry to https://, because its password would be sent \
+                     unencrypted. On a trusted network, set listen.insecure_plaintext = true instead.",
+                );
             }
             registry.set("url", if url.is_empty() { "http://localhost:8081" } else { url });
             if let Some(username) = username {

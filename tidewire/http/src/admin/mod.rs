@@ -6,11 +6,8 @@ pub(crate) mod transfer;
 
 use axum::body::Body;
 use axum::http::Method;
-use axum::http::header::USER_AGENT;
-use axum::http::request::Parts;
 use axum::response::Response;
-use tidewire_cluster::admin::peers::AddPeer;
-use tidewire_cluster::admin::{self, AdminRequest, Endpoint, Location, Route, Settings};
+use tidewire_cluster::admin::{self, Endpoint, Location, Route};
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::api::Api;
@@ -46,27 +43,15 @@ pub(super) fn methods(route: &Route) -> &'static str {
     }
 }
 
-/// Up to release 0.6, commands add every peer that has no such limit with `"trees": []`, which other clients may not
-/// send. Returns the body of such a request without that list.
-fn peer_of_older_command(endpoint: &Endpoint, parts: &Parts, body: &[u8]) -> Option<Vec<u8>> {
-    let version = parts.headers.get(USER_AGENT)?.to_str().ok()?.strip_prefix("tidewire/0.")?;
-    if endpoint.name != AddPeer::ENDPOINT.name || version.split('.').next()?.parse::<u32>().ok()? > 6 {
-        return None;
-    }
-    let mut peer: Settings = serde_json::from_slice(body).ok()?;
-    peer.remove("trees")?.as_array().filter(|trees| trees.is_empty())?;
-    serde_json::to_vec(&peer).ok()
-}
-
 impl Api {
     pub(super) async fn admin(
         &self,
         route: Route,
-        parts: &Parts,
+        method: &Method,
         query: Option<&str>,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        let endpoint = declared_method(&parts.method).and_then(|method| route.endpoint(method));
+        let endpoint = declared_method(method).and_then(|method| route.endpoint(method));
         let endpoint = endpoint.ok_or_else(|| RequestFailure::Method(methods(&route)))?;
         let known: Vec<&str> =
             endpoint.parameters_in(Location::Query).map(|parameter| parameter.name).collect();
@@ -75,10 +60,7 @@ impl Api {
         let arguments = endpoint.parameters.iter().map(|parameter| match parameter.location {
             Location::Path => route.argument(parameter.name).map(Vec::from),
             Location::Query => query.take(parameter.name),
-            Location::Body => received.as_ref().map(|received| {
-                peer_of_older_command(endpoint, parts, &received.bytes)
-                    .unwrap_or_else(|| received.bytes.to_vec())
-            }),
+            Location::Body => received.as_ref().map(|received| received.bytes.to_vec()),
         });
         let arguments: Vec<Option<Vec<u8>>> = arguments.collect();
         let named =
