@@ -103,7 +103,7 @@ impl<S: Sink> Sink for EventSink<S> {
         match self.queue.as_mut().filter(|queue| is_interrupted && Arc::ptr_eq(&queue.tenure, &tenure)) {
             Some(queue) => (queue.ctx, queue.synced) = (ctx.clone(), None),
             None => {
-                let guard = ColumnGuard::of_tables(&self.settings.format, Some(&self.source), ctx);
+                let guard = ColumnGuard::of_tables(&self.settings.format, Some(&self.source), ctx, &[]);
                 let reader = EventReader::new(
                     self.settings.clone(),
                     self.send_truncates,

@@ -1,7 +1,7 @@
 //! [`HomeCheck`]: the step of a handshake that keeps the writes of a former home apart from those of its heir.
 //!
-//! `Hello` and `Welcome` cannot gain fields, so each side describes the starts of homes that it knows in one capability,
-//! its *offer*. Links only carry the offers. The cluster makes and judges them.
+//! Each side describes the starts of homes that it knows in one capability of its `Hello` or `Welcome`, its *offer*.
+//! Links only carry the offers. The cluster makes and judges them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

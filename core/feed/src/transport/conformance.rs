@@ -1,7 +1,5 @@
 //! The basic checks for [`Transport`] implementations. [`TransportSuite`](super::TransportSuite) runs these and more.
 //!
-//! Released programs call [`run`], and their tests must keep passing, so new checks belong in that suite.
-//!
 //! Call [`run`] from one of your tests with a function that creates a fresh pair of transports. A failed check panics
 //! with the rule that was broken.
 

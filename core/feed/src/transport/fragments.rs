@@ -1,7 +1,7 @@
 //! Cuts a part of a page into fragments that suit a slow line, and joins them again. Does no I/O.
 //!
 //! A part contains whole blocks, so it can take minutes to cross a slow line, and nothing shows meanwhile that the line
-//! works. The messages of the protocol cannot gain fields, so a fragment is a `Page` with the ID 0, whose `packed` has the
+//! works. A fragment is a `Page` with the ID 0, whose `packed` has the
 //! next bytes of the encoded part. Fragments require the capability [`RECEIPTS`](super::wire::RECEIPTS).
 
 use bytes::Bytes;

@@ -302,7 +302,7 @@ impl Drop for ReportLink {
     }
 }
 
-/// Encodes a request for fresh progress. Frames cannot gain fields, so it is a lone report without a site.
+/// Encodes a request for fresh progress, as a lone report without a site.
 fn encode_request(remaining: Duration) -> wire::Reports {
     let as_of = u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX);
     wire::Reports { reports: vec![wire::SiteReport { as_of, ..wire::SiteReport::default() }] }

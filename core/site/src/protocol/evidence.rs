@@ -46,7 +46,7 @@ impl Mark {
     }
 }
 
-/// The fields of a stored descriptor that [`Descriptor`] does not have, because that type cannot grow.
+/// The fields of a stored descriptor that [`Descriptor`] does not have.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Evidence {
     /// The first slot of the open journal that was not confirmed when its owner last swapped the descriptor.

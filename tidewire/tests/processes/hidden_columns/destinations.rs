@@ -19,6 +19,9 @@ const EVENTS: &str = "mode = 'changes'\nsource = 'db'\nowner = 'a'";
 const KAFKA_EVENTS: &str =
     "mode = 'changes'\nsource = 'db'\nowner = 'a'\nformat = 'debezium'\ndelivery = 'exactly_once'";
 const OUTBOX: &str = "outbox = { route_by = 'kind', key = 'pin', payload = 'in_text', headers = ['note', 'in_jsonb', 'tags'] }";
+/// The copy of a database halts at a masked column that cannot hold text, and advises this.
+const ONLY_TEXT: &str = "tables.users.exclude_fields = \
+                         ['/pin', '/tags', '/in_number', '/in_array', '/in_composite', '/in_hstore', '/in_xml']";
 
 /// The type and the settings of each sink. `REGISTRY` and `TOPIC` are filled in.
 const SINKS: &[(&str, &[&str])] = &[
@@ -51,7 +54,7 @@ const SINKS: &[(&str, &[&str])] = &[
     ("postgres", &["table = 'whole'"]),
     ("postgres", &["table = 'listed'", FIELDS]),
     ("postgres", &["table = 'matched'", "match_columns = true"]),
-    ("postgres", &["source = 'db'"]),
+    ("postgres", &["source = 'db'", ONLY_TEXT]),
 ];
 
 enum Output {
@@ -84,8 +87,7 @@ impl Destinations {
         let mark = format!("hidden{:x}", Random::from_os().id());
         let as_text = COLUMNS.map(|(name, ..)| format!("{name} text")).join(", ");
         replica.run(&format!(
-            "CREATE TABLE users (id int PRIMARY KEY, {as_text});
-             CREATE TABLE matched (key text PRIMARY KEY, version bigint, note text, contact text, {as_text})"
+            "CREATE TABLE matched (key text PRIMARY KEY, version bigint, note text, contact text, {as_text})"
         ));
         let destination = |(number, (kind, settings)): (usize, &(&str, &[&str]))| {
             let (name, topic) = (format!("{kind}_{number}"), format!("{mark}_{number}_"));

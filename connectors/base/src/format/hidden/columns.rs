@@ -85,11 +85,25 @@ impl HiddenColumns {
         !self.lists.is_empty() || self.pointers.names(name) || self.hides(name)
     }
 
+    /// Returns each column that is sent because it is listed, with each of its former names that is not.
+    pub(super) fn listed_after_rename<'a>(
+        &'a self,
+        table: &'a TableDescription,
+    ) -> impl Iterator<Item = (&'a str, &'a str)> {
+        table.columns.iter().filter(|column| !self.hides(&column.name)).flat_map(move |column| {
+            let unlisted = column.former_names.iter().filter(move |name| !self.is_listed(name));
+            unlisted.map(|former| (column.name.as_str(), former.as_str()))
+        })
+    }
+
+    /// Returns whether `columns` allows a name, as it does if it is not set.
+    fn is_listed(&self, name: &str) -> bool {
+        self.lists.iter().all(|list| list.iter().any(|sent| sent == name))
+    }
+
     fn decide(&self, name: &str, table: Option<&TableDescription>) -> ColumnHiding {
         let action = self.pointers.action_at(&[Segment::named(name)]).map(|(action, _)| action);
-        if action == Some(Action::Exclude)
-            || self.lists.iter().any(|list| list.iter().all(|sent| sent != name))
-        {
+        if action == Some(Action::Exclude) || !self.is_listed(name) {
             return ColumnHiding::Excluded;
         }
         if action.is_some() || self.pointers.is_invalid {
@@ -124,9 +138,11 @@ impl HiddenColumns {
     pub fn check_key(&self, table: &TableDescription, alternative: &str) -> Result<(), SinkError> {
         let is_hidden = |name: &&String| self.described.get(*name).is_some_and(ColumnHiding::is_hidden);
         let Some(column) = table.key.iter().find(is_hidden) else { return Ok(()) };
-        let is_listed = self.lists.iter().all(|list| list.contains(column));
-        let remedy =
-            if is_listed { "remove it from mask_fields and exclude_fields" } else { "add it to columns" };
+        let remedy = if self.is_listed(column) {
+            "remove it from mask_fields and exclude_fields"
+        } else {
+            "add it to columns"
+        };
         let message = format!(
             "column {column:?} cannot be hidden, because it is part of the key of table {:?}, which the sink always \
              sends; {remedy}, or {alternative}, and reload the configuration",

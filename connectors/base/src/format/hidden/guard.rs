@@ -1,7 +1,7 @@
 //! [`ColumnGuard`]: halts a sink before it sends a column that its settings may have been meant to hide.
 //!
 //! That is the case if the settings name a table or a column that has never existed, if a table with hidden columns gains
-//! another, if a hidden column or a table with rules is renamed, and if a hidden column is part of a key.
+//! another, if a hidden column or a table with rules is renamed or copied, and if a hidden column is part of a key.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +13,15 @@ use tidewire_core::tree::SourceRecord;
 
 use super::columns::HiddenColumns;
 use super::memory::{ColumnMemory, id_of};
-use super::references::Reference;
+use super::resend;
+use super::review::TableReview;
 use super::rows::{OTHER_TABLES, RowRedactor};
-use super::{OnNewColumn, resend};
 use crate::event_sink::has_events;
 use crate::format::FormatSettings;
-use crate::tables::{DescriptionWatch, TableDescription, TableState, descriptions_in};
+use crate::tables::{DescriptionWatch, ParentLink, TableDescription, TableState, descriptions_in};
 
 /// The note with the [`ColumnMemory`].
 const NOTE: &str = "columns";
-/// The most tables and columns that one halt names.
-const MAX_NAMED: usize = 50;
 
 /// Guards one run of a sink. The default lets everything pass.
 #[derive(Default)]
@@ -39,27 +37,40 @@ impl ColumnGuard {
         if !ctx.changes.has_stream_items() {
             resend::request_rows(settings, ctx);
         }
-        let mut guard = Self::of_tables(settings, source, ctx);
+        let mut guard = Self::new(settings, source, ctx);
         if let Some(active) = &mut guard.0 {
             active.rows = Some(RowRedactor::new(settings, &ctx.changes));
+            active.start();
         }
         guard
     }
 
-    /// Guards a sink that reads the descriptions itself, and checks each with [`HiddenColumns::check`].
-    pub fn of_tables(settings: &FormatSettings, source: Option<&str>, ctx: &SinkContext) -> Self {
+    /// Guards a sink that reads the descriptions itself, and checks each with [`HiddenColumns::check`]. `delivered` are the
+    /// tables as its destination remembers them, which count if the sink has lost its own memory.
+    pub fn of_tables(
+        settings: &FormatSettings,
+        source: Option<&str>,
+        ctx: &SinkContext,
+        delivered: &[&TableDescription],
+    ) -> Self {
+        let mut guard = Self::new(settings, source, ctx);
+        if let Some(active) = &mut guard.0 {
+            for table in delivered {
+                if !active.review.memory.knows(table) {
+                    active.review.memory.new_columns(table, &HiddenColumns::new(settings, table));
+                }
+            }
+            active.start();
+        }
+        guard
+    }
+
+    fn new(settings: &FormatSettings, source: Option<&str>, ctx: &SinkContext) -> Self {
         if !settings.hides_fields() {
             ctx.findings.set_note(NOTE, None);
             return Self::default();
         }
         Self(Some(Box::new(ActiveGuard::new(settings, source, ctx))))
-    }
-
-    /// Takes the columns of a table as delivered, unless the guard knows that table.
-    pub fn assume_delivered(&mut self, table: &TableDescription) {
-        if let Some(active) = self.0.as_mut().filter(|active| !active.memory.knows(table)) {
-            active.memory.new_columns(table, &HiddenColumns::new(&active.settings, table));
-        }
     }
 
     /// Notes the shape of rows that follow. The next check reports what is wrong with it.
@@ -89,12 +100,14 @@ impl ColumnGuard {
 }
 
 struct ActiveGuard {
-    settings: FormatSettings,
+    review: TableReview,
     source: Option<String>,
     ctx: SinkContext,
     watch: DescriptionWatch,
     /// The position of the newest description. No later batch has one.
     described_until: Lsn,
+    /// The present ancestors of tables by their prefix. Their rules also apply to older rows.
+    ancestries: BTreeMap<String, Vec<ParentLink>>,
     /// The descriptions that the sink has passed in since the last check.
     described: Vec<TableDescription>,
     /// The prefixes of the tables that wait for their first copy.
@@ -103,15 +116,12 @@ struct ActiveGuard {
     has_all_tables: bool,
     /// Whether nothing has changed since a check that left no question open.
     is_checked: bool,
-    memory: ColumnMemory,
-    /// The references that have neither matched nor been accepted.
-    unmatched: Vec<Reference>,
-    /// A text for each column that waits for `sinks accept`.
-    gained: BTreeMap<u32, String>,
+    /// What went wrong at the start, which the first check reports.
+    failure: Option<SinkError>,
     /// Set for a sink of keys, which may be a plugin that knows nothing of tables.
     rows: Option<RowRedactor>,
     has_forbidden_rows: bool,
-    /// Whether this run has let a batch pass, whose commit may still be in flight.
+    /// Whether this run has let a batch of keys pass, whose commit may still be in flight.
     has_passed: bool,
 }
 
@@ -122,52 +132,68 @@ impl ActiveGuard {
         let ((site, instance), (own_site, own_instance)) = (memory.halted, place_of(ctx));
         if ctx.restart.is_accepted && site == own_site && instance != own_instance {
             memory.approved.append(&mut memory.waiting);
-            ctx.findings.set_note(NOTE, Some(&memory.encode()));
         }
         ctx.findings.share_notes();
-        let mut unmatched = Reference::all(settings);
-        unmatched.retain(|reference| !memory.approved.contains(&reference.id));
         Self {
-            settings: settings.clone(),
+            review: TableReview::new(settings, memory),
             source: source.map(str::to_owned),
             ctx: ctx.clone(),
             watch: DescriptionWatch::new(ctx.changes.clone()),
             described_until: Lsn::ZERO,
+            ancestries: BTreeMap::new(),
             described: Vec::new(),
             uncopied: Vec::new(),
             has_all_tables: false,
             is_checked: false,
-            memory,
-            unmatched,
-            gained: BTreeMap::new(),
+            failure: None,
             rows: None,
             has_forbidden_rows: false,
             has_passed: false,
         }
     }
 
-    fn check(&mut self, batch: Option<&Batch>) -> Result<(), SinkError> {
-        // The tree's descriptions come first, so that a new sink starts from the columns that its operator sees.
-        let current = self.watch.changed(batch.is_some_and(|batch| !batch.rows().is_empty()))?;
+    /// Learns the columns that the operator sees now. By the first change, they may have been migrated.
+    fn start(&mut self) {
+        self.failure = self.follow_tree(false).err();
+        if self.has_all_tables {
+            self.review.close_first_tables();
+        }
+        self.store();
+    }
+
+    fn store(&mut self) {
+        self.ctx.findings.set_note(NOTE, Some(&self.review.memory.encode()));
+    }
+
+    fn follow_tree(&mut self, is_snapshot: bool) -> Result<(), SinkError> {
+        let current = self.watch.changed(is_snapshot)?;
         for (record, table) in &current {
             self.described_until = self.described_until.max(record.lsn);
             if self.is_selected(record, table) {
                 self.examine(table)?;
                 self.rows.iter_mut().for_each(|rows| rows.describe(table));
+                self.ancestries.insert(table.prefix.clone(), table.ancestry.clone());
             }
         }
         if !current.is_empty() {
             self.has_forbidden_rows = self.rows.as_ref().is_some_and(RowRedactor::has_forbidden_rows);
         }
+        Ok(())
+    }
+
+    fn check(&mut self, batch: Option<&Batch>) -> Result<(), SinkError> {
+        self.failure.clone().map_or(Ok(()), Err)?;
+        self.follow_tree(batch.is_some_and(|batch| !batch.rows().is_empty()))?;
         // The log can have rows with a column that has been dropped again since.
         let behind = batch.filter(|batch| batch.start().lsn <= self.described_until);
         let logged = behind.zip(self.ctx.changes.sources()).map(|(batch, sources)| sources.records_in(batch));
-        for (record, table) in descriptions_in(logged.unwrap_or_default())? {
-            if self.is_selected(&record, &table) {
-                self.examine(&table)?;
+        let mut tables = descriptions_in(logged.unwrap_or_default())?;
+        tables.retain(|(record, table)| self.is_selected(record, table));
+        let described = std::mem::take(&mut self.described);
+        for mut table in tables.into_iter().map(|(_, table)| table).chain(described) {
+            if table.ancestry.is_empty() && batch.is_some() {
+                table.ancestry = self.ancestries.get(&table.prefix).cloned().unwrap_or_default();
             }
-        }
-        for table in std::mem::take(&mut self.described) {
             self.examine(&table)?;
         }
         if !self.is_checked {
@@ -185,15 +211,8 @@ impl ActiveGuard {
     }
 
     fn examine(&mut self, table: &TableDescription) -> Result<(), SinkError> {
-        let (hidden, name) = (HiddenColumns::new(&self.settings, table), table.display_name());
+        let hidden = HiddenColumns::new(&self.review.settings, table);
         self.is_checked = false;
-        if let Some(entry) = self.memory.lost_entry(&self.settings, table) {
-            return Err(halt(format!(
-                "the rules for table {entry:?} no longer apply to table {name:?}, which was renamed or detached; add \
-                 rules for \"{}.{}\" to tables, and reload the configuration",
-                table.schema, table.name
-            )));
-        }
         // This cannot wait for a row, because by then the table may have another key than the row has.
         if self.rows.is_some() && !matches!(table.state, TableState::Removed | TableState::LeftOut) {
             hidden.check_key(table, OTHER_TABLES)?;
@@ -205,18 +224,7 @@ impl ActiveGuard {
             }
             TableState::LeftOut | TableState::Removed => {}
         }
-        if table.state != TableState::Removed {
-            let matched = self.unmatched.extract_if(.., |reference| reference.compare(table));
-            self.memory.approved.extend(matched.map(|reference| reference.id));
-        }
-        if self.settings.on_new_column == OnNewColumn::Stop {
-            for (id, column) in self.memory.new_columns(table, &hidden) {
-                // A rename has more precise advice.
-                hidden.check_name(table, column)?;
-                self.gained.insert(id, format!("column {column:?} of table {name}"));
-            }
-        }
-        Ok(())
+        self.review.examine(table, &hidden)
     }
 
     /// Returns whether a reference that has not matched yet is a mistake. A new source describes its tables before it
@@ -240,48 +248,24 @@ impl ActiveGuard {
 
     /// Stores what the guard has learned, and halts at anything that needs the operator.
     fn report(&mut self, batch: Option<&Batch>) -> Result<(), SinkError> {
-        let overdue = self.unmatched.iter().filter(|reference| reference.is_overdue());
-        let mut unknown: BTreeMap<_, _> =
-            overdue.map(|reference| (reference.id, reference.explain())).collect();
-        let is_final = unknown.is_empty() || self.are_references_due(batch)?;
-        unknown.retain(|_, _| is_final);
-        let is_unknown = !unknown.is_empty();
-        let mut named = Vec::from_iter(if is_unknown { unknown } else { self.gained.clone() });
-        let is_repeated = named.iter().any(|(id, _)| self.memory.waiting.contains(id));
-        if is_repeated {
-            // The list must not grow between the operator's reading and accepting it.
-            named.retain(|(id, _)| self.memory.waiting.contains(id));
+        if self.has_all_tables {
+            self.review.close_first_tables();
         }
-        named.sort_by(|a, b| a.1.cmp(&b.1));
-        let (ids, texts): (_, Vec<_>) = named.into_iter().take(MAX_NAMED).unzip();
-        if !texts.is_empty() {
-            (self.memory.waiting, self.memory.halted) = (ids, place_of(&self.ctx));
+        let is_final = !self.review.has_unknown_names() || self.are_references_due(batch)?;
+        let accept = format!("`tidewire sinks accept {} --tree {}`", self.ctx.sink, self.ctx.tree);
+        let halt = self.review.conclude(is_final, &accept);
+        if halt.is_some() {
+            self.review.memory.halted = place_of(&self.ctx);
         }
-        self.ctx.findings.set_note(NOTE, Some(&self.memory.encode()));
-        if texts.is_empty() {
-            self.is_checked = is_final;
-            return Ok(());
-        }
-        if self.has_passed && !is_repeated {
+        self.store();
+        self.is_checked = is_final && halt.is_none();
+        match halt {
+            None => Ok(()),
             // `sinks accept` ignores the position in the destination, so a run must read that first. Otherwise an
             // exactly-once sink could repeat its last commit.
-            return Err(SinkError::new_run("the sink is about to halt"));
+            Some((_, false)) if self.has_passed => Err(SinkError::new_run("the sink is about to halt")),
+            Some((reason, _)) => Err(SinkError::new(SinkErrorKind::Config, reason)),
         }
-        let accept = format!("`tidewire sinks accept {} --tree {}`", self.ctx.sink, self.ctx.tree);
-        if is_unknown {
-            let ended =
-                texts.iter().map(|text| if text.ends_with('?') { text.clone() } else { format!("{text};") });
-            return Err(halt(format!(
-                "{} correct that and reload the configuration, or run {accept} if it is yet to come or is meant for other \
-                 keys",
-                ended.collect::<Vec<_>>().join(" ")
-            )));
-        }
-        Err(halt(format!(
-            "tables with hidden columns have gained {}; add each to exclude_fields or mask_fields and reload the \
-             configuration, or deliver these columns with {accept}",
-            texts.join(", ")
-        )))
     }
 
     /// Halts at a row with a hidden key or a renamed column. The sink itself rejects what is merely not JSON.
@@ -297,8 +281,4 @@ impl ActiveGuard {
 /// Identifies the site and the instance of a sink.
 fn place_of(ctx: &SinkContext) -> (u32, u64) {
     (id_of(&[ctx.cluster.as_str()]), ctx.instance.get())
-}
-
-fn halt(message: String) -> SinkError {
-    SinkError::new(SinkErrorKind::Config, message)
 }

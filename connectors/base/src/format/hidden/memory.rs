@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde::{Deserialize, Serialize};
 
 use super::columns::HiddenColumns;
@@ -14,6 +16,12 @@ use crate::tables::{ColumnDescription, TableDescription, TableState};
 /// Returns the number under which something with these names is stored.
 pub(super) fn id_of(names: &[&str]) -> u32 {
     checksum(&names.join("\0"))
+}
+
+/// Returns the three letters that stand for a column in a shape. All sinks of a tree share a small room for their notes.
+fn code_of(column: &str) -> String {
+    let id = id_of(&[column]);
+    STANDARD_NO_PAD.encode((id ^ id << 14).to_be_bytes())[..3].to_owned()
 }
 
 /// Identifies a table whatever its name is.
@@ -46,9 +54,11 @@ pub(super) struct ColumnMemory {
     pub(super) waiting: BTreeSet<u32>,
     /// The site and the instance of the sink that has halted.
     pub(super) halted: (u32, u64),
+    /// The highest OID of the tables that the sink has started with, or 0 if they are not known yet.
+    pub(super) first_tables_end: u32,
     tables: BTreeMap<u32, KnownTable>,
-    /// The known columns of tables. Many tables can have the same ones.
-    shapes: BTreeMap<u32, BTreeSet<u32>>,
+    /// The codes of the known columns of tables. Many tables can have the same ones.
+    shapes: BTreeMap<u32, String>,
     /// The entry of the setting `tables` that has applied to a table, by the table's identity.
     entries: BTreeMap<u32, u32>,
 }
@@ -62,6 +72,11 @@ impl ColumnMemory {
         let used: BTreeSet<u32> = self.tables.values().map(|table| table.shape).collect();
         self.shapes.retain(|shape, _| used.contains(shape));
         serde_json::to_string(self).expect("plain data into memory always serializes")
+    }
+
+    /// Returns whether an entry of `tables` has applied to a table.
+    pub(super) fn has_entry(&self, table: &TableDescription) -> bool {
+        self.entries.contains_key(&identity_of(table))
     }
 
     /// Returns the entry of `tables` that applied to a table until it was renamed or detached, if none does now.
@@ -115,10 +130,12 @@ impl ColumnMemory {
         if known.is_none() && !has_hidden {
             return Vec::new();
         }
-        let mut columns = known.and_then(|known| self.shapes.get(&known.shape)).cloned().unwrap_or_default();
+        let codes = known.and_then(|known| self.shapes.get(&known.shape)).map_or("", String::as_str);
+        let mut columns: BTreeSet<String> =
+            (0..codes.len()).step_by(3).filter_map(|at| codes.get(at..at + 3)).map(Into::into).collect();
         let last_number =
             known.filter(|known| known.identity == identity).map_or(0, |known| known.last_number);
-        let has_name = |column: &ColumnDescription| columns.contains(&id_of(&[&column.name]));
+        let has_name = |column: &ColumnDescription| columns.contains(&code_of(&column.name));
         let is_new = |column: &&ColumnDescription| {
             !has_name(column) || last_number > 0 && column.latest_number() > last_number
         };
@@ -143,10 +160,11 @@ impl ColumnMemory {
             self.approved.remove(&approval_of(column));
             // A new sink may read the log from before a rename.
             let former = column.former_names.iter().filter(|_| known.is_none());
-            columns.extend(former.chain([&column.name]).map(|name| id_of(&[name])));
+            columns.extend(former.chain([&column.name]).map(|name| code_of(name)));
         }
-        let shape = columns.iter().fold(0_u32, |sum, column| sum.wrapping_mul(31).wrapping_add(*column));
-        self.shapes.insert(shape, columns);
+        let codes = String::from_iter(columns);
+        let shape = id_of(&[&codes]);
+        self.shapes.insert(shape, codes);
         self.tables.insert(key, KnownTable { identity, shape, last_number, has_hidden });
         Vec::new()
     }

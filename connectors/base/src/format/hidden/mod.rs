@@ -8,6 +8,7 @@ mod guard;
 mod memory;
 mod references;
 mod resend;
+mod review;
 mod rows;
 mod settings;
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::columns::HiddenColumns;
 use super::memory::id_of;
 use super::settings::names_table;
 use crate::format::FormatSettings;
@@ -16,6 +17,8 @@ struct NamedColumn {
     /// The pointer or the name, as it was written.
     text: String,
     name: String,
+    /// Whether the pointer is `/*/NAME`. That is a mistake if it was meant for the column `NAME` of every table.
+    is_within_any: bool,
 }
 
 pub(super) struct Reference {
@@ -32,7 +35,10 @@ pub(super) struct Reference {
 impl Reference {
     pub(super) fn all(settings: &FormatSettings) -> Vec<Self> {
         let new = |table: Option<&String>, column: Option<NamedColumn>| {
-            let names = [table, column.as_ref().map(|column| &column.name)];
+            let names = [
+                table,
+                column.as_ref().map(|column| if column.is_within_any { &column.text } else { &column.name }),
+            ];
             let id = id_of(&names.map(|name| name.map_or("", String::as_str)));
             Self { id, table: table.cloned(), column, candidates: BTreeSet::new() }
         };
@@ -40,8 +46,12 @@ impl Reference {
         let mut all: Vec<_> = general.map(|column| new(None, Some(column))).collect();
         for (table, rules) in &settings.tables {
             let listed = rules.columns.iter().flatten();
-            let listed =
-                listed.map(|name| NamedColumn { setting: "columns", text: name.clone(), name: name.clone() });
+            let listed = listed.map(|name| NamedColumn {
+                setting: "columns",
+                text: name.clone(),
+                name: name.clone(),
+                is_within_any: false,
+            });
             let columns = columns_in(&rules.exclude_fields, &rules.mask_fields).chain(listed);
             all.extend(columns.map(Some).chain([None]).map(|column| new(Some(table), column)));
         }
@@ -49,12 +59,17 @@ impl Reference {
     }
 
     /// Returns whether the table is or has what is named.
-    pub(super) fn compare(&mut self, table: &TableDescription) -> bool {
+    pub(super) fn compare(&mut self, table: &TableDescription, hidden: &HiddenColumns) -> bool {
         let applies = self.table.as_ref().is_none_or(|name| names_table(name, table));
         let Some(named) = &self.column else {
             self.candidates.insert(format!("{}.{}", table.schema, table.name));
             return applies;
         };
+        if named.is_within_any {
+            let is_sent = applies && table.column(&named.name).is_some() && !hidden.hides(&named.name);
+            self.candidates.extend(is_sent.then(|| named.name.clone()));
+            return false;
+        }
         let mut columns = table.columns.iter().filter(|_| applies);
         self.candidates.extend(columns.clone().map(|column| column.name.clone()));
         columns.any(|column| column.name == named.name || column.former_names.contains(&named.name))
@@ -68,7 +83,7 @@ impl Reference {
     /// Says that it matches nothing, and suggests what was meant.
     pub(super) fn explain(&self) -> String {
         let (candidates, table) = (self.candidates.iter().map(String::as_str), self.table.as_deref());
-        let Some(NamedColumn { setting, text, name }) = &self.column else {
+        let Some(NamedColumn { setting, text, name, is_within_any }) = &self.column else {
             let table = table.unwrap_or_default();
             let qualified = if table.contains('.') { table.to_owned() } else { format!("public.{table}") };
             let hint = did_you_mean(&qualified, candidates);
@@ -83,6 +98,11 @@ impl Reference {
             did_you_mean(&pointer_to(meant), pointers.iter().map(String::as_str))
         };
         let place = table.map_or("any table".to_owned(), |table| format!("table {table:?}"));
+        if *is_within_any {
+            return format!(
+                "{setting} has {text:?}, which looks inside columns and does not hide column {name:?}{hint}"
+            );
+        }
         format!("{setting} has {text:?}, which matches no column of {place}{hint}")
     }
 }
@@ -91,9 +111,11 @@ impl Reference {
 fn columns_in<'a>(excluded: &'a [String], masked: &'a [String]) -> impl Iterator<Item = NamedColumn> {
     let excluded = excluded.iter().map(|text| ("exclude_fields", text));
     excluded.chain(masked.iter().map(|text| ("mask_fields", text))).filter_map(|(setting, text)| {
-        match pointer::parse(text).ok()?.swap_remove(0) {
-            Segment::Name { name, .. } => Some(NamedColumn { setting, text: text.clone(), name }),
-            Segment::Every => None,
-        }
+        let (name, is_within_any) = match &pointer::parse(text).ok()?[..] {
+            [Segment::Name { name, .. }, ..] => (name.clone(), false),
+            [Segment::Every, Segment::Name { name, .. }] => (name.clone(), true),
+            _ => return None,
+        };
+        Some(NamedColumn { setting, text: text.clone(), name, is_within_any })
     })
 }

@@ -335,7 +335,7 @@ impl Runs {
 
     /// Returns the reason why a run halts at these descriptions, or an empty text.
     fn halt(&mut self, settings: &FormatSettings, tables: &[&TableDescription]) -> String {
-        let mut guard = ColumnGuard::of_tables(settings, None, &self.0);
+        let mut guard = ColumnGuard::of_tables(settings, None, &self.0, &[]);
         self.0.restart.is_accepted = false;
         tables.iter().for_each(|table| guard.describe(table));
         guard.check_described().err().map(|error| error.to_string()).unwrap_or_default()
@@ -352,6 +352,7 @@ fn a_name_that_has_never_matched_halts_with_a_suggestion_until_it_is_accepted() 
     for (settings, suggestion) in [
         (masking(&["/emial"]), "/email"),
         (masking(&["/Email"]), "/email"),
+        (masking(&["/*/email"]), "/email"),
         (masking(&["/users/email"]), "/email"),
         (masking(&["/public.users.email"]), "/email"),
         (with_tables(json!({"public.user": {"mask_fields": ["/email"]}})), "public.users"),
@@ -451,6 +452,54 @@ fn a_renamed_table_halts_until_it_has_rules_again() {
     assert_eq!(runs.halt(&settings, &[&users]), "");
     assert!(runs.halt(&settings, &[&people]).contains(r#"add rules for "public.people""#));
     assert_eq!(runs.halt(&with_tables(json!({"users": rules, "people": rules})), &[&people, &users]), "");
+}
+
+#[test]
+fn a_migration_is_noticed_even_if_it_is_the_first_change_of_a_sink() {
+    let (tree, migrated) = (Arc::new(DescribedTree::default()), table("t", 1, &["id", "email", "contact"]));
+    tree.descriptions.lock().push(table("t", 1, &["id", "email"]));
+    let mut guard = ColumnGuard::of_tables(&masking(&["/email"]), None, &context(tree.clone()), &[]);
+    tree.descriptions.lock().push(migrated.clone());
+    guard.describe(&migrated);
+    assert!(guard.check_described().unwrap_err().to_string().contains("have gained"));
+}
+
+#[test]
+fn a_column_that_takes_a_listed_name_halts_unless_the_sink_has_started_with_it() {
+    let settings = with_tables(json!({"users": {"columns": ["id", "note"]}}));
+    let (mut runs, mut swapped) = (Runs::new(), table("users", 1, &["id", "note"]));
+    swapped.columns[1].former_names = vec!["email".into()];
+    assert_eq!(runs.halt(&settings, &[&table("users", 1, &["id", "email", "note"])]), "");
+    assert!(runs.halt(&settings, &[&swapped]).contains(r#"formerly column "email""#));
+    runs.accept();
+    assert_eq!(runs.halt(&settings, &[&swapped]), "");
+    assert_eq!(Runs::new().halt(&settings, &[&swapped, &swapped]), "");
+}
+
+#[test]
+fn only_a_new_table_halts_for_having_the_columns_of_one_with_rules() {
+    let (mut runs, settings) = (Runs::new(), with_tables(json!({"users": {"mask_fields": ["/email"]}})));
+    let [users, old, new] =
+        [("users", 1), ("old", 2), ("new", 3)].map(|(name, oid)| table(name, oid, &["id", "email"]));
+    assert_eq!(runs.halt(&settings, &[&users, &old]), "");
+    assert_eq!(runs.halt(&settings, &[&users, &old, &table("other", 4, &["id", "email", "total"])]), "");
+    let halt = runs.halt(&settings, &[&new, &users]);
+    assert!(halt.contains(r#"table "new" has the columns of table "users""#), "{halt}");
+    runs.accept();
+    assert_eq!(runs.halt(&settings, &[&new, &users]), "");
+}
+
+#[test]
+fn the_memory_of_many_tables_leaves_room_in_a_report() {
+    let columns = |number: u32| {
+        Vec::from_iter((0..20).map(|column| format!("c{number}_{column}")).chain(["email".into()]))
+    };
+    let tables = Vec::from_iter((1..=100).map(|number| {
+        table(&format!("t{number}"), number, &Vec::from_iter(columns(number).iter().map(String::as_str)))
+    }));
+    let mut runs = Runs::new();
+    assert_eq!(runs.halt(&masking(&["/email"]), &Vec::from_iter(&tables)), "");
+    assert!(runs.0.findings.note("columns").unwrap().len() < 15_000);
 }
 
 #[test]

@@ -87,9 +87,8 @@ impl Assembler {
         (from, snapshot): (Cursor, Option<SnapshotPosition>),
     ) -> Result<Self, SinkError> {
         let completed = snapshot.as_ref().filter(|snapshot| snapshot.complete).map(|snapshot| snapshot.seed);
-        let mut guard = ColumnGuard::of_tables(&config.format(), config.source.as_deref(), &ctx);
-        // The destination remembers the columns even if the site has lost its data.
-        catalog.descriptions.iter().for_each(|table| guard.assume_delivered(table));
+        let delivered: Vec<_> = catalog.descriptions.iter().collect();
+        let guard = ColumnGuard::of_tables(&config.format(), config.source.as_deref(), &ctx, &delivered);
         Ok(Self {
             config: config.clone(),
             name: config.source.clone().unwrap_or_default(),

@@ -87,6 +87,12 @@ impl ColumnHistory {
         self.0.iter().any(|seen| (seen.table, seen.number) == (oid, number) && seen.is_dropped(commit))
     }
 
+    /// Returns whether the table `oid` has lost a column of this name, which it may still have had at `commit`.
+    pub(super) fn is_dropped_later(&self, oid: u32, name: &String, commit: Lsn) -> bool {
+        let is_later = |seen: &SeenColumn| seen.dropped_by.is_some() && !seen.is_dropped(commit);
+        self.0.iter().any(|seen| seen.table == oid && seen.names.last() == Some(name) && is_later(seen))
+    }
+
     /// Adds former names to the columns that the table `oid` had at `commit`. Other tables' columns are matched by name.
     pub(super) fn add_names(&self, oid: u32, columns: &mut [ColumnDescription], commit: Lsn) {
         let (own, related): (Vec<_>, Vec<_>) =

@@ -270,10 +270,16 @@ impl StoredTable {
         let (mut former, mut traced) = (other.description.columns.clone(), columns.clone());
         former.retain(|old| is_traced(&other.copied_only, old));
         former.retain(|old| evidence == Evidence::OtherTable || !self.history.is_dropped(*oid, old, commit));
-        traced.retain(|new| is_traced(&self.copied_only, new));
+        // If changes are read again, they can have a column that `other` has already lost. The columns after it would
+        // seem to have moved, and get each other's names.
+        let is_compared = |new: &ColumnDescription| {
+            let is_lost = other.description.column(&new.name).is_none()
+                && self.history.is_dropped_later(*oid, &new.name, commit);
+            is_traced(&self.copied_only, new) && !(is_lost && new.number == 0 && evidence == Evidence::Stream)
+        };
+        traced.retain(is_compared);
         trace_columns(&former, &mut traced, evidence);
-        for (column, traced) in columns.iter_mut().filter(|new| is_traced(&self.copied_only, new)).zip(traced)
-        {
+        for (column, traced) in columns.iter_mut().filter(|new| is_compared(new)).zip(traced) {
             *column = traced;
         }
         for old in other.description.columns.iter().chain(&other.former_columns) {

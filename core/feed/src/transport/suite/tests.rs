@@ -252,7 +252,6 @@ fn other_mistakes_are_named() {
     assert_fails_with("the size of frames must be limited", unlimited_frames);
 }
 
-/// Released programs call the basic checks, and their tests must keep passing.
 #[test]
 fn the_basic_checks_still_accept_a_transport_without_keepalives() {
     paused(conformance::run(|| sides_with(Mistake::NoKeepalives)));

@@ -250,7 +250,7 @@ mod tests {
     async fn the_empty_lists_that_earlier_releases_stored_still_mean_no_limit() {
         let meta: Arc<dyn MetaStore> = Arc::new(MemMeta::new());
         let text = "[kept]\nid = 'b'\nurl = 'http://127.0.0.1:1'\ntrees = []\nrights = []\n";
-        meta.commit(vec![MetaChange::put(keys::PEER.of(&id("b")), text.as_bytes().to_vec())])
+        meta.commit(vec![MetaChange::put(keys::PEER.of(id("b")), text.as_bytes().to_vec())])
             .await
             .expect("stored");
         let registry = PeerRegistry::read(meta.as_ref()).await.expect("read");

@@ -59,7 +59,7 @@ impl Events {
         (blocks.sent, blocks.adopted) = (Some(follower.progress()), stored.adopted);
         adoption::note_accepted_keys(&out.run, &blocks.adopted);
         let RunContext { config, ctx, .. } = &out.run;
-        self.guard = ColumnGuard::of_tables(&config.format(), config.source.as_deref(), ctx);
+        self.guard = ColumnGuard::of_tables(&config.format(), config.source.as_deref(), ctx, &[]);
         blocks.report(&out.run);
         Ok(())
     }

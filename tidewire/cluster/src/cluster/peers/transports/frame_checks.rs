@@ -1,6 +1,6 @@
 //! [`FrameChecks`]: puts a checksum on each frame that a link sends, and checks those that it receives.
 //!
-//! The messages of the protocol cannot gain fields, so the checksum travels in the upper half of a frame's session
+//! The checksum travels in the upper half of a frame's session
 //! number, mixed with the frame's position on the link. Older releases require session 0 in the caller's first frame, so
 //! its checksum is a capability of the Hello, which they ignore.
 //!
