@@ -74,6 +74,9 @@ fn read(file: &Path, only: Option<&str>) -> Result<Settings, String> {
         let sink = sink.ok_or_else(|| format!("has no sink {only}; give it as TREE/NAME"))?;
         return Ok(sink.clone().into_iter().collect());
     }
+    if whole.get("sinks").is_some_and(toml::Value::is_table) {
+        return Err("has a table that starts with [sinks., so its first line must be [[sinks]]".to_owned());
+    }
     // A whole configuration file has other sections. In any other file, they were meant for the sink.
     if whole.contains_key("sinks")
         && !whole.contains_key("cluster")

@@ -149,6 +149,9 @@ fn a_hidden_field_appears_in_no_message_dead_letter_status_trace_or_log_line() {
     let hook = format!("name = 'hook'\ntree = '{TREE}'\ntype = 'http'\nurl = '{}'\n{parking}", webhook.url);
     std::fs::write(&added, hook).expect("written");
     run(&server, &["sinks", "add", added.to_str().expect("text")]);
+    let change = |setting: &str| server.tidewire(&["sinks", "change", "hook", setting]);
+    assert!(change("tables={ users = { columns = [] } }").1.contains("columns is empty"));
+    assert_eq!(change(r#"mask_fields=["/cards/number", "/pin"]"#).0, Some(0));
     write_secrets(&server);
 
     let messages = |sink: &str| if sink == "hook" { webhook.received() } else { file(&server, sink) };

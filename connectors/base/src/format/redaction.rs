@@ -230,11 +230,17 @@ impl Redaction {
         Self { rules: inner.map(|(pointer, action)| (pointer[1..].to_vec(), *action)).collect(), ..*self }
     }
 
+    /// Returns the names with which pointers start.
+    pub(super) fn first_names(&self) -> impl Iterator<Item = &str> {
+        self.rules.iter().filter_map(|(pointer, _)| match &pointer[0] {
+            Segment::Name { name, .. } => Some(name.as_str()),
+            Segment::Every => None,
+        })
+    }
+
     /// Returns whether a pointer starts with this name.
     pub(super) fn names(&self, member: &str) -> bool {
-        self.rules
-            .iter()
-            .any(|(pointer, _)| matches!(&pointer[0], Segment::Name { name, .. } if name == member))
+        self.first_names().any(|name| name == member)
     }
 
     /// Appends valid JSON with the rules applied. Returns whether any of them selected something.

@@ -189,6 +189,13 @@ impl TableDescription {
         self.ancestry.iter().filter(|link| link.bound.is_some()).find(is_topmost).map(|link| &link.parent)
     }
 
+    /// Returns `SCHEMA.TABLE` for the table, or for its topmost parent if it is a partition.
+    pub fn root_name(&self) -> String {
+        let (schema, name) =
+            self.partition_root().map_or((&self.schema, &self.name), |root| (&root.0, &root.1));
+        format!("{schema}.{name}")
+    }
+
     /// Returns PostgreSQL's text form of each key column in a row's key, or `None` if the key is not of this table.
     pub fn key_values(&self, key: &[u8]) -> Option<Vec<String>> {
         let parts = key.strip_prefix(self.prefix.as_bytes())?.split(|byte| *byte == b'/');

@@ -1,8 +1,8 @@
 //! Cuts a part of a page into fragments that suit a slow line, and joins them again. Does no I/O.
 //!
 //! A part contains whole blocks, so it can take minutes to cross a slow line, and nothing shows meanwhile that the line
-//! works. A fragment is a `Page` with the ID 0, whose `packed` has the
-//! next bytes of the encoded part. Fragments require the capability [`RECEIPTS`](super::wire::RECEIPTS).
+//! works. A fragment is a `Page` with the ID 0, whose `packed` has the next bytes of the encoded part.
+//! Fragments require the capability [`RECEIPTS`](super::wire::RECEIPTS).
 
 use bytes::Bytes;
 use prost::Message;

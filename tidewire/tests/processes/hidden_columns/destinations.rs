@@ -75,7 +75,7 @@ struct Destination {
 pub(super) struct Destinations {
     all: Vec<Destination>,
     source: String,
-    replica: Database,
+    pub(super) replica: Database,
     brokers: String,
     /// A part of the name of each topic.
     mark: String,

@@ -111,6 +111,8 @@ fn needs_stores_no_sink_or_format_reveals_a_hidden_column_of_any_type() {
          INSERT INTO users VALUES (3, 'inserted')",
     );
     all.wait_for(&server, "inserted");
+    // The tables in the destination keep only the newest state.
+    shown.push(all.bookkeeping());
 
     origin.run(
         "ALTER TABLE users ADD contact text, ADD nick text; UPDATE users SET contact = email;
@@ -120,6 +122,7 @@ fn needs_stores_no_sink_or_format_reveals_a_hidden_column_of_any_type() {
     server.configure(&[], &all.sections(&rules(&["/email", "/contact"])));
     server.reload();
     shown.push(wait_for_halts(&server, all.len(), r#"have gained column "nick""#));
+    all.replica.run("ALTER TABLE users DROP email");
     for name in all.names() {
         assert_eq!(server.tidewire(&["sinks", "accept", name]).0, Some(0), "{name}");
     }

@@ -40,6 +40,10 @@ use super::Message;
 use super::hidden::HiddenColumns;
 use crate::tables::{Datum, EventTable, EventTransaction, RowEvent, RowOperation, TableDescription};
 
+/// How to leave out a table whose key is hidden. The position of a copy contains a key, even if `key_prefixes` leaves its
+/// table out.
+const OTHER_TABLES: &str =
+    "remove the table from the publication and leave its pending changes out with key_prefixes";
 /// The headers that link the delete and the create of a row whose key has changed.
 const NEW_KEY: &str = "__debezium.newkey";
 const OLD_KEY: &str = "__debezium.oldkey";
@@ -76,9 +80,7 @@ impl EventEncoder {
     /// table that lacks a column of the outbox.
     pub fn new(settings: &EventSettings, table: &EventTable) -> Result<Self, SinkError> {
         let description = &table.description;
-        // The position of a copy contains a key, even if `key_prefixes` leaves its table out.
-        HiddenColumns::new(&settings.format, description)
-            .check(description, "remove the table from the publication")?;
+        HiddenColumns::new(&settings.format, description).check(description, OTHER_TABLES)?;
         check_key(description)?;
         let encoding = if settings.is_avro { Encoding::Avro } else { Encoding::Json };
         let index_of = |name: &String| description.columns.iter().position(|column| column.name == *name);

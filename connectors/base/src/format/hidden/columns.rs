@@ -85,6 +85,13 @@ impl HiddenColumns {
         !self.lists.is_empty() || self.pointers.names(name) || self.hides(name)
     }
 
+    /// Returns whether a column is sent although a pointer has its name in another case.
+    pub(super) fn misses_by_case(&self, name: &str) -> bool {
+        self.pointers.first_names().any(|own| own.to_lowercase() == name.to_lowercase())
+            && !self.pointers.names(name)
+            && !self.hides(name)
+    }
+
     /// Returns each column that is sent because it is listed, with each of its former names that is not.
     pub(super) fn listed_after_rename<'a>(
         &'a self,

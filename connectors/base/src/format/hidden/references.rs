@@ -62,7 +62,8 @@ impl Reference {
     pub(super) fn compare(&mut self, table: &TableDescription, hidden: &HiddenColumns) -> bool {
         let applies = self.table.as_ref().is_none_or(|name| names_table(name, table));
         let Some(named) = &self.column else {
-            self.candidates.insert(format!("{}.{}", table.schema, table.name));
+            // Rules for one partition would miss the others.
+            self.candidates.insert(table.root_name());
             return applies;
         };
         if named.is_within_any {

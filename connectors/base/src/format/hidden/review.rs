@@ -19,6 +19,7 @@ const MAX_NAMED: usize = 50;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Doubt {
     UnknownName,
+    OtherCase,
     RenamedColumn,
     NewColumn,
     CopiedTable,
@@ -38,6 +39,10 @@ impl Doubt {
                     ended.collect::<Vec<_>>().join(" ")
                 )
             }
+            Self::OtherCase => format!(
+                "pointers are case-sensitive, and so miss {list}; add a pointer for each and reload the configuration, or \
+                 deliver these columns with {accept}"
+            ),
             Self::RenamedColumn => format!(
                 "a name in columns now belongs to a column that was not sent before: {list}; remove it from columns and \
                  reload the configuration, or deliver it with {accept}"
@@ -47,7 +52,7 @@ impl Doubt {
                  configuration, or deliver these columns with {accept}"
             ),
             Self::CopiedTable => format!(
-                "a new table may be a copy or a partition of one with rules: {list}; add rules for it to tables and reload \
+                "a table without rules may be a copy or a partition of one with rules: {list}; add rules for it to tables and reload \
                  the configuration, or deliver it whole with {accept}"
             ),
         }
@@ -62,9 +67,9 @@ pub(super) struct TableReview {
     unmatched: Vec<Reference>,
     /// The doubtful columns, by the ID under which they can be approved.
     columns: BTreeMap<u32, (Doubt, String)>,
-    /// A table in which rules hide something, for each set of columns that such tables have.
+    /// A table in which rules hide something, for each set of columns or parent that such tables have.
     with_rules: BTreeMap<u32, String>,
-    /// The set of columns and the OID of each table without rules, by its name.
+    /// The set of columns or the parent, and the OID, of each table without rules, by its name.
     without_rules: BTreeMap<String, (u32, u32)>,
     newest_oid: u32,
 }
@@ -85,10 +90,10 @@ impl TableReview {
     ) -> Result<(), SinkError> {
         let (name, was_known) = (table.display_name(), self.memory.has_entry(table));
         if let Some(entry) = self.memory.lost_entry(&self.settings, table) {
+            let root = table.root_name();
             let message = format!(
-                "the rules for table {entry:?} no longer apply to table {name:?}, which was renamed or detached; add \
-                 rules for \"{}.{}\" to tables, and reload the configuration",
-                table.schema, table.name
+                "the rules for table {entry:?} do not apply to table {root:?}, although a rename or a detached partition \
+                 connects the two; add rules for table {root:?} to tables, and reload the configuration"
             );
             return Err(SinkError::new(SinkErrorKind::Config, message));
         }
@@ -97,7 +102,15 @@ impl TableReview {
             self.memory.approved.extend(matched.map(|reference| reference.id));
             self.note_shape(table, hidden);
         }
-        let owner = table.partition_root().map_or(&name, |(_, root)| root);
+        let owner = &table.root_name();
+        for column in
+            table.columns.iter().map(|column| &column.name).filter(|column| hidden.misses_by_case(column))
+        {
+            let id = id_of(&["case", owner, column]);
+            if !self.memory.approved.contains(&id) {
+                self.columns.insert(id, (Doubt::OtherCase, format!("column {column:?} of table {name}")));
+            }
+        }
         for (column, former) in hidden.listed_after_rename(table) {
             let id = id_of(&["renamed", owner, column, former]);
             if !was_known {
@@ -123,11 +136,14 @@ impl TableReview {
             return;
         }
         let shape = table.columns.iter().fold(0, |sum, column| sum ^ id_of(&[&column.name]));
+        let family = table.partition_root().map(|_| id_of(&["partitions", &table.root_name()]));
         self.newest_oid = self.newest_oid.max(table.oid);
         if self.settings.rules_of(table).next().is_none() {
-            self.without_rules.insert(table.display_name(), (shape, table.oid));
+            // A partition is in doubt if another one has rules, however old it is.
+            let place = family.map_or((shape, table.oid), |family| (family, u32::MAX));
+            self.without_rules.insert(table.display_name(), place);
         } else if table.columns.iter().any(|column| hidden.of(&column.name).is_hidden()) {
-            self.with_rules.insert(shape, table.display_name());
+            self.with_rules.extend(family.into_iter().chain([shape]).map(|key| (key, table.display_name())));
         }
     }
 

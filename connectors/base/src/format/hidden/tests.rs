@@ -366,6 +366,10 @@ fn a_name_that_has_never_matched_halts_with_a_suggestion_until_it_is_accepted() 
             assert!(halt.contains(&format!("did you mean {suggestion:?}?")), "{halt}");
         }
         runs.accept();
+        if settings.mask_fields == ["/Email"] {
+            assert!(runs.halt(&settings, &[&users, &orders]).contains(r#"and so miss column "email""#));
+            runs.accept();
+        }
         for _ in 0..2 {
             assert_eq!(runs.halt(&settings, &[&users, &orders]), "");
         }
@@ -450,7 +454,7 @@ fn a_renamed_table_halts_until_it_has_rules_again() {
     let [users, people] = ["users", "people"].map(|name| table(name, 1, &["id", "email"]));
     let settings = with_tables(json!({"users": rules}));
     assert_eq!(runs.halt(&settings, &[&users]), "");
-    assert!(runs.halt(&settings, &[&people]).contains(r#"add rules for "public.people""#));
+    assert!(runs.halt(&settings, &[&people]).contains(r#"add rules for table "public.people""#));
     assert_eq!(runs.halt(&with_tables(json!({"users": rules, "people": rules})), &[&people, &users]), "");
 }
 
@@ -487,6 +491,27 @@ fn only_a_new_table_halts_for_having_the_columns_of_one_with_rules() {
     assert!(halt.contains(r#"table "new" has the columns of table "users""#), "{halt}");
     runs.accept();
     assert_eq!(runs.halt(&settings, &[&new, &users]), "");
+}
+
+#[test]
+fn advice_names_the_parent_of_partitions_and_rules_for_only_one_of_them_halt() {
+    let partitions = |parent: &str| {
+        [("ev_1", 1), ("ev_2", 2)].map(|(name, oid)| TableDescription {
+            ancestry: vec![partition_of(parent, name)],
+            ..table(name, oid, &["id", "ip"])
+        })
+    };
+    let (rules_for, [first, second]) =
+        (|name: &str| with_tables(json!({name: {"mask_fields": ["/ip"]}})), partitions("ev"));
+    assert!(Runs::new().halt(&rules_for("evs"), &[&first, &second]).contains(r#"did you mean "public.ev"?"#));
+    assert!(
+        Runs::new().halt(&rules_for("ev_2"), &[&first, &second]).contains(r#"table "ev_1" has the columns"#)
+    );
+    let mut runs = Runs::new();
+    assert_eq!(runs.halt(&rules_for("ev"), &[&first, &second]), "");
+    assert!(
+        runs.halt(&rules_for("ev"), &[&partitions("log")[0]]).contains(r#"add rules for table "public.log""#)
+    );
 }
 
 #[test]

@@ -7,11 +7,11 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::config::file::value_of_variable;
-use crate::config::schema::{SettingSchema, did_you_mean};
+use crate::config::schema::{SettingSchema, ValueKind, did_you_mean};
 use crate::config::{ConfigError, Problem};
 
 /// Returns a copy of `settings` with the `given` changes applied. A value may be a string in the form that environment
-/// variables use. Null or an empty string restores the default.
+/// variables use, or a list or table as in TOML. Null or an empty string restores the default.
 ///
 /// # Errors
 /// Returns one problem for each key that is unknown or has an invalid value.
@@ -35,11 +35,15 @@ pub(super) fn with_settings<T: Serialize + DeserializeOwned>(
             continue;
         }
         let value = match value {
-            // Otherwise this would be a list whose only entry is "[]".
-            Value::String(text) if key.empty_list_advice.is_some() && text.replace(' ', "") == "[]" => {
-                Ok(toml::Value::Array(Vec::new()))
-            }
-            Value::String(text) => Ok(value_of_variable(key.kind, text)),
+            Value::String(text) => Ok(match text.parse() {
+                Ok(table @ toml::Value::Table(_)) if matches!(key.kind, ValueKind::Table) => table,
+                Ok(list @ toml::Value::Array(_))
+                    if matches!(key.kind, ValueKind::TextList | ValueKind::Flags(..)) =>
+                {
+                    list
+                }
+                _ => value_of_variable(key.kind, text),
+            }),
             other => toml::Value::try_from(other).map_err(|error| error.to_string()),
         };
         match value.and_then(|value| key.check(&value).map(|()| value)) {

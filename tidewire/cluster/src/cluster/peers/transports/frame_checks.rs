@@ -1,8 +1,8 @@
 //! [`FrameChecks`]: puts a checksum on each frame that a link sends, and checks those that it receives.
 //!
-//! The checksum travels in the upper half of a frame's session
-//! number, mixed with the frame's position on the link. Older releases require session 0 in the caller's first frame, so
-//! its checksum is a capability of the Hello, which they ignore.
+//! The checksum travels in the upper half of a frame's session number, mixed with the frame's position on the link.
+//! Older releases require session 0 in the caller's first frame, so its checksum is a capability of the Hello, which they
+//! ignore.
 //!
 //! The first frame in each direction says in two separate places that its sender uses checksums. A frame that has only
 //! one of them is damaged, so damage does not make a site look like an older release. `docs/internals/format.md` has the details.
