@@ -11,10 +11,10 @@ use super::server::Server;
 
 /// The names of the tokens, with their roles and trees.
 const TOKENS: [(&str, &str, &str); 4] = [
-    ("admin", "admin", "[]"),
-    ("shop", "write", r#"["orders", "stock"]"#),
-    ("clerk", "write", r#"["orders"]"#),
-    ("reader", "read", "[]"),
+    ("admin", "admin", ""),
+    ("shop", "write", r#"trees = ["orders", "stock"]"#),
+    ("clerk", "write", r#"trees = ["orders"]"#),
+    ("reader", "read", ""),
 ];
 
 fn secret(token: &str) -> String {
@@ -33,7 +33,7 @@ fn sites() -> (Server, Server) {
     let trees = "[[trees]]\nname = \"orders\"\n[[trees]]\nname = \"stock\"\n";
     let tokens = TOKENS.map(|(name, role, trees)| {
         let path = file(&here, name, &secret(name));
-        format!("[[tokens]]\nname = {name:?}\nfile = {path:?}\nrole = {role:?}\ntrees = {trees}\n")
+        format!("[[tokens]]\nname = {name:?}\nfile = {path:?}\nrole = {role:?}\n{trees}\n")
     });
     here.configure(&[("b", there.replication_port())], &format!("{trees}{}", tokens.concat()));
     there.configure(&[("a", here.replication_port())], trees);
