@@ -126,11 +126,10 @@ fn a_sink_by_command_and_a_listed_source_cannot_form_a_loop() {
 fn only_an_admin_manages_sources_and_a_limited_token_sees_only_those_of_its_trees() {
     let mut server = Server::new("a");
     let mut sections = kafka("sources", "in", free_port(), "") + "[[trees]]\nname = 'other'\n";
-    let tokens = [("admin", "[]"), ("write", "[]"), ("read", "['other']")].map(|(role, trees)| {
+    let tokens = [("admin", ""), ("write", ""), ("read", "trees = ['other']")].map(|(role, trees)| {
         let file = server.dir().join(role);
         std::fs::write(&file, format!("a-token-for-the-role-{role}\n")).expect("written");
-        sections +=
-            &format!("[[tokens]]\nname = '{role}'\nrole = '{role}'\ntrees = {trees}\nfile = {file:?}\n");
+        sections += &format!("[[tokens]]\nname = '{role}'\nrole = '{role}'\n{trees}\nfile = {file:?}\n");
         file.to_str().expect("text").to_owned()
     });
     server.configure(&[], &sections);
