@@ -15,7 +15,7 @@ use tidewire_core::error::Error;
 use crate::format::{MessageNonce, Protection};
 use crate::mailbox::MessageId;
 
-/// What a message of the peer has shown. The default stands for a peer that has never been heard from.
+/// The format support shown by one message. The default stands for a peer that has never been heard from.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub(crate) struct FormatEvidence {
     /// The series of the message.
@@ -33,14 +33,14 @@ impl FormatEvidence {
     }
 }
 
-/// What a site knows about the formats that one peer can read. Clones share it.
+/// The formats that one peer is known to read. Clones share it.
 ///
 /// All senders and receivers of the peer contribute to it, and each stores a copy with its own state.
 #[derive(Clone, Debug, Default)]
 pub struct PeerFormat(Arc<Mutex<FormatEvidence>>);
 
 impl PeerFormat {
-    /// Adds what a sender or receiver has stored, and `newest` is the newest message that it had read.
+    /// Adds the stored evidence of a sender or receiver. `newest` is the newest message that it had read.
     ///
     /// A release before 0.7 stores no evidence. It has read only unencrypted messages, so the peer is taken to need those.
     pub(crate) fn recall(&self, stored: Option<FormatEvidence>, newest: MessageId) {

@@ -110,7 +110,7 @@ pub struct FormatSettings {
     pub mask_fields: Vec<String>,
     /// Rules for single tables of a PostgreSQL source, by `SCHEMA.TABLE`.
     pub tables: BTreeMap<String, TableRules>,
-    /// What a sink does when a table with hidden columns gains another.
+    /// A sink's response when a table with hidden columns gains another.
     pub on_new_column: OnNewColumn,
     /// The operation of a set in `debezium` and `flat`. Defaults to an update.
     pub set_op: Option<SetOp>,

@@ -1,4 +1,4 @@
-//! What mail reveals, and which format a peer gets.
+//! Tests the confidentiality of mail, and the choice of its format.
 
 use std::collections::BTreeMap;
 

@@ -25,7 +25,7 @@ pub(super) fn in_old_format(secret: &Secret, message: Bytes) -> Bytes {
     }
 }
 
-/// Converts what a site writes to the old format, and makes encrypted messages look as if they came from a later
+/// Converts a site's messages to the old format, and makes encrypted messages look as if they came from a later
 /// release. The site then treats them as 0.6 does.
 pub(super) struct OlderRelease {
     mailbox: MemMailbox,

@@ -1,4 +1,4 @@
-//! [`HiddenColumns`]: what a sink's settings hide in each column of one table. Does no I/O.
+//! [`HiddenColumns`]: the hidden part of each column of one table. Does no I/O.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -65,7 +65,7 @@ impl HiddenColumns {
         hidden
     }
 
-    /// Returns what is hidden under a name. An older row can have names that the description lacks.
+    /// Returns the hidden part of a column. An older row can have names that the description lacks.
     pub(in crate::format) fn of(&self, name: &str) -> ColumnHiding {
         self.described.get(name).cloned().unwrap_or_else(|| self.decide(name, None))
     }
@@ -80,7 +80,7 @@ impl HiddenColumns {
         matches!(self.of(name), ColumnHiding::Excluded | ColumnHiding::Masked | ColumnHiding::InHstore(_))
     }
 
-    /// Returns whether the settings say what happens to a column, so that it cannot be sent by oversight.
+    /// Returns whether the settings have a rule for a column, so that it cannot be sent by oversight.
     pub(super) fn cover(&self, name: &str) -> bool {
         !self.lists.is_empty() || self.pointers.names(name) || self.hides(name)
     }

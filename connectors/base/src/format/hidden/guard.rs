@@ -73,7 +73,7 @@ impl ColumnGuard {
         Self(Some(Box::new(ActiveGuard::new(settings, source, ctx))))
     }
 
-    /// Notes the shape of rows that follow. The next check reports what is wrong with it.
+    /// Notes the shape of rows that follow. The next check reports its problems.
     pub fn describe(&mut self, table: &TableDescription) {
         let Some(active) = &mut self.0 else { return };
         active.described.push(table.clone());
@@ -116,7 +116,7 @@ struct ActiveGuard {
     has_all_tables: bool,
     /// Whether nothing has changed since a check that left no question open.
     is_checked: bool,
-    /// What went wrong at the start, which the first check reports.
+    /// An error from the start, which the first check reports.
     failure: Option<SinkError>,
     /// Set for a sink of keys, which may be a plugin that knows nothing of tables.
     rows: Option<RowRedactor>,
@@ -246,7 +246,7 @@ impl ActiveGuard {
         Ok(is_due)
     }
 
-    /// Stores what the guard has learned, and halts at anything that needs the operator.
+    /// Stores the guard's memory, and halts if the operator must decide.
     fn report(&mut self, batch: Option<&Batch>) -> Result<(), SinkError> {
         if self.has_all_tables {
             self.review.close_first_tables();

@@ -50,7 +50,7 @@ struct KnownTable {
 pub(super) struct ColumnMemory {
     /// The references that have matched or were accepted, and the accepted columns that are not known yet.
     pub(super) approved: BTreeSet<u32>,
-    /// What the last halt has named. `sinks accept` covers only that.
+    /// The subjects of the last halt. `sinks accept` covers only those.
     pub(super) waiting: BTreeSet<u32>,
     /// The site and the instance of the sink that has halted.
     pub(super) halted: (u32, u64),
@@ -101,7 +101,7 @@ impl ColumnMemory {
         settings.tables.keys().find(|name| id_of(&[name]) == *former)
     }
 
-    /// Returns the key of a table in `tables`, and what is known under that name or an earlier one.
+    /// Returns the key of a table in `tables`, and its entry under that name or an earlier one.
     fn find(&self, table: &TableDescription) -> (u32, Option<KnownTable>) {
         let key = table
             .partition_root()

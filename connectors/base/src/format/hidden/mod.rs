@@ -1,7 +1,7 @@
 //! The hidden columns of a source's tables, for every sink and format.
 //!
-//! [`HiddenColumns`] says what the settings mean for each column of one table, and [`RowRedactor`] applies that to rows.
-//! [`ColumnGuard`] halts a sink if the settings may fail to hide what they were meant to, as after a typo or a migration.
+//! [`HiddenColumns`] resolves the rules for each column of one table, and [`RowRedactor`] applies them to rows.
+//! [`ColumnGuard`] halts a sink if the settings may miss a sensitive column, as after a typo or a migration.
 
 mod columns;
 mod guard;

@@ -1,4 +1,4 @@
-//! [`TableReview`]: compares descriptions with a sink's settings and its memory, and collects what needs the operator. Does
+//! [`TableReview`]: compares descriptions with a sink's settings and its memory, and collects the reasons to halt. Does
 //! no I/O.
 
 use std::collections::BTreeMap;

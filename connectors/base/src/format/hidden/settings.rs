@@ -19,7 +19,7 @@ pub struct TableRules {
     pub mask_fields: Vec<String>,
 }
 
-/// What a sink does when a table with hidden columns gains a column, which may hold a copy of a hidden one.
+/// A sink's response when a table with hidden columns gains a column, which may hold a copy of a hidden one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
