@@ -63,6 +63,9 @@ key_families! {
     /// Present if a restore could not ask this sealed or retired site for later writes, until it is resumed or sealed
     /// again.
     UNCHECKED_SEAL = "unchecked_seals/{site}", Never, AfterLog, Opaque;
+    /// The number of the site's own writes before the tree was first opened with `--isolated`, in decimal. A normal start
+    /// removes it if the tree has no more than these, and is refused otherwise.
+    DRILL = "drill/{tree}", Tree, AfterLog, Refuse;
 
     // Trees
     /// TOML: the settings of a tree that was created at run time, and whether it is being deleted. A single line break
