@@ -40,10 +40,10 @@ pub(crate) async fn main() -> Result<(), BoxError> {
 
     // With plain values, one site's view count and one site's cart would have been lost.
     for tree in [&here, &there] {
-        let views = tree.get("views").ok_or("the counter is missing")?.value;
+        let views = tree.fetch("views").await?.ok_or("the counter is missing")?.value;
         let cart: Vec<_> =
             tree.elements("cart-17", None, 10).await?.into_iter().map(|item| item.name).collect();
-        println!("{views:?} views, from {:?}; the cart has {cart:?}", tree.site_totals("views"));
+        println!("{views:?} views, from {:?}; the cart has {cart:?}", tree.site_totals("views").await?);
         assert_eq!(views, "7");
         assert_eq!(cart, ["book", "pen"]);
     }

@@ -45,7 +45,7 @@ pub(crate) async fn main() -> Result<(), BoxError> {
     // A batch writes both trees at once. Once the other site shows the order, it shows the new stock too.
     let placed = europe.batch(order("order-17", 2)).await?;
     far_orders.wait_for(&orders.token(placed.version), WAIT).await?;
-    assert_eq!(far_stock.get("book").ok_or("no stock")?.value, "8");
+    assert_eq!(far_stock.fetch("book").await?.ok_or("no stock")?.value, "8");
 
     // The order exists now, so repeating the batch changes neither tree.
     let refused = europe.batch(order("order-17", 2)).await.err().ok_or("the order was placed twice")?;
@@ -54,12 +54,12 @@ pub(crate) async fn main() -> Result<(), BoxError> {
     // A saga stores its writes, but readers do not see them until it commits.
     let saga = europe.saga("checkout-18", Duration::from_secs(60)).await?;
     saga.prepare("reserve", order("order-18", 3)).await?;
-    assert_eq!(orders.get("order-18"), None);
+    assert_eq!(orders.fetch("order-18").await?, None);
 
     // This is where the shop would charge the customer, and call `saga.abort()` if that failed.
     let paid = saga.commit().await?;
     far_orders.wait_for(&orders.token(paid.version), WAIT).await?;
-    let left = far_stock.get("book").ok_or("no stock")?.value;
+    let left = far_stock.fetch("book").await?.ok_or("no stock")?.value;
     println!("us-east has both orders, and {left:?} books left");
     assert_eq!(left, "5");
 

@@ -162,10 +162,6 @@ impl Chosen {
 }
 
 impl ChangeView for Chosen {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        self.chosen_changes(self.view.decode(batch, from))
-    }
-
     fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         Ok(self.chosen_changes(self.view.try_decode(batch, from)?))
     }
@@ -192,16 +188,8 @@ impl ChangeView for Chosen {
         self.view.seeded()
     }
 
-    fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        self.chosen_rows(self.view.rows(below, after))
-    }
-
     fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
         Ok(self.chosen_rows(self.view.try_rows(below, after)?))
-    }
-
-    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        self.chosen_rows(self.view.rows_of(keys, below))
     }
 
     fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
@@ -265,7 +253,7 @@ mod tests {
         let log = MemFeed::sample();
         log.push(&["a1", "b1", "b2"].map(|key| Mutation::set(key, "v")));
         let of = |keys| {
-            let rows = view(&log, &["b"]).rows_of(&keys, log.end().lsn).rows;
+            let rows = view(&log, &["b"]).try_rows_of(&keys, log.end().lsn).expect("readable values").rows;
             rows.into_iter().map(|row| row.key).collect::<Vec<_>>()
         };
         assert_eq!(of(KeyRange::default()), ["b1", "b2"]);
@@ -287,7 +275,7 @@ mod tests {
         );
         log.push(&[Mutation::delete_range("a", "z")]);
         let chosen = view(&log, &["b"]);
-        let changes = chosen.decode(&log.whole(), Lsn::ZERO);
+        let changes = chosen.try_decode(&log.whole(), Lsn::ZERO).expect("readable values");
         let range = changes.last().expect("the range delete");
         assert!(range.end_key.is_some());
         for limit in [1, 3, 20, 100] {
@@ -303,7 +291,8 @@ mod tests {
             assert_eq!(found, (0..20).map(|n| format!("b{:02}", 2 * n + 1)).collect::<Vec<_>>(), "{limit}");
         }
         for (prefix, is_told) in [("a12", true), ("", true), ("A", false), ("z", false), ("b", true)] {
-            let told = view(&log, &[prefix]).decode(&log.whole(), Lsn::new(40)).len();
+            let told =
+                view(&log, &[prefix]).try_decode(&log.whole(), Lsn::new(40)).expect("readable values").len();
             assert_eq!(told, usize::from(is_told), "{prefix}");
         }
     }

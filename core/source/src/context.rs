@@ -52,7 +52,7 @@ impl SourceContext {
         reporter: SourceReporter,
         queue: Arc<BatchQueue>,
     ) -> Self {
-        let timeline = queue.tree().get(queue.timeline_key()).map(|stored| stored.value);
+        let timeline = queue.tree().local_value(queue.timeline_key()).map(|stored| stored.value);
         Self { name, position, timeline, reporter, queue }
     }
 
@@ -205,7 +205,7 @@ impl SourceContext {
         let Some((stored, ValueType::Plain)) = tree.fetch_typed(key).await? else { return Ok(None) };
         // Without an owner, a source of the same name on another site is at a position of its own.
         let is_same_source = stored.version.origin == tree.identity().origin() || self.queue.has_owner();
-        let mark = tree.get(self.queue.keys.mark(key)).filter(|_| is_same_source);
+        let mark = tree.local_value(self.queue.keys.mark(key)).filter(|_| is_same_source);
         let is_own = mark.is_some_and(|mark| mark.version == stored.version);
         Ok(Some(StoredValue { value: stored.value, is_own }))
     }

@@ -77,7 +77,7 @@ impl SourceHost {
     pub(crate) fn ownership(&self, name: &str, configured: Option<&ClusterId>) -> Result<Ownership, Error> {
         let (keys, mut records) = (SourceKeys::new(name), SmallMap::new());
         for site in self.tree().source_access().writing_sites() {
-            let Some(stored) = self.tree().get(keys.record(&site)) else { continue };
+            let Some(stored) = self.tree().local_value(keys.record(&site)) else { continue };
             let record = SiteRecord::decode(stored.value).ok_or_else(|| {
                 let message = format!("cannot read the position that {site} has stored; upgrade this site");
                 Error::new(ErrorKind::Corrupt, message)
@@ -175,7 +175,7 @@ impl SourceHost {
     }
 
     pub(crate) fn timeline(&self, name: &str, site: &ClusterId) -> Option<Bytes> {
-        self.tree().get(SourceKeys::new(name).timeline(site)).map(|stored| stored.value)
+        self.tree().local_value(SourceKeys::new(name).timeline(site)).map(|stored| stored.value)
     }
 
     /// Returns the write that gives this site a timeline, unless it already has it.
@@ -189,7 +189,7 @@ impl SourceHost {
 
     /// Returns the writes that delete each site's last block of change events, which holds unmasked rows.
     pub(crate) fn block_deletes(&self, name: &str) -> Vec<Mutation> {
-        let blocks = self.tree().scan(&SourceKeys::new(name).blocks(), None, usize::MAX);
+        let blocks = self.tree().local_rows(&SourceKeys::new(name).blocks(), None, usize::MAX);
         blocks.into_iter().map(|row| Mutation::delete(row.key)).collect()
     }
 

@@ -133,7 +133,7 @@ pub(super) struct TreeInner {
 ///
 /// | To | Use |
 /// |---|---|
-/// | write and read bytes | [`put`](Self::put), [`delete`](Self::delete), [`get`](Self::get), [`scan`](Self::scan) |
+/// | write and read bytes | [`put`](Self::put), [`delete`](Self::delete), [`fetch`](Self::fetch), [`fetch_page`](Self::fetch_page) |
 /// | store, follow and deliver values of your own types | `typed` |
 /// | write several keys atomically | [`commit`](Self::commit) |
 /// | read a write on another site | [`token`](Self::token), [`wait_for`](Self::wait_for) |
@@ -177,13 +177,13 @@ pub(super) struct TreeInner {
 /// tree.put("order-18", "open").await?;
 ///
 /// // Reads are served from memory.
-/// let found = tree.get("order-17").expect("the key was just written");
+/// let found = tree.fetch("order-17").await?.expect("the key was just written");
 /// assert_eq!(found.value, "paid");
 /// assert_eq!(found.version, version);
-/// assert_eq!(tree.scan(b"order-", None, 10).len(), 2);
+/// assert_eq!(tree.fetch_page(b"order-", None, (10, 1 << 20)).await?.rows.len(), 2);
 ///
 /// tree.delete("order-17").await?;
-/// assert!(tree.get("order-17").is_none());
+/// assert!(tree.fetch("order-17").await?.is_none());
 /// # Ok(())
 /// # }
 /// ```

@@ -85,8 +85,15 @@ impl<F: FnMut(bool)> TwoSites<F> {
 
     async fn expect(&self, tree: &Tree, numbers: std::ops::Range<u64>) {
         for number in numbers {
-            until("a value arrives", || tree.get(number.to_string()).is_some()).await;
-            let found = tree.get(number.to_string()).expect("it has arrived");
+            let arrival = async {
+                loop {
+                    match tree.fetch(number.to_string()).await {
+                        Ok(Some(found)) => break found,
+                        _ => sleep(Duration::from_millis(10)).await,
+                    }
+                }
+            };
+            let found = timeout(PATIENCE, arrival).await.expect("the value arrives");
             assert!(found.value == noise(number, self.value_bytes), "the value {number} has changed");
         }
     }

@@ -160,7 +160,8 @@ impl Sink for Ledger {
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         let run = self.run();
-        for change in run.ctx.changes.decode(&batch, batch.start().lsn) {
+        let changes = run.ctx.changes.try_decode(&batch, batch.start().lsn);
+        for change in changes.map_err(SinkError::unreadable_value)? {
             add_lines(&mut run.lines, &run.ctx, &change);
         }
         run.taken = batch.end();
@@ -284,7 +285,7 @@ mod tests {
         };
         let batch = Batch::of_rows(vec![row], log.end());
         let mut lines = String::new();
-        for change in ctx.changes.decode(&batch, batch.start().lsn) {
+        for change in ctx.changes.try_decode(&batch, batch.start().lsn).expect("readable values") {
             add_lines(&mut lines, &ctx, &change);
         }
         assert_eq!(lines, "set x61 x62 until 1700000000000\n");

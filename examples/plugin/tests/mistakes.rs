@@ -43,7 +43,9 @@ impl Sink for Table {
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         let ctx = self.ctx.as_ref().expect("resume is called first");
-        for change in ctx.changes.decode(&batch, batch.start().lsn) {
+        for change in
+            ctx.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)?
+        {
             let value = (change.kind == Kind::Set).then_some(change.value);
             if value.is_some() || self.mistake != Some(Mistake::ForgetsDeletes) {
                 self.waiting.push(DeliveredChange { key: change.key, value });

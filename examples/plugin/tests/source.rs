@@ -43,10 +43,10 @@ async fn an_unfinished_line_waits_and_a_malformed_one_halts_the_source() {
     let (fixture, mut rig) = (Fixture::new(), SourceRig::new().await);
     fixture.append("a=1\nb=2");
     rig.start(fixture.source()).await;
-    rig.wait_until("the first line arrives", |rig| rig.tree().get("a").is_some()).await;
+    rig.wait_until("the first line arrives", |rig| rig.contents().contains_key(b"a".as_slice())).await;
     fixture.append("3\n");
-    rig.wait_until("the second line arrives", |rig| rig.tree().get("b").is_some()).await;
-    assert_eq!(rig.tree().get("b").map(|found| found.value), Some("23".into()));
+    rig.wait_until("the second line arrives", |rig| rig.contents().contains_key(b"b".as_slice())).await;
+    assert_eq!(rig.contents()[b"b".as_slice()], "23");
     fixture.append("oops\n");
     assert!(rig.wait_halted().await.contains("offset 9"));
 }

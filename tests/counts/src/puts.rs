@@ -41,9 +41,10 @@ pub(crate) async fn put_all(tree: &Tree, writers: usize, keys: &[Bytes], value: 
     Ok(())
 }
 
-pub(crate) fn assert_stored(tree: &Tree, keys: &[Bytes], value: &Bytes) {
+pub(crate) async fn assert_stored(tree: &Tree, keys: &[Bytes], value: &Bytes) {
     for key in keys {
-        assert!(tree.get(&key[..]).is_some_and(|found| found.value == *value), "{key:?} lacks its value");
+        let found = tree.fetch(key).await;
+        assert!(matches!(found, Ok(Some(found)) if found.value == *value), "{key:?} lacks its value");
     }
 }
 
@@ -54,7 +55,7 @@ pub(crate) async fn single(folder: &Path, writers: usize, puts: usize) -> Result
     let (keys, new_value) = (keys(puts), value(b'n'));
     put_all(&tree, writers, &keys, &value(b'o')).await?;
     measure(put_all(&tree, writers, &keys, &new_value)).await?;
-    assert_stored(&tree, &keys, &new_value);
+    assert_stored(&tree, &keys, &new_value).await;
     Ok(puts)
 }
 
@@ -71,6 +72,6 @@ pub(crate) async fn batches(folder: &Path) -> Result<usize> {
     };
     write(&value(b'o')).await?;
     measure(write(&new_value)).await?;
-    assert_stored(&tree, &keys, &new_value);
+    assert_stored(&tree, &keys, &new_value).await;
     Ok(BATCHES)
 }

@@ -36,7 +36,7 @@ pub(crate) async fn backlog(folder: &Path) -> Result<usize> {
 
     let pair = SitePair::open(&folder.join("measured"), &keys, &value).await?;
     measure(pair.replicate()).await?;
-    assert_stored(&pair.receiver, &keys, &value);
+    assert_stored(&pair.receiver, &keys, &value).await;
     Ok(RECORDS)
 }
 
@@ -57,7 +57,7 @@ impl SitePair {
         // After a restart, the sender has none of its log in memory.
         let tasks = Tasks::new(Threads::Inline);
         let sender = open_tree(folder, &from, clock, &tasks).await?;
-        assert_stored(&sender, keys, value);
+        assert_stored(&sender, keys, value).await;
         let receiver = open_tree(folder, &to, open_clock().await?, &tasks).await?;
         Ok(Self { tasks, sender, receiver })
     }

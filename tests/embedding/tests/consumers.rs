@@ -59,7 +59,7 @@ async fn bill_raw(site: &Cluster, source: Source) -> Result<Handling, Error> {
 }
 
 async fn revenue(site: &Cluster) -> Result<u32, BoxError> {
-    let found = site.tree("shop").await?.get("revenue");
+    let found = site.tree("shop").await?.fetch("revenue").await?;
     Ok(found.map_or(Ok(0), |found| serde_json::from_slice(&found.value))?)
 }
 
@@ -192,7 +192,7 @@ async fn failed_attempts_back_off_and_leave_no_effects() -> Result<(), BoxError>
     sleep(300 * SECOND).await;
     assert_eq!(Vec::from_iter(times.try_iter()), [0, 1, 3, 7, 15, 31, 63, 123, 183]);
     assert_eq!(revenue(&sites["eu"]).await?, 1);
-    assert_eq!(shop.get("bill").unwrap().value, "[1]");
+    assert_eq!(shop.fetch("bill").await?.unwrap().value, "[1]");
     Ok(())
 }
 

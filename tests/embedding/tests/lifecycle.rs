@@ -99,7 +99,7 @@ async fn a_shutdown_ends_every_wait_and_leaves_the_keys_readable() -> TestResult
     drop(site);
     errors.extend(errors_of_writes(&tree).await);
     assert!(errors.iter().all(Error::is_shutting_down), "{errors:?}");
-    assert!(tree.get("k").is_some() && tree.fetch("k").await?.is_some());
+    assert!(tree.fetch("k").await?.is_some());
     Ok(())
 }
 

@@ -40,7 +40,9 @@ impl Sink for DependencySink {
 
     async fn write(&mut self, batch: plugin::Batch) -> Result<(), SinkError> {
         let context = self.context.as_mut().expect("resumed");
-        for change in context.changes.decode(&batch, batch.start().lsn) {
+        for change in
+            context.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)?
+        {
             self.sender.try_send(change.dependencies(&batch)).expect("room in the channel");
         }
         (context.checkpoint, self.has_progress) = (batch.end(), true);
@@ -79,7 +81,7 @@ async fn readers_and_sinks_learn_what_a_writer_had_seen() -> Result<(), BoxError
     us.put("concurrent", "1").await?;
     sites.heal();
     sites.settle().await?;
-    let last = us.get("concurrent").expect("a value").version;
+    let last = us.fetch("concurrent").await?.expect("a value").version;
     eu.increment("counter", 1).await?;
 
     let expected = [vector(&[]), vector(&[order]), vector(&[invoice]), vector(&[order]), vector(&[last])];
@@ -128,7 +130,7 @@ async fn field_conditions_guard_batches_across_trees_and_sagas() -> Result<(), B
     site.tree("shop").await?.put("order", r#"{"paid":true}"#).await?;
     site.batch(ship("by batch")).await?;
     saga.commit().await?;
-    assert_eq!(site.tree("post").await?.scan(b"", None, 10).len(), 2);
+    assert_eq!(site.tree("post").await?.fetch_page(b"", None, (10, usize::MAX)).await?.rows.len(), 2);
     Ok(())
 }
 
@@ -165,7 +167,7 @@ async fn a_merge_by_version_replicates_and_spares_pending_writes() -> Result<(),
     )?;
     assert_eq!(written, 1);
     sites.settle().await?;
-    let rows = sites["us"].tree("shop").await?.scan(b"", None, 10);
+    let rows = sites["us"].tree("shop").await?.fetch_page(b"", None, (10, usize::MAX)).await?.rows;
     assert_eq!(rows.into_iter().map(|row| row.value).collect::<Vec<_>>(), ["old", "new"]);
     Ok(())
 }

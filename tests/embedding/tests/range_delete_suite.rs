@@ -31,7 +31,9 @@ impl Sink for Table {
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         let (context, mut rows) = (self.context.as_ref().expect("resumed"), self.rows.lock().await);
-        for change in context.changes.decode(&batch, batch.start().lsn) {
+        for change in
+            context.changes.try_decode(&batch, batch.start().lsn).map_err(SinkError::unreadable_value)?
+        {
             match change.kind {
                 Kind::Set => _ = rows.insert(change.key, change.value),
                 Kind::Delete => _ = rows.remove(&change.key),

@@ -57,7 +57,7 @@ async fn an_empty_batch_writes_nothing_and_the_later_put_wins() -> Result<(), Bo
     assert_eq!(shop.size().log.next.get(), 0);
 
     shop.commit(Batch::new().put("a", "1").put("b", "1").put("a", "2").increment("a", 5).delete("b")).await?;
-    assert_eq!((shop.get("a").unwrap().value, shop.get("b")), ("7".into(), None));
+    assert_eq!((shop.fetch("a").await?.unwrap().value, shop.fetch("b").await?), ("7".into(), None));
     let refused = shop.commit(Batch::new().put("c", "1").increment("c", 1).put("c", "5")).await;
     assert_eq!(refused.unwrap_err().kind(), ErrorKind::Invalid);
     Ok(())
@@ -88,13 +88,13 @@ async fn sites_settle_only_without_a_cut_and_keep_their_disks() -> Result<(), Bo
     sites["eu"].tree("shop").await?.increment("views", 1).await?;
     let error = sites.settle().await.unwrap_err();
     assert!(error.is_timeout() && error.to_string().contains("eu: the link to us (shop)"), "{error}");
-    assert_eq!(sites["us"].tree("shop").await?.get("views"), None);
+    assert_eq!(sites["us"].tree("shop").await?.fetch("views").await?, None);
     sites.crash("eu").await?;
     sites.restart("us").await?;
     sites.heal();
     sites.settle().await?;
     for site in ["eu", "us", "ap"] {
-        assert_eq!(sites[site].tree("shop").await?.get("views").unwrap().value, "1");
+        assert_eq!(sites[site].tree("shop").await?.fetch("views").await?.unwrap().value, "1");
     }
     Ok(())
 }

@@ -31,7 +31,7 @@ impl Shop {
         let stored = stored.replace('\'', "\"");
         self.tree.put("k", stored.clone()).await.expect("the put succeeds");
         let result = self.tree.typed::<T>("").update("k", change).await;
-        let after = self.tree.get("k").expect("the key exists").value;
+        let after = self.tree.fetch("k").await.expect("the read succeeds").expect("the key exists").value;
         let Err(error) = result else { return String::from_utf8_lossy(&after).replace('"', "'") };
         assert_eq!((error.kind(), after), (ErrorKind::Conflict, stored.into()), "{error}");
         error.to_string()

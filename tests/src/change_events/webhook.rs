@@ -96,7 +96,13 @@ impl Sink for Webhook {
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         self.systems.lock().check(batch.groups().is_empty(), "the wrapped sink got unmasked blocks");
-        let changes = self.ctx.as_ref().expect("it has resumed").changes.decode(&batch, batch.start().lsn);
+        let changes = self
+            .ctx
+            .as_ref()
+            .expect("it has resumed")
+            .changes
+            .try_decode(&batch, batch.start().lsn)
+            .expect("readable values");
         self.unsent.extend(changes.into_iter().map(|change| change.value));
         self.written = Some(batch.end());
         Ok(())

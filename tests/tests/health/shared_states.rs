@@ -44,7 +44,7 @@ impl Sink for SharingSink {
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
         let ctx = self.ctx.as_ref().expect("resumed");
-        for change in ctx.changes.decode(&batch, batch.start().lsn) {
+        for change in ctx.changes.try_decode(&batch, batch.start().lsn).expect("readable values") {
             self.state = Some(if change.value == "large" { vec![b'x'; 70_000].into() } else { change.value });
             ctx.findings.set_note("site", Some(ctx.cluster.as_str()));
         }

@@ -205,7 +205,14 @@ fn the_deadlines_that_additions_imply_reach_a_sink_only_if_they_take_effect() {
         seconds(3).await;
         let changes = sink.destination.changes();
         assert!(changes.len() == 5 && changes.iter().all(|change| change.part.is_none()), "{changes:?}");
-        assert_eq!(tree.rows(Lsn::new(u64::MAX), None).rows.iter().find(|row| row.key == "emptied"), None);
+        assert_eq!(
+            tree.try_rows(Lsn::new(u64::MAX), None)
+                .expect("readable values")
+                .rows
+                .iter()
+                .find(|row| row.key == "emptied"),
+            None
+        );
 
         world.isolate(1);
         tree.delete("expiring").await.expect("deleted");

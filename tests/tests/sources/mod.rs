@@ -155,7 +155,12 @@ async fn changed_keys(tree: &Tree) -> Vec<Bytes> {
     let (mut reader, end, mut keys) = (tree.feed(LogView::first(tree)), LogView::end(tree), Vec::new());
     while reader.cursor().lsn < end.lsn {
         let batch = reader.next().await.expect("readable");
-        keys.extend(tree.decode(&batch, batch.start().lsn).into_iter().map(|change| change.key));
+        keys.extend(
+            tree.try_decode(&batch, batch.start().lsn)
+                .expect("readable values")
+                .into_iter()
+                .map(|change| change.key),
+        );
     }
     keys
 }

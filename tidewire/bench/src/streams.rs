@@ -94,7 +94,7 @@ async fn rate(
     };
     if work == Work::PutIf {
         let keys = (0..writers).flat_map(|writer| (0..1_000).map(move |number| format!("{writer}/{number}")));
-        let missing: Vec<String> = keys.filter(|key| tree.get(key).is_none()).collect();
+        let missing: Vec<String> = keys.filter(|key| tree.has_value(key.as_bytes(), None)).collect();
         try_join_all(missing.into_iter().map(|key| tree.put(key, VALUE))).await?;
     }
     let began = Instant::now();

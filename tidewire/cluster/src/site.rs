@@ -39,7 +39,7 @@
 //! let node = builder("b").node().await?;
 //! let (b, stopped) = tokio::join!(node.acquire(), a.shutdown());
 //! stopped?;
-//! assert!(b?.tree("orders").await?.get("order-17").is_some());
+//! assert!(b?.tree("orders").await?.fetch("order-17").await?.is_some());
 //! node.close().await;
 //! # Ok(())
 //! # }

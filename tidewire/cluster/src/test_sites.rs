@@ -40,7 +40,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// sites["eu"].tree("shop").await?.put("order/17", "paid").await?;
 /// sites.heal();
 /// sites.settle().await?;
-/// assert!(sites["us"].tree("shop").await?.get("order/17").is_some());
+/// assert!(sites["us"].tree("shop").await?.fetch("order/17").await?.is_some());
 /// # Ok(())
 /// # }
 /// ```

@@ -133,7 +133,9 @@ impl SiteLoss<'_> {
 
     /// Counts the last writes of the lost site that all running sites have.
     fn count_survived(&self) -> u64 {
-        let has = |site: &LocalSite, number| site.tree().is_some_and(|tree| tree.get(key(number)).is_some());
+        let has = |site: &LocalSite, number| {
+            site.tree().is_some_and(|tree| tree.local_value(key(number)).is_some())
+        };
         (0..LAST_WRITES).filter(|&number| self.sites.iter().all(|site| has(site, number))).count() as u64
     }
 

@@ -74,7 +74,7 @@ impl Topic {
                 format!("cannot read the topic {} from the Kafka brokers {}", self.name, self.brokers);
             Error::new(ErrorKind::Unavailable, message).with_source(error)
         })?;
-        let rows = tree.scan(b"", None, usize::MAX);
+        let rows = tree.fetch_page(b"", None, (usize::MAX, usize::MAX)).await?.rows;
         let rows: BTreeMap<Bytes, Bytes> = rows.into_iter().map(|row| (row.key, row.value)).collect();
         Ok(TopicCheck {
             matches: rows == found.values,

@@ -110,7 +110,7 @@ impl Checks {
 /// The first key, in key order, on which two sites differ.
 fn first_difference(sites: &[LocalSite]) -> Option<String> {
     let rows = |site: &LocalSite| -> BTreeMap<Bytes, (Bytes, Version)> {
-        let rows = site.tree().map(|tree| tree.scan(b"", None, usize::MAX)).unwrap_or_default();
+        let rows = site.tree().map(|tree| tree.local_rows(b"", None, usize::MAX)).unwrap_or_default();
         rows.into_iter().map(|row| (row.key, (row.value, row.version))).collect()
     };
     let (first, rest) = sites.split_first()?;

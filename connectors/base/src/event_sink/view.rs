@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tidewire_core::error::Error;
 use tidewire_core::feed::{Batch, StateRow};
 use tidewire_core::id::{Lsn, OriginTag};
 use tidewire_core::record::Kind;
@@ -12,7 +13,7 @@ use tidewire_core::tree::{Change, ChangeView};
 pub(super) struct EventView(pub(super) Arc<dyn ChangeView>);
 
 impl ChangeView for EventView {
-    fn decode(&self, batch: &Batch, _: Lsn) -> Vec<Change> {
+    fn try_decode(&self, batch: &Batch, _: Lsn) -> Result<Vec<Change>, Error> {
         let change = |row: &StateRow| Change {
             kind: Kind::Set,
             key: row.key.clone(),
@@ -27,7 +28,7 @@ impl ChangeView for EventView {
             cross_tree: None,
             merged: None,
         };
-        batch.rows().iter().map(change).collect()
+        Ok(batch.rows().iter().map(change).collect())
     }
 
     fn removed(&self, _: &Change, _: Option<&[u8]>, _: usize) -> Vec<Bytes> {

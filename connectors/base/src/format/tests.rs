@@ -10,7 +10,7 @@ use bytes::Bytes;
 use proptest::{prop_assert_eq, prop_assume, proptest};
 use serde_json::value::RawValue;
 use tidewire_core::disk::{RealDisk, read_whole, write_atomically};
-use tidewire_core::error::SinkErrorKind;
+use tidewire_core::error::{Error, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{
     ClusterId, Dot, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName, TreeTag, Version,
@@ -26,8 +26,8 @@ use super::{ColumnType, Encoder, FormatName, FormatSettings, HeaderName, Message
 pub(super) struct View;
 
 impl ChangeView for View {
-    fn decode(&self, _: &Batch, _: Lsn) -> Vec<Change> {
-        Vec::new()
+    fn try_decode(&self, _: &Batch, _: Lsn) -> Result<Vec<Change>, Error> {
+        Ok(Vec::new())
     }
 
     fn removed(&self, _: &Change, after: Option<&[u8]>, _: usize) -> Vec<Bytes> {

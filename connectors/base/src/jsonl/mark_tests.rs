@@ -93,7 +93,7 @@ async fn a_torn_mark_is_removed_and_a_file_that_ends_in_a_mark_can_be_moved() {
 async fn snapshot_rows_and_dead_letters_hold_marks_back() {
     let (log, disk) = (MemFeed::sample(), MemDisk::new());
     log.put("rejected", 1);
-    let change = log.decode(&log.whole(), Lsn::ZERO).remove(0);
+    let change = log.try_decode(&log.whole(), Lsn::ZERO).expect("readable values").remove(0);
     let letter = DeadLetter {
         at: log.whole().start(),
         kind: change.kind,

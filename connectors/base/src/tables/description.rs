@@ -169,7 +169,7 @@ impl TableDescription {
 
     /// Returns the descriptions that `tree` has for a source now, ordered by prefix.
     pub fn read_all(tree: &Tree, source: &str) -> Vec<Self> {
-        let rows = tree.scan(&SourceKeys::new(source).table(b""), None, usize::MAX);
+        let rows = tree.local_rows(&SourceKeys::new(source).table(b""), None, usize::MAX);
         rows.iter().filter_map(|row| Self::decode(&row.value)).collect()
     }
 

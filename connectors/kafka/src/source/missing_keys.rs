@@ -152,7 +152,7 @@ impl KeyPages {
         self.after = page.rows.last().map(|row| row.key.clone());
         self.is_done = !page.more || self.after.is_none();
         let is_plain = |key: &Bytes| {
-            tree.view(|view| view.info(key)).is_some_and(|info| info.value_type == ValueType::Plain)
+            tree.local_view(|view| view.info(key)).is_some_and(|info| info.value_type == ValueType::Plain)
         };
         Ok(Some(page.rows.into_iter().map(|row| row.key).filter(is_plain).collect()))
     }

@@ -203,13 +203,20 @@ async fn needs_kafka_every_write_up_to_resolved_lies_below_the_ends() {
     let mut from = rig.begin(&mut sink).await;
     for round in 0..5 {
         rig.put(round * 100, round * 100 + 100);
-        let last = rig.world.log.decode(&rig.world.log.whole(), Lsn::ZERO).pop().unwrap().version;
+        let last = rig
+            .world
+            .log
+            .try_decode(&rig.world.log.whole(), Lsn::ZERO)
+            .expect("readable values")
+            .pop()
+            .unwrap()
+            .version;
         rig.world.log.promise(last.origin, last.hlc);
         rig.finish(&mut sink, from).await;
         from = rig.stored.checkpoint;
         let record = rig.record();
         let ends: BTreeMap<i32, i64> = serde_json::from_value(record["ends"].clone()).unwrap();
-        let written = rig.world.log.decode(&rig.world.log.whole(), Lsn::ZERO);
+        let written = rig.world.log.try_decode(&rig.world.log.whole(), Lsn::ZERO).expect("readable values");
         let resolved: u64 = record["resolved"]["eu-west"].as_str().map_or(0, |hlc| hlc.parse().unwrap());
         let promised = written.iter().filter(|change| change.version.hlc.get() <= resolved).count();
         assert_eq!(promised, written.len(), "{record}");

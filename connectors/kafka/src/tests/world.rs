@@ -7,6 +7,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use rdkafka::mocking::MockCluster;
 use rdkafka::producer::DefaultProducerContext;
+use tidewire_core::error::Error;
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{ClusterId, Incarnation, Lsn, OriginTag, TreeName};
 use tidewire_core::random::Random;
@@ -115,8 +116,8 @@ pub(super) fn first_output(config: KafkaConfig, context: SinkContext) -> Output 
 struct NoItems;
 
 impl ChangeView for NoItems {
-    fn decode(&self, _: &Batch, _: Lsn) -> Vec<Change> {
-        Vec::new()
+    fn try_decode(&self, _: &Batch, _: Lsn) -> Result<Vec<Change>, Error> {
+        Ok(Vec::new())
     }
 
     fn has_stream_items(&self) -> bool {

@@ -23,7 +23,7 @@ use crate::record::{CrossTree, FramedBlock, Group, Kind, RecordView};
 ///
 /// # Examples
 ///
-/// A sink gets changes by passing each batch to [`ChangeView::decode`]. This example uses the in-memory log of the
+/// A sink gets changes by passing each batch to [`ChangeView::try_decode`]. This example uses the in-memory log of the
 /// `test-util` feature.
 ///
 /// ```
@@ -34,7 +34,7 @@ use crate::record::{CrossTree, FramedBlock, Group, Kind, RecordView};
 /// log.push(&[Mutation::set("order-17", "paid"), Mutation::delete("order-18")]);
 ///
 /// let batch = log.whole();
-/// let changes = log.decode(&batch, batch.start().lsn);
+/// let changes = log.try_decode(&batch, batch.start().lsn).expect("readable values");
 /// assert_eq!(changes[0].value, "paid");
 /// assert_eq!(changes[1].kind, Kind::Delete);
 /// assert_eq!(changes[1].cursor, batch.end());
@@ -107,24 +107,17 @@ pub struct BatchPart {
 
 /// Decodes batches into changes, and looks up facts about them that require the tree's state.
 ///
-/// In a tree with values on disk, [`decode`](Self::decode), [`rows`](Self::rows) and [`rows_of`](Self::rows_of) may
-/// read files, and panic if a value is unreadable. Their `try_` forms return the error instead. A view that wraps another
-/// one must forward both forms.
+/// In a tree with values on disk, the methods that return a `Result` may read files.
 pub trait ChangeView: Send + Sync + 'static {
     /// Returns the changes of `batch` at or after `from`, in log order, or the batch's snapshot rows as changes.
     ///
     /// Skips records outside the batch's range, writes that lost a conflict, maintenance records and stream records.
     /// A range delete is followed by snapshot rows for the merged values in its range that survived it.
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change>;
-
-    /// Like [`decode`](Self::decode), but never panics.
     ///
     /// # Errors
     /// Fails if a change needs a value that cannot be read from disk. A change to a deadline needs the value of its key.
     /// A sink passes the error to [`SinkError::unreadable_value`](crate::error::SinkError::unreadable_value).
-    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
-        Ok(self.decode(batch, from))
-    }
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error>;
 
     /// Returns whether the changes are the items of streams, because the sink has the setting `streams`. Each item is a
     /// [`Kind::Set`] of a unique key, which [`Change::stream_item`] takes apart. A view that wraps another one must
@@ -163,34 +156,24 @@ pub trait ChangeView: Send + Sync + 'static {
     /// Returns the next page of snapshot rows after the key `after`, in key order.
     ///
     /// It includes each key, deleted or not, whose last write is before the log position `below` or is not in the log.
-    fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        let _ = (below, after);
-        StateRows::default()
-    }
-
-    /// Like [`rows`](Self::rows), but never panics.
     ///
     /// # Errors
     /// Fails if a value of the page cannot be read from disk.
     fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
-        Ok(self.rows(below, after))
+        let _ = (below, after);
+        Ok(StateRows::default())
     }
 
     /// Returns a page of the current rows in `keys`, in key order, including deleted keys.
     ///
     /// Skips keys that were changed at or after the log position `below`. If `keys` is a single key that the tree does
     /// not know, it is returned as deleted. A single key includes its elements.
-    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        let _ = (keys, below);
-        StateRows::default()
-    }
-
-    /// Like [`rows_of`](Self::rows_of), but never panics.
     ///
     /// # Errors
     /// Fails if a value of the page cannot be read from disk.
     fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
-        Ok(self.rows_of(keys, below))
+        let _ = (keys, below);
+        Ok(StateRows::default())
     }
 
     /// Returns whether the tree has a value or a tombstone for `key`, which may be the joined key of an element.
@@ -384,7 +367,11 @@ mod tests {
         for from in 0..7_usize {
             for to in from..=7 {
                 let slice = log.whole().slice(Lsn::new(from as u64), Lsn::new(to as u64));
-                let parts = log.decode(&slice, Lsn::ZERO).into_iter().map(|change| change.part);
+                let parts = log
+                    .try_decode(&slice, Lsn::ZERO)
+                    .expect("readable values")
+                    .into_iter()
+                    .map(|change| change.part);
                 assert_eq!(parts.collect::<Vec<_>>(), expected[from..to], "{from} to {to}");
             }
         }

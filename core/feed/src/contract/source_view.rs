@@ -32,7 +32,7 @@ pub struct SourceRecord {
     pub lsn: Lsn,
 }
 
-/// The records of a tree's sources, which [`ChangeView::decode`](super::ChangeView::decode) leaves out, and the facts
+/// The records of a tree's sources, which [`ChangeView::try_decode`](super::ChangeView::try_decode) leaves out, and the facts
 /// that a sink needs to reassemble their transactions.
 pub trait SourceView: Send + Sync {
     /// Returns the records in `batch` that took effect, in log order. After a takeover, they include those that the

@@ -22,7 +22,7 @@ pub struct Resolved {
 /// A range of the log from [`start`](Self::start) to [`end`](Self::end), or a set of snapshot rows.
 ///
 /// A batch holds groups of records in log order. It is cheap to clone, and its blocks stay encoded until
-/// [`ChangeView::decode`](crate::contract::ChangeView::decode) turns them into changes.
+/// [`ChangeView::try_decode`](crate::contract::ChangeView::try_decode) turns them into changes.
 ///
 /// The range normally consists of whole groups. The exceptions are a read that resumes inside a group, and a
 /// [`slice`](Self::slice), which a pump makes to find a record that the destination rejects. Decoding skips records
@@ -202,8 +202,12 @@ mod tests {
         for from in 0..12_u64 {
             for to in from..=12 {
                 let part = batch.slice(Lsn::new(from), Lsn::new(to));
-                let keys: Vec<u64> =
-                    log.decode(&part, Lsn::ZERO).iter().map(|change| change.lsn.get()).collect();
+                let keys: Vec<u64> = log
+                    .try_decode(&part, Lsn::ZERO)
+                    .expect("readable values")
+                    .iter()
+                    .map(|change| change.lsn.get())
+                    .collect();
                 assert_eq!(keys, (from..to).collect::<Vec<_>>());
                 assert_eq!(
                     (part.records(), part.start().lsn.get(), part.end().lsn.get()),

@@ -116,7 +116,7 @@ mod tests {
         let log = MemFeed::sample();
         let expiring = Mutation { deadline_ms: Some(9), ..Mutation::set("a key", vec![7; 20]) };
         log.push(&[expiring, Mutation::delete_range("a", "b")]);
-        for change in log.decode(&log.whole(), Lsn::ZERO) {
+        for change in log.try_decode(&log.whole(), Lsn::ZERO).expect("readable values") {
             let letter = DeadLetter::new(
                 log.whole().start(),
                 (&change, change.dot.expect("of the log")),

@@ -128,7 +128,8 @@ impl Delivery {
     async fn new_run_id(&self, queue: &BatchQueue) -> u64 {
         queue.flush().await;
         let (tree, here) = (queue.tree(), self.shared.host.here());
-        let written = tree.get(queue.keys.record(here)).map(|stored| stored.version.hlc).unwrap_or_default();
+        let written =
+            tree.local_value(queue.keys.record(here)).map(|stored| stored.version.hlc).unwrap_or_default();
         Random::from_seed(here.tag().get() ^ written.max(tree.reports().run()).get()).id()
     }
 

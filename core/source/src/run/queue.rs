@@ -86,7 +86,7 @@ impl BatchQueue {
     pub(crate) fn new(shared: Arc<SourceShared>, record: SiteRecord) -> Self {
         let (host, keys) = (&shared.host, SourceKeys::new(&shared.name));
         let (record_key, confirmations) = (keys.record(host.here()), Confirmations::new(shared.clone()));
-        if let Some((stored, position)) = host.tree().get(&record_key).zip(record.position.clone()) {
+        if let Some((stored, position)) = host.tree().local_value(&record_key).zip(record.position.clone()) {
             confirmations.add(stored.version, position);
         }
         let encoded = record.encode();
@@ -96,7 +96,7 @@ impl BatchQueue {
             records: 0,
             tail: (record, encoded),
             queued_marks: HashMap::new(),
-            has_marks: !host.tree().scan(&keys.mark(b""), None, 1).is_empty(),
+            has_marks: !host.tree().local_rows(&keys.mark(b""), None, 1).is_empty(),
             is_closed: false,
         };
         let (filled, drained, closed) = (Notify::new(), Notify::new(), Notify::new());
@@ -207,7 +207,7 @@ impl BatchQueue {
             }
             if change.is_tracked {
                 marks.insert(mark.clone(), Mutation::set(mark, Bytes::new()));
-            } else if state.queued_marks.contains_key(&mark) || self.tree().get(&mark).is_some() {
+            } else if state.queued_marks.contains_key(&mark) || self.tree().local_value(&mark).is_some() {
                 marks.insert(mark.clone(), Mutation::delete(mark));
             } else {
                 marks.remove(&mark);
@@ -346,7 +346,7 @@ impl BatchQueue {
             return Err(SourceError::halt(format!("cannot store a batch: {error}")));
         }
         // A write whose outcome was unknown may have been stored after all.
-        let stored = self.tree().get(&self.record_key).and_then(|stored| {
+        let stored = self.tree().local_value(&self.record_key).and_then(|stored| {
             let state = self.state.lock();
             let last =
                 state.batches.iter().position(|batch| batch.write.record.as_ref() == Some(&stored.value))?;

@@ -213,7 +213,7 @@ impl Supervisor {
         }
         let others = ownership.shared_records().filter(|(site, _)| *site != host.here());
         let timelines = ownership.shared_records().map(|(site, _)| keys.timeline(site));
-        let timelines = timelines.filter(|key| host.tree().get(key).is_some());
+        let timelines = timelines.filter(|key| host.tree().local_value(key).is_some());
         let others = others.map(|(site, _)| keys.record(site)).chain(timelines);
         let others: Vec<Mutation> = others.map(Mutation::delete).chain(host.block_deletes(name)).collect();
         if own.is_none() && others.is_empty() {

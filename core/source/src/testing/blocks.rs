@@ -86,7 +86,7 @@ impl BlockSink {
 /// Writes a block as the source `source` would, which must not be running.
 pub async fn write_block(tree: &Tree, source: &str, block: &EventBlock) {
     let (keys, here) = (SourceKeys::new(source), &tree.identity().cluster);
-    let expected = tree.get(keys.record(here)).map(|stored| stored.value);
+    let expected = tree.local_value(keys.record(here)).map(|stored| stored.value);
     let record = expected.clone().or_else(|| Some(SiteRecord::default().encode()));
     let internal = vec![Mutation::set(keys.block(here), block.encode())];
     let write = Arc::new(SourceWrite { expected, record, internal, ..SourceWrite::default() });

@@ -65,7 +65,9 @@ impl<F: SourceFixture> Suite<F> {
                 "{requirement}: the source halted: {:?}",
                 report.reason
             );
-            records.iter().all(|(key, value)| rig.tree().get(key).is_some_and(|found| found.value == value))
+            records
+                .iter()
+                .all(|(key, value)| rig.tree().local_value(key).is_some_and(|found| found.value == value))
         };
         self.rig.wait_until(&format!("the tree has every record ({requirement})"), has_all).await;
     }

@@ -82,7 +82,7 @@ impl RigSite {
 /// let (mut rig, upstream) = (SourceRig::new().await, MemoryUpstream::new());
 /// rig.start(upstream.clone()).await;
 /// upstream.put("order-17", "paid");
-/// rig.wait_until("the order arrives", |rig| rig.tree().get("order-17").is_some()).await;
+/// rig.wait_until("the order arrives", |rig| rig.contents().contains_key(b"order-17".as_slice())).await;
 /// # }
 /// ```
 pub struct SourceRig {
@@ -215,13 +215,15 @@ impl SourceRig {
 
     /// Returns all keys and values.
     pub fn contents(&self) -> BTreeMap<Bytes, Bytes> {
-        self.tree().scan(b"", None, usize::MAX).into_iter().map(|row| (row.key, row.value)).collect()
+        self.tree().local_rows(b"", None, usize::MAX).into_iter().map(|row| (row.key, row.value)).collect()
     }
 
     /// Returns every change in the log as a sink sees it. A delete has no value, and a range delete has its first key.
     pub async fn history(&self) -> Vec<(Bytes, Option<Bytes>)> {
         let log = self.log().await;
-        let changes = log.iter().flat_map(|batch| self.tree().decode(batch, batch.start().lsn));
+        let changes = log
+            .iter()
+            .flat_map(|batch| self.tree().try_decode(batch, batch.start().lsn).expect("readable values"));
         changes.map(|change| (change.key, (change.kind == Kind::Set).then_some(change.value))).collect()
     }
 

@@ -95,7 +95,7 @@ impl Tree {
     /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
     /// tree.put("views/home", "40").await?;
     /// assert_eq!(tree.increment("views/home", 2).await?.value, 42);
-    /// assert_eq!(tree.get("views/home").unwrap().value, "42");
+    /// assert_eq!(tree.fetch("views/home").await?.unwrap().value, "42");
     /// # Ok(())
     /// # }
     /// ```
@@ -120,7 +120,7 @@ impl Tree {
     /// assert_eq!(tree.add("tags/17", ["red", "new"]).await?.value, 2);
     /// tree.remove("tags/17", ["new"]).await?;
     /// assert!(tree.element("tags/17", "red").await?.is_some());
-    /// assert_eq!(tree.get("tags/17").unwrap().value, r#"{"type":"set","count":1}"#);
+    /// assert_eq!(tree.fetch("tags/17").await?.unwrap().value, r#"{"type":"set","count":1}"#);
     /// # Ok(())
     /// # }
     /// ```
@@ -253,7 +253,7 @@ impl Tree {
     /// tree.put("session-4", "alice").await?;
     /// assert!(tree.expire("session-4", Duration::from_secs(3_600)).await?.value);
     /// tree.persist("session-4").await?;
-    /// assert_eq!(tree.get("session-4").unwrap().deadline_ms, None);
+    /// assert_eq!(tree.fetch("session-4").await?.unwrap().deadline_ms, None);
     /// # Ok(())
     /// # }
     /// ```
@@ -317,7 +317,7 @@ impl Tree {
         state.prefetch(needed.map(|(key, _)| key), MAX_PREFETCH_BYTES)
     }
 
-    /// Reads through a view that judges expiry as [`get`](Self::get) does.
+    /// Reads through a view that judges expiry as [`fetch`](Self::fetch) does.
     fn view_as_shown<T>(&self, read: impl FnOnce(&mut Transaction<'_>) -> T) -> T {
         self.view_at(Hlc::from_millis(self.0.clock.shown_millis()), read)
     }
@@ -379,14 +379,19 @@ impl Tree {
     }
 
     /// Returns the amount that each site has added to a counter since it was last reset, by the name of the site.
-    pub fn site_totals(&self, key: impl AsRef<[u8]>) -> Vec<(String, Number)> {
-        let own = self.0.applied.read().parts(key.as_ref()).own.to_vec();
+    ///
+    /// # Errors
+    /// Fails like [`fetch`](Self::fetch).
+    pub async fn site_totals(&self, key: impl AsRef<[u8]>) -> Result<Vec<(String, Number)>, Error> {
+        let key = key.as_ref();
+        let find = || self.0.applied.read().parts(key).own.to_vec();
+        let own = self.read_between_merges(|| ready(Ok(find()))).await?;
         let totals = || contributions(&own).live().filter(|live| live.kind.is_total());
         let mut sites: Vec<_> = totals().map(|total| total.site).collect();
         sites.sort_unstable();
         sites.dedup();
         let sum = |site| Sum::of(None, totals().filter(|total| total.site == site)).number();
-        sites.into_iter().map(|site| (self.origin_name(site), sum(site))).collect()
+        Ok(sites.into_iter().map(|site| (self.origin_name(site), sum(site))).collect())
     }
 
     /// Returns the number of live and removed contributions to the tree's merged values.

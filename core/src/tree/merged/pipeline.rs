@@ -224,11 +224,9 @@ where
 }
 
 impl Tree {
-    /// Reads through a consistent view. Writes wait meanwhile, so `read` must be short and must not use the tree.
-    ///
-    /// The view judges expiry by the same clock as transactions do. While a seed is being merged, it may show only some
-    /// keys of a batch. [`fetch_view`](Self::fetch_view) waits instead.
-    pub fn view<T>(&self, read: impl FnOnce(&mut Transaction<'_>) -> T) -> T {
+    /// Like [`fetch_view`](Self::fetch_view), but without its checks, so the view may show part of a batch.
+    #[doc(hidden)]
+    pub fn local_view<T>(&self, read: impl FnOnce(&mut Transaction<'_>) -> T) -> T {
         self.view_at(Hlc::from_millis(self.0.clock.shown_millis()).max(self.0.clock.last()), read)
     }
 

@@ -30,7 +30,7 @@ const SKIPPED_SLOTS: usize = 4_096;
 
 /// A consistent view of a tree on this site. Within a decision it can also write, and then sees its own writes.
 ///
-/// Get one from [`Tree::view`](crate::tree::Tree::view), [`Tree::transact`](crate::tree::Tree::transact) or a
+/// Get one from [`Tree::fetch_view`](crate::tree::Tree::fetch_view), [`Tree::transact`](crate::tree::Tree::transact) or a
 /// [`Pipeline`](crate::tree::Pipeline). All writes of a transaction share one version and are applied atomically on
 /// every site. An operation that fails changes nothing, and the transaction can continue. If the writes together exceed
 /// six times [`pending_bytes`](crate::limits::Limits::pending_bytes), or 24 MiB, the transaction writes nothing.
@@ -187,7 +187,7 @@ impl Transaction<'_> {
         Ok(self.typed_info(place, &parts, ValueType::Plain)?.map(|info| parts.text(&info, self.now_ms)))
     }
 
-    /// Returns a key as [`Tree::get`](crate::tree::Tree::get) shows it, for conditions. Reads no file, so a key whose
+    /// Returns a key as [`Tree::fetch`](crate::tree::Tree::fetch) shows it, for conditions. Reads no file, so a key whose
     /// value is damaged still exists and has its version.
     pub(in crate::tree) fn shown(&self, key: &[u8]) -> Option<(KeyInfo, ValueText<'_>)> {
         let now = self.decision.as_ref().map_or(self.now_ms, |decision| decision.shown_ms);

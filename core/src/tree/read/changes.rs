@@ -15,7 +15,6 @@ use futures::Stream;
 use tokio::time::{Instant, sleep_until};
 
 use super::dependencies::DependencyLookup;
-use super::keys::expect_readable;
 use super::marks::ReaderMarks;
 use crate::causal::VersionVector;
 use crate::contract::{
@@ -507,10 +506,6 @@ impl Changes {
 }
 
 impl ChangeView for Tree {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        expect_readable(self.try_decode(batch, from))
-    }
-
     fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         self.held_changes(batch, from).read()
     }
@@ -546,16 +541,8 @@ impl ChangeView for Tree {
         self.0.seeds.joined()
     }
 
-    fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        expect_readable(self.try_rows(below, after))
-    }
-
     fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
         self.try_rows_of(&behind(KeyRange::default(), after), below)
-    }
-
-    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        expect_readable(self.try_rows_of(keys, below))
     }
 
     fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {

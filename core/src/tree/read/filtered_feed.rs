@@ -1,6 +1,5 @@
 //! [`FilteredFeed`], which reads the log records that match a filter, and reads of a single partition by offset.
 
-use super::keys::expect_readable;
 use crate::contract::Change;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
@@ -51,14 +50,6 @@ impl Tree {
     }
 
     /// Decodes a filtered batch into changes. Omits writes that had already lost to a higher version when they arrived.
-    ///
-    /// # Panics
-    /// Panics where [`try_decode_filtered`](Self::try_decode_filtered) fails.
-    pub fn decode_filtered(&self, batch: &FilteredBatch) -> Vec<Change> {
-        expect_readable(self.try_decode_filtered(batch))
-    }
-
-    /// Like [`decode_filtered`](Self::decode_filtered), for a tree that may have values on disk.
     ///
     /// # Errors
     /// Fails if a change to a deadline needs a value that cannot be read.

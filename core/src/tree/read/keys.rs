@@ -50,7 +50,7 @@ pub(in crate::tree) struct HeldPage {
 }
 
 impl HeldPage {
-    fn read(self) -> Result<(Page, Vec<ValueType>), Error> {
+    pub(super) fn read(self) -> Result<(Page, Vec<ValueType>), Error> {
         let rows = self.rows.into_iter().map(HeldRow::read).collect::<Result<_, _>>()?;
         Ok((Page { rows, more: self.more, position: self.position }, self.types))
     }
@@ -58,7 +58,7 @@ impl HeldPage {
 
 /// Unwraps a read for a method that cannot return an error. An unreadable value must never pass for an absent one.
 #[track_caller]
-pub(super) fn expect_readable<T>(read: Result<T, Error>) -> T {
+fn expect_readable<T>(read: Result<T, Error>) -> T {
     read.expect("a value on disk is unreadable, and this method cannot return the error")
 }
 
@@ -70,7 +70,7 @@ pub(in crate::tree) struct KeyReader<'t> {
 }
 
 impl KeyReader<'_> {
-    /// See [`Tree::get`]. The server uses this only for keys that never move to disk.
+    /// See [`Tree::local_value`]. Use this only for keys that never move to disk.
     pub(in crate::tree) fn get(self, key: impl AsRef<[u8]>) -> Option<Value> {
         self.held(key.as_ref()).map(|found| expect_readable(found.read()))
     }
@@ -80,7 +80,7 @@ impl KeyReader<'_> {
         self.applied.read().visible(key, || self.clock.shown_millis()).map(|(value, _)| value)
     }
 
-    /// See [`Tree::scan`]. The server uses this only for keys that never move to disk.
+    /// See [`Tree::local_rows`]. Use this only for keys that never move to disk.
     pub(in crate::tree) fn scan(self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
         self.held_rows(prefix, after, limit).into_iter().map(|row| expect_readable(row.read())).collect()
     }
@@ -103,10 +103,11 @@ impl Tree {
         KeyReader { applied: &inner.applied, clock: &inner.clock }
     }
 
-    /// Reads the value of a key, or `None` if the key does not exist.
+    /// Reads the value of a key, or `None` if the key does not exist or has expired. The call waits while a seed is
+    /// being merged, so it never shows part of a batch.
     ///
-    /// Unlike [`get`](Self::get), this call is allowed to wait and to fail. Use it in code that serves clients. It
-    /// waits while a seed is being merged, when `get` and [`scan`](Self::scan) may show only some keys of a batch.
+    /// A counter is returned as decimal text, and a collection as a summary such as `{"type":"set","count":3}`. Pages
+    /// show them in the same way. Use [`fetch_typed`](Self::fetch_typed) to distinguish them from plain values.
     ///
     /// # Errors
     /// Returns `Conflict` if a newer version of Tidewire wrote a part of a merged value, and `Unavailable` if another
@@ -196,64 +197,7 @@ impl Tree {
         self.read_between_merges(read).await?
     }
 
-    /// Returns the value of a key, or `None` if the key does not exist or has expired.
-    ///
-    /// A counter is returned as decimal text, and a collection as a summary such as `{"type":"set","count":3}`. Scans
-    /// show them in the same way. Use [`fetch_typed`](Self::fetch_typed) to distinguish them from plain values.
-    ///
-    /// # Panics
-    /// Blocks while it reads a value from disk, and panics if that fails. [`fetch`](Self::fetch) does neither.
-    ///
-    /// # Examples
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
-    /// tree.put("order-17", "paid").await?;
-    /// assert_eq!(tree.get("order-17").unwrap().value, "paid");
-    ///
-    /// tree.delete("order-17").await?;
-    /// assert_eq!(tree.get("order-17"), None);
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub fn get(&self, key: impl AsRef<[u8]>) -> Option<Value> {
-        self.key_reader().get(key)
-    }
-
-    /// Returns up to `limit` live rows whose keys start with `prefix`, in key order. If `after` is set, the scan starts
-    /// after that key. All rows are read at the same point in time.
-    ///
-    /// # Panics
-    /// Blocks while it reads a value from disk, and panics if that fails. [`fetch_page`](Self::fetch_page) does neither.
-    ///
-    /// # Examples
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
-    /// for key in ["order-2", "user-1", "order-1"] {
-    ///     tree.put(key, "value").await?;
-    /// }
-    /// let keys: Vec<_> = tree.scan(b"order-", None, 10).into_iter().map(|row| row.key).collect();
-    /// assert_eq!(keys, ["order-1", "order-2"]);
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        self.key_reader().scan(prefix, after, limit)
-    }
-
-    /// Like [`fetch_page`](Self::fetch_page), but blocks, and may show part of a batch while a seed is being merged.
-    ///
-    /// # Panics
-    /// Blocks while it reads a value from disk, and panics if that fails. [`fetch_page`](Self::fetch_page) does neither.
-    #[doc(hidden)]
-    pub fn page(&self, prefix: &[u8], after: Option<&[u8]>, (limit, bytes): (usize, usize)) -> Page {
-        expect_readable(self.held_page(prefix, after, (limit, bytes)).read()).0
-    }
-
-    /// Returns the keys of a [`page`](Self::page), and reads no file.
+    /// Returns a page of keys without the checks of [`fetch_key_page`](Self::fetch_key_page), and reads no file.
     #[doc(hidden)]
     pub fn key_page(&self, prefix: &[u8], after: Option<&[u8]>, limits: (usize, usize)) -> KeyPage {
         let HeldPage { rows, more, .. } = self.held_page(prefix, after, limits);
@@ -293,7 +237,7 @@ impl Tree {
         state.entries_of(key).iter().map(|entry| entry.version).max().filter(|_| !is_stream_key(key))
     }
 
-    /// Returns whether [`get`](Self::get) would find `value`. A value on disk is compared by its digest.
+    /// Returns whether [`local_value`](Self::local_value) would find `value`. A value on disk is compared by its digest.
     #[doc(hidden)]
     pub fn has_value(&self, key: &[u8], value: Option<&[u8]>) -> bool {
         let state = self.0.applied.read();

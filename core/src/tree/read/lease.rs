@@ -13,8 +13,7 @@ impl Tree {
 
     /// Checks that all earlier reads of this tree were current. Returns immediately for a site with one node.
     ///
-    /// On a site with several nodes, call this after reads that cannot wait, such as [`get`](Self::get) and
-    /// [`scan`](Self::scan). Async reads such as [`fetch`](Self::fetch) already do. If the node's lease has expired, the
+    /// [`fetch`](Self::fetch) and the other reads of keys call this themselves. If the node's lease has expired, the
     /// call waits a few seconds for it to be renewed.
     ///
     /// # Errors

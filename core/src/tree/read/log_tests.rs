@@ -42,7 +42,7 @@ async fn all_changes(tree: &Tree) -> Vec<Change> {
     let mut changes = Vec::new();
     while reader.cursor().lsn < LogView::end(tree).lsn {
         let batch = reader.next().await.expect("readable");
-        changes.extend(tree.decode(&batch, Lsn::ZERO));
+        changes.extend(tree.try_decode(&batch, Lsn::ZERO).expect("readable values"));
     }
     changes
 }
@@ -64,7 +64,7 @@ async fn filtered(tree: &Tree, filter: &Filter, from: Lsn) -> (Vec<Change>, usiz
         let batch = feed.next().await.expect("readable");
         assert_eq!((batch.start().lsn, batch.end()), (before, feed.cursor()));
         assert!(feed.cursor().lsn > before, "the position moves");
-        changes.extend(tree.decode_filtered(&batch));
+        changes.extend(tree.try_decode_filtered(&batch).expect("readable values"));
         batches += 1;
     }
     (changes, batches)

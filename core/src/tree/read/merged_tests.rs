@@ -140,7 +140,10 @@ async fn each_element_has_a_change_with_its_current_value() {
 
     let options = FeedOptions { filter: Filter::all().prefix("ta") };
     let batch = tree.feed_with(LogView::first(&tree), options).next().await.expect("readable");
-    assert_eq!(tree.decode_filtered(&batch).iter().map(describe).collect::<Vec<_>>(), ["set tags/red="]);
+    assert_eq!(
+        tree.try_decode_filtered(&batch).expect("readable values").iter().map(describe).collect::<Vec<_>>(),
+        ["set tags/red="]
+    );
 
     tree.remove("tags", ["red"]).await.expect("written");
     assert_eq!(drain(&mut reader).await, ["set tags/red"]);
@@ -162,7 +165,11 @@ async fn a_new_deadline_is_a_change_to_the_key() {
             (describe(&change).as_str(), change.deadline_ms),
             (line, tree.get(key).expect("exists").deadline_ms)
         );
-        let row = tree.rows_of(&KeyRange::one(key), LogView::end(&tree).lsn).rows.remove(0);
+        let row = tree
+            .try_rows_of(&KeyRange::one(key), LogView::end(&tree).lsn)
+            .expect("readable values")
+            .rows
+            .remove(0);
         assert_eq!((row.value, row.deadline_ms), (Some(change.value), change.deadline_ms));
     }
     tree.add("tags", ["new"]).await.expect("written");
@@ -226,7 +233,7 @@ async fn readers_and_observers_end_with_the_contents_of_the_tree() {
 
         let (mut rows, mut after) = (Vec::new(), None::<Bytes>);
         loop {
-            let page = tree.rows(LogView::end(&tree).lsn, after.as_deref());
+            let page = tree.try_rows(LogView::end(&tree).lsn, after.as_deref()).expect("readable values");
             rows.extend(page.rows);
             after = page.after;
             if after.is_none() {
@@ -261,19 +268,24 @@ async fn one_key_stands_for_its_elements_and_one_element_for_itself() {
     tree.put("tags\n", "another key").await.expect("written");
     let (mut keys, mut left) = (Vec::new(), Some(KeyRange::one("tags")));
     while let Some(range) = left {
-        let page = tree.rows_of(&range, LogView::end(&tree).lsn);
+        let page = tree.try_rows_of(&range, LogView::end(&tree).lsn).expect("readable values");
         keys.extend(page.rows.into_iter().map(|row| row.key));
         left = page.after.map(|after| range.after(&after));
     }
     assert_eq!(keys, (0..12).map(|number| format!("tags\x1f{number:02}")).collect::<Vec<_>>());
     for (key, exists) in [("tags\x1f03", true), ("tags\x1f99", false)] {
-        let rows = tree.rows_of(&KeyRange::one(key), LogView::end(&tree).lsn).rows;
+        let rows =
+            tree.try_rows_of(&KeyRange::one(key), LogView::end(&tree).lsn).expect("readable values").rows;
         assert_eq!(
             rows.iter().map(|row| (&row.key[..], row.value.is_some())).collect::<Vec<_>>(),
             [(key.as_bytes(), exists)]
         );
     }
-    assert_eq!(tree.rows_of(&KeyRange::one("tags"), Lsn::ZERO).rows, Vec::new(), "the log delivers them");
+    assert_eq!(
+        tree.try_rows_of(&KeyRange::one("tags"), Lsn::ZERO).expect("readable values").rows,
+        Vec::new(),
+        "the log delivers them"
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -14,6 +14,7 @@ mod feed_source;
 pub(super) mod filtered_feed;
 pub(super) mod last_write;
 mod lease;
+mod local_state;
 mod marks;
 pub(super) mod named_changes;
 mod source_view;

@@ -42,7 +42,7 @@ const SCAN_PAGE: (usize, usize) = (1_024, 256 * 1024);
 ///
 /// let all: Vec<_> = orders.scan().try_collect().await?;
 /// assert_eq!(all[0].0, "17");
-/// assert_eq!(shop.get("order/17").unwrap().value, r#"{"paid":true}"#);
+/// assert_eq!(shop.fetch("order/17").await?.unwrap().value, r#"{"paid":true}"#);
 /// # Ok(())
 /// # }
 /// ```

@@ -23,7 +23,7 @@ use crate::tree::merged::MergeOperation;
 /// batch.put("order-17", "paid").append("mail/eu", "order 17 was paid");
 ///
 /// let committed = tree.commit(batch.clone()).await?;
-/// assert_eq!(tree.get("order-17").unwrap().version, committed.version);
+/// assert_eq!(tree.fetch("order-17").await?.unwrap().version, committed.version);
 /// assert_eq!(committed.appended[0].number, 1);
 ///
 /// // The key exists, so a second commit fails and appends nothing.

@@ -29,7 +29,7 @@ impl Tree {
     /// let first = tree.put("order-17", "open").await?;
     /// let second = tree.put("order-17", "paid").await?;
     /// assert!(second > first);
-    /// assert_eq!(tree.get("order-17").unwrap().value, "paid");
+    /// assert_eq!(tree.fetch("order-17").await?.unwrap().value, "paid");
     /// # Ok(())
     /// # }
     /// ```

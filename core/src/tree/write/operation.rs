@@ -18,11 +18,11 @@ use crate::record::Mutation;
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
 /// tree.put_with("session-4", "alice", PutOptions::ttl(Duration::from_secs(3_600))).await?;
-/// assert!(tree.get("session-4").unwrap().deadline_ms.is_some());
+/// assert!(tree.fetch("session-4").await?.unwrap().deadline_ms.is_some());
 ///
 /// // A later write without a time to live removes the deadline.
 /// tree.put("session-4", "alice").await?;
-/// assert_eq!(tree.get("session-4").unwrap().deadline_ms, None);
+/// assert_eq!(tree.fetch("session-4").await?.unwrap().deadline_ms, None);
 /// # Ok(())
 /// # }
 /// ```

@@ -35,7 +35,7 @@ pub(super) async fn put(folder: &Path) -> Result<usize> {
     client.run(&exchanges("PUT", &keys, &value(b'o'), END_OF_HEAD)).await?;
     let puts = exchanges("PUT", &keys, &new_value, END_OF_HEAD);
     measure(client.run(&puts)).await?;
-    assert_stored(&tree, &keys, &new_value);
+    assert_stored(&tree, &keys, &new_value).await;
     Ok(REQUESTS)
 }
 

@@ -31,14 +31,14 @@ pub(super) async fn inserts(folder: &Path) -> Result<usize> {
     let mut deliver = async |messages: &[u8], transactions: u32| -> Result<()> {
         let last_key = key(transactions * TRANSACTION_ROWS - 1);
         stream.write_all(messages).await?;
-        until(|| tree.get(&last_key).is_some()).await;
+        until(|| !tree.has_value(last_key.as_bytes(), None)).await;
         Ok(())
     };
     deliver(&[relation(), transactions(0..WARM_UP_TRANSACTIONS)].concat(), WARM_UP_TRANSACTIONS).await?;
     measure(deliver(&transactions(WARM_UP_TRANSACTIONS..end), end)).await?;
     for row in 0..end * TRANSACTION_ROWS {
         assert!(
-            tree.get(key(row)).is_some_and(|found| found.value.len() > VALUE_BYTES),
+            tree.fetch(key(row)).await?.is_some_and(|found| found.value.len() > VALUE_BYTES),
             "row {row} is missing"
         );
     }

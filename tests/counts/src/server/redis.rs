@@ -43,7 +43,7 @@ pub(super) async fn set(folder: &Path) -> Result<usize> {
         |value: &Bytes| pipelines(keys.iter().map(|key| (command(&[b"SET", key, value]), "+OK\r\n".into())));
     client.run(&sets(&value(b'o'))).await?;
     measure(client.run(&sets(&new_value))).await?;
-    assert_stored(&tree, &keys, &new_value);
+    assert_stored(&tree, &keys, &new_value).await;
     Ok(COMMANDS)
 }
 

@@ -153,7 +153,7 @@ pub(super) struct Inner {
 /// // Wait for the write to arrive on the other site.
 /// let mut changes = us_orders.changes(Start::Beginning);
 /// while !matches!(changes.next().await?, Event::Change(_)) {}
-/// assert_eq!(us_orders.get("order-17").map(|found| found.version), Some(version));
+/// assert_eq!(us_orders.fetch("order-17").await?.map(|found| found.version), Some(version));
 ///
 /// eu.shutdown().await?;
 /// us.shutdown().await?;

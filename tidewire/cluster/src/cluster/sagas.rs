@@ -43,11 +43,11 @@ impl Cluster {
     /// let saga = cluster.saga("order-17", Duration::from_secs(60)).await?;
     /// saga.prepare("order", [("orders", order)]).await?;
     /// saga.prepare("reserve", [("stock", reservation)]).await?;
-    /// assert!(orders.get("order-17").is_none());
+    /// assert!(orders.fetch("order-17").await?.is_none());
     ///
     /// saga.commit().await?;
-    /// assert_eq!(orders.get("order-17").unwrap().value, "paid");
-    /// assert_eq!(stock.get("sold/book").unwrap().value, "2");
+    /// assert_eq!(orders.fetch("order-17").await?.unwrap().value, "paid");
+    /// assert_eq!(stock.fetch("sold/book").await?.unwrap().value, "2");
     /// # cluster.shutdown().await?;
     /// # Ok(())
     /// # }

@@ -200,13 +200,14 @@ impl Api {
             let after = request.after.as_ref().map(|after| &after.name[..]);
             named = tree.elements(&request.key, after, request.limit + 1).await?;
         }
+        let is_counter = info.value_type == ValueType::Counter;
+        let mut totals = if is_counter { tree.site_totals(&request.key).await? } else { Vec::new() };
         let encode = move || {
             let (mut page, elements) =
                 tree.try_view(|view| request.read(view, (info.value_type, named)))??;
             page["elements"] =
                 elements.iter().map(|element| element_json(info.value_type, element)).collect();
-            if info.value_type == ValueType::Counter {
-                let mut totals = tree.site_totals(&request.key);
+            if is_counter {
                 totals.sort_by(|left, right| left.0.cmp(&right.0));
                 let totals =
                     totals.iter().map(|(site, total)| json!({"site": site, "total": total.to_string()}));

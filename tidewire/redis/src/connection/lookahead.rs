@@ -7,7 +7,7 @@ use tidewire_core::tree::Tree;
 /// Prefetches the keys of the `GET` commands at the start of `input`, if there are several.
 pub(super) fn prefetch_gets(tree: &Tree, input: &[u8]) {
     if keys_of_gets(input).nth(2).is_some() {
-        tree.view(|view| view.load_cache_lines(keys_of_gets(input)));
+        tree.local_view(|view| view.load_cache_lines(keys_of_gets(input)));
     }
 }
 

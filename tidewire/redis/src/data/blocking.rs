@@ -138,7 +138,7 @@ fn start(
     let request = PopRequest::new(args);
     let (deadline, client) = (deadline_after(request.timeout()?), session.client()?.clone());
     let definition = commands::find(args).ok_or(CommandError::SYNTAX)?;
-    client.tree.view(|view| {
+    client.tree.local_view(|view| {
         check_interest(view, definition, args)?;
         request.first_source(view)
     })?;
@@ -228,7 +228,7 @@ impl BlockedPop {
         let mut is_new = true;
         loop {
             let (has_elements, is_next) =
-                tree.view(|view| (request.has_any_elements(view), self.available(view).is_some()));
+                tree.local_view(|view| (request.has_any_elements(view), self.available(view).is_some()));
             // Clients that arrive together try in the same round, where each is served before the next is decided.
             if is_next || (is_new && has_elements) {
                 let (pop, give_up) = (self.clone(), give_up.clone());
@@ -254,7 +254,7 @@ impl BlockedPop {
                 () = watch.changed(), if self.place.is_next_anywhere() => {}
                 () = self.place.moved_up() => {}
                 () = reach(deadline) => {
-                    if !tree.view(|view| request.has_any_elements(view)) {
+                    if !tree.local_view(|view| request.has_any_elements(view)) {
                         return Ok(None);
                     }
                 }

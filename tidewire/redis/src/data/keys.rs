@@ -178,7 +178,7 @@ fn flush_in_steps(
         let (mut cursor, mut has_written) = (0, false);
         while !give_up.is_cancelled() {
             let mut keys = KeyList::default();
-            cursor = tree.view(|view| view.scan_keys(cursor, STEP_KEYS, &mut |key, _| keys.push(key)));
+            cursor = tree.local_view(|view| view.scan_keys(cursor, STEP_KEYS, &mut |key, _| keys.push(key)));
             if !keys.is_empty() {
                 check_parts(tree.run(Deletions(keys)).await.outcomes, &mut has_written)?;
             }

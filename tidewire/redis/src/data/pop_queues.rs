@@ -157,7 +157,7 @@ impl Handover {
         let served = async {
             loop {
                 let departure = queues.departure.notified();
-                if !tree.view(|view| is_pending(view)) {
+                if !tree.local_view(|view| is_pending(view)) {
                     return;
                 }
                 tokio::select! { biased;

@@ -121,7 +121,7 @@ impl Watches {
             return Err(CommandError::BUFFERS_FULL);
         }
         self.bytes += key.len() + BYTES_PER_WATCH;
-        let (position, existed) = client.tree.view(|view| (view.position(), view.info(key).is_some()));
+        let (position, existed) = client.tree.local_view(|view| (view.position(), view.info(key).is_some()));
         let watch = Arc::new(Watch {
             key: name.1.clone(),
             position,
@@ -143,7 +143,7 @@ impl Watches {
         self.by_name.keys().any(|(database, key)| {
             self.server
                 .find_tree(*database)
-                .is_ok_and(|tree| tree.view(|view| view.check_interest(key).is_err()))
+                .is_ok_and(|tree| tree.local_view(|view| view.check_interest(key).is_err()))
         })
     }
 
@@ -155,7 +155,7 @@ impl Watches {
     /// Whether no watched key of any other database has changed. This locks their trees, one at a time.
     pub(crate) fn are_intact_outside(&self, database: usize) -> bool {
         self.by_name.iter().filter(|(name, _)| name.0 != database).all(|(name, watch)| {
-            self.server.find_tree(name.0).is_ok_and(|tree| tree.view(|view| watch.is_intact(view)))
+            self.server.find_tree(name.0).is_ok_and(|tree| tree.local_view(|view| watch.is_intact(view)))
         })
     }
 }

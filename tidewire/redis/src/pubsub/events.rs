@@ -128,7 +128,7 @@ fn set_flags(server: &Arc<ServerState>, database: usize, flags: u8) -> Result<()
     } else if scanner.is_none() {
         let stop = open.site.stop_token().child_token();
         *scanner = Some(stop.clone().drop_guard());
-        let now = server.find_tree(database).ok().map(|tree| tree.view(|view| view.now_ms()));
+        let now = server.find_tree(database).ok().map(|tree| tree.local_view(|view| view.now_ms()));
         let scans = announce_expiries(server.clone(), database, now);
         open.tasks.spawn("redis expiry events", async move {
             stop.run_until_cancelled(scans).await;
@@ -175,7 +175,7 @@ pub(crate) fn with_deletes(
 
 /// Publishes `del` if a removal in several steps has left nothing of a key.
 pub(crate) fn after_removal(server: &ServerState, database: usize, tree: &Tree, key: &[u8]) {
-    if server.events[database].has(DELETES) && tree.view(|view| view.info(key).is_none()) {
+    if server.events[database].has(DELETES) && tree.local_view(|view| view.info(key).is_none()) {
         announce(server, database, "del", key);
     }
 }
@@ -197,14 +197,14 @@ async fn announce_expiries(server: Arc<ServerState>, database: usize, mut mark: 
         // Unlike a view, a transaction waits for the writes that were decided before it, which may change deadlines.
         // If the log fails, there are no such writes.
         let decided = tree.transact(|transaction| Ok(transaction.now_ms())).await;
-        let now = decided.map_or_else(|_| tree.view(|view| view.now_ms()), |decided| decided.value);
+        let now = decided.map_or_else(|_| tree.local_view(|view| view.now_ms()), |decided| decided.value);
         let after = mark.replace(now).unwrap_or(now);
         let is_due =
-            check_single_writer(&tree).is_ok() && tree.view(|view| view.has_expired_keys(after, now));
+            check_single_writer(&tree).is_ok() && tree.local_view(|view| view.has_expired_keys(after, now));
         let mut next = is_due.then_some(0);
         while let Some(cursor) = next {
             let began = Instant::now();
-            let (keys, rest) = tree.view(|view| view.expired_keys(after, now, cursor));
+            let (keys, rest) = tree.local_view(|view| view.expired_keys(after, now, cursor));
             (next, scan_time) = ((rest != 0).then_some(rest), scan_time + began.elapsed());
             keys.iter().for_each(|key| announce(&server, database, "expired", key));
             tokio::task::yield_now().await;

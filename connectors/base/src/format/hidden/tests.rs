@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use tidewire_core::error::{SinkError, SinkErrorKind};
+use tidewire_core::error::{Error, SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{Lsn, OriginTag, SinkInstance, Version};
 use tidewire_core::random::Random;
@@ -41,8 +41,8 @@ impl DescribedTree {
 }
 
 impl ChangeView for DescribedTree {
-    fn decode(&self, _: &Batch, _: Lsn) -> Vec<Change> {
-        vec![renamed_row()]
+    fn try_decode(&self, _: &Batch, _: Lsn) -> Result<Vec<Change>, Error> {
+        Ok(vec![renamed_row()])
     }
 
     fn removed(&self, _: &Change, _: Option<&[u8]>, _: usize) -> Vec<Bytes> {

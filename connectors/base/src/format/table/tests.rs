@@ -37,7 +37,7 @@ fn payload(settings: &FormatSettings, table: &TableDescription, write: Mutation)
     log.push(&[write]);
     let layout = TableLayout::new(settings, table, "shop.t").unwrap();
     let mut encoder = layout.encoder(&log.identity(), Arc::new(log.clone()));
-    encoder.begin(&log.decode(&log.whole(), log.whole().start().lsn)[0]);
+    encoder.begin(&log.try_decode(&log.whole(), log.whole().start().lsn).expect("readable values")[0]);
     assert!(encoder.next(&mut message).unwrap());
     serde_json::from_slice::<Value>(message.value().unwrap()).unwrap()["payload"].take()
 }

@@ -79,7 +79,7 @@ async fn a_request_has_the_changes_as_json_and_says_what_it_is_and_who_sent_it()
 async fn a_row_that_is_sent_once_more_has_another_id_and_keeps_it_when_it_is_tried_again() {
     let (receiver, log) = (Receiver::start().await, MemFeed::sample());
     log.push(&[Mutation::set("a", "1")]);
-    let rows = || Batch::of_rows(log.rows(log.end().lsn, None).rows, log.end());
+    let rows = || Batch::of_rows(log.try_rows(log.end().lsn, None).expect("readable values").rows, log.end());
     let (mut sink, context) = (HttpSink::new(receiver.config()).expect("valid"), context(&log));
     receiver.reply(&[Reply::Status(204), Reply::Status(500)]);
     for _ in 0..4 {

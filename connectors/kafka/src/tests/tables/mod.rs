@@ -14,7 +14,7 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use serde_json::{Value, json};
 use tidewire_connectors_base::format::FormatName;
 use tidewire_connectors_base::internal::{ColumnDescription, TableDescription, TableState, TypeDescription};
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{Error, SinkError};
 use tidewire_core::feed::{Batch, Cursor, KeyRange, StateRows};
 use tidewire_core::id::{Lsn, OriginTag};
 use tidewire_core::record::Mutation;
@@ -31,8 +31,8 @@ const PATIENCE: Duration = Duration::from_mins(1);
 struct DescribedLog(MemFeed, Mutex<Vec<SourceRecord>>);
 
 impl ChangeView for DescribedLog {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        self.0.decode(batch, from)
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
+        self.0.try_decode(batch, from)
     }
 
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
@@ -41,8 +41,8 @@ impl ChangeView for DescribedLog {
         keys
     }
 
-    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        self.0.rows_of(keys, below)
+    fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
+        self.0.try_rows_of(keys, below)
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {
@@ -140,8 +140,12 @@ impl Database {
         };
         // The description gets the position and the time of a write that the sink must skip.
         self.world.log.push(&[Mutation::set("unrelated", "")]);
-        let Change { mut version, lsn, .. } =
-            self.log.decode(&self.world.log.whole(), Lsn::ZERO).pop().expect("the write");
+        let Change { mut version, lsn, .. } = self
+            .log
+            .try_decode(&self.world.log.whole(), Lsn::ZERO)
+            .expect("readable values")
+            .pop()
+            .expect("the write");
         version.origin = OriginTag::new(0);
         let (kind, value) = (SourceRecordKind::Description, Some(table.encode()));
         self.log.1.lock().push(SourceRecord {

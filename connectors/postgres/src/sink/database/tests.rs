@@ -11,7 +11,7 @@ use tidewire_connectors_base::internal::{
     ColumnDescription, POSITION_FORMAT_2, TableDescription, TableState,
 };
 use tidewire_core::causal::VersionVector;
-use tidewire_core::error::SinkError;
+use tidewire_core::error::{Error, SinkError};
 use tidewire_core::feed::{Batch, SnapshotPosition, StateRow};
 use tidewire_core::id::{
     ClusterId, Hlc, Lsn, Offset, OriginTag, PartitionId, SeedNumber, SinkInstance, Version,
@@ -66,9 +66,9 @@ fn record_of(change: &Change) -> Option<SourceRecord> {
 }
 
 impl ChangeView for ScriptedTree {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        let changes = self.log.decode(batch, from).into_iter();
-        changes.filter(|change| record_of(change).is_none() && change.value != LOST).collect()
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
+        let changes = self.log.try_decode(batch, from)?.into_iter();
+        Ok(changes.filter(|change| record_of(change).is_none() && change.value != LOST).collect())
     }
 
     fn removed(&self, _: &Change, _: Option<&[u8]>, _: usize) -> Vec<Bytes> {
@@ -90,7 +90,7 @@ impl ChangeView for ScriptedTree {
 
 impl SourceView for ScriptedTree {
     fn records_in(&self, batch: &Batch) -> Vec<SourceRecord> {
-        self.log.decode(batch, Lsn::ZERO).iter().filter_map(record_of).collect()
+        self.log.try_decode(batch, Lsn::ZERO).expect("readable values").iter().filter_map(record_of).collect()
     }
 
     fn current_records(&self) -> Vec<SourceRecord> {
@@ -105,7 +105,12 @@ impl SourceView for ScriptedTree {
     fn superseded_in(&self, batch: &Batch) -> (Vec<SourceRecord>, Vec<Change>) {
         (
             Vec::new(),
-            self.log.decode(batch, Lsn::ZERO).into_iter().filter(|change| change.value == LOST).collect(),
+            self.log
+                .try_decode(batch, Lsn::ZERO)
+                .expect("readable values")
+                .into_iter()
+                .filter(|change| change.value == LOST)
+                .collect(),
         )
     }
 

@@ -88,7 +88,7 @@ impl Schemas {
     ) -> Result<Self, SourceError> {
         let database = catalog.query_one("SELECT current_database()").await?.get(0);
         let mut by_prefix = BTreeMap::new();
-        for row in ctx.tree().scan(&SourceKeys::new(ctx.name()).table(b""), None, usize::MAX) {
+        for row in ctx.tree().local_rows(&SourceKeys::new(ctx.name()).table(b""), None, usize::MAX) {
             let table: StoredTable = serde_json::from_slice(&row.value).map_err(|_| {
                 SourceError::halt("a table description was written by a newer version; upgrade this node")
             })?;

@@ -355,10 +355,6 @@ impl TenureView {
 }
 
 impl ChangeView for TenureView {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        self.deliverable(batch, self.0.owned.log.decode(batch, from))
-    }
-
     fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         Ok(self.deliverable(batch, self.0.owned.log.try_decode(batch, from)?))
     }
@@ -394,14 +390,6 @@ impl ChangeView for TenureView {
 
     fn seeded(&self) -> SeedNumber {
         self.0.owned.log.seeded()
-    }
-
-    fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        self.0.owned.log.rows(below, after)
-    }
-
-    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        self.0.owned.log.rows_of(keys, below)
     }
 
     fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {

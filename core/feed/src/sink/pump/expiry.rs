@@ -188,10 +188,6 @@ impl ExpiryView {
 }
 
 impl ChangeView for ExpiryView {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        self.with_deletes(self.view.decode(batch, from))
-    }
-
     fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         Ok(self.with_deletes(self.view.try_decode(batch, from)?))
     }
@@ -206,14 +202,6 @@ impl ChangeView for ExpiryView {
 
     fn seeded(&self) -> SeedNumber {
         self.view.seeded()
-    }
-
-    fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        self.view.rows(below, after)
-    }
-
-    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        self.view.rows_of(keys, below)
     }
 
     fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {

@@ -175,7 +175,8 @@ impl SinkTrial {
 
     /// Every change below a position, in the order of the log.
     fn expected(&self, below: Cursor) -> Vec<DeliveredChange> {
-        let changes = self.log.decode(&self.between(self.start(), below), Lsn::ZERO);
+        let changes =
+            self.log.try_decode(&self.between(self.start(), below), Lsn::ZERO).expect("readable values");
         changes
             .into_iter()
             .map(|change| DeliveredChange {

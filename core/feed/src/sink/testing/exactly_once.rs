@@ -166,7 +166,7 @@ impl Trial {
 
     /// The destination has every change of the log once, in the order of its key.
     async fn demand(&self, claim: &str) {
-        let changes = self.log.decode(&self.log.whole(), Lsn::ZERO).into_iter();
+        let changes = self.log.try_decode(&self.log.whole(), Lsn::ZERO).expect("readable values").into_iter();
         let changes = changes.map(|change| DeliveredChange {
             value: (change.kind == Kind::Set).then_some(change.value),
             key: change.key,

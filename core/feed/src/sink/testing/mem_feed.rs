@@ -330,13 +330,13 @@ impl LogView for MemFeed {
 
 /// This log has no conflicts, so every record takes effect.
 impl ChangeView for MemFeed {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
+    fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         let mut changes = Vec::new();
         decode_rows(batch, &mut changes);
         for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
             decode_block(framed, self.0.identity.incarnation, batch, from, |_| true, &mut changes);
         }
-        changes
+        Ok(changes)
     }
 
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
@@ -358,8 +358,8 @@ impl ChangeView for MemFeed {
     }
 
     /// Covers only the keys that the log still contains.
-    fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
-        let changes = self.decode(&self.whole(), self.first().lsn).into_iter();
+    fn try_rows(&self, below: Lsn, after: Option<&[u8]>) -> Result<StateRows, Error> {
+        let changes = self.try_decode(&self.whole(), self.first().lsn)?.into_iter();
         let last: BTreeMap<Bytes, Change> = changes.map(|change| (change.key.clone(), change)).collect();
         let wanted =
             |change: &Change| change.lsn < below && after.is_none_or(|after| &change.key[..] > after);
@@ -369,17 +369,18 @@ impl ChangeView for MemFeed {
             deadline_ms,
             version,
         };
-        StateRows { rows: last.into_values().filter(wanted).map(row).collect(), after: None }
+        Ok(StateRows { rows: last.into_values().filter(wanted).map(row).collect(), after: None })
     }
 
-    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
-        let mut found = self.rows(below, None);
+    fn try_rows_of(&self, keys: &KeyRange, below: Lsn) -> Result<StateRows, Error> {
+        let mut found = self.try_rows(below, None)?;
         found.rows.retain(|row| keys.contains(&row.key));
-        found
+        Ok(found)
     }
 
     fn knows(&self, key: &[u8]) -> bool {
-        self.decode(&self.whole(), self.first().lsn).iter().any(|change| change.key == key)
+        let changes = self.try_decode(&self.whole(), self.first().lsn);
+        changes.is_ok_and(|changes| changes.iter().any(|change| change.key == key))
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {

@@ -170,7 +170,7 @@ async fn follow(tree: &Tree, into: &mut BTreeMap<Bytes, Bytes>, from: Lsn, group
             break;
         }
         let batch = reader.next().await.expect("readable");
-        for change in tree.decode(&batch, from) {
+        for change in tree.try_decode(&batch, from).expect("readable values") {
             match change.kind {
                 Kind::Set if tree.is_forgotten(&change) => _ = into.remove(&change.key),
                 Kind::Set => _ = into.insert(change.key, change.value),

@@ -31,8 +31,9 @@ impl SeedStatus {
 }
 
 impl Tree {
-    /// Like [`view`](Self::view), but allowed to wait and to fail, as [`fetch`](Self::fetch) is. Use it in code that
-    /// serves clients.
+    /// Reads through a consistent view. Writes wait meanwhile, so `read` must be short and must not use the tree.
+    ///
+    /// The view judges expiry by the same clock as transactions do. The call waits like [`fetch`](Self::fetch).
     ///
     /// # Errors
     /// Returns `Unavailable` if the merge of a seed takes too long, or if another node may have taken this site over.
@@ -45,13 +46,13 @@ impl Tree {
         }
     }
 
-    /// Like [`view`](Self::view), unless a seed is being merged.
+    /// Like [`local_view`](Self::local_view), unless a seed is being merged.
     ///
     /// # Errors
     /// Returns `Unavailable` during a merge, without calling `read`.
     #[doc(hidden)]
     pub fn try_view<T>(&self, read: impl FnOnce(&mut Transaction<'_>) -> T) -> Result<T, Error> {
-        self.view(|view| self.0.merging.seeds.check_not_merging().map(|()| read(view)))
+        self.local_view(|view| self.0.merging.seeds.check_not_merging().map(|()| read(view)))
     }
 
     /// Waits until no seed is being merged, and returns a number that changes when the next merge begins.

@@ -128,7 +128,7 @@ async fn a_removal_removes_what_its_site_had_seen() {
     b.delete("list").await.expect("deleted");
     exchange(&a, &b).await;
     assert_eq!(text(&b, "count").as_deref(), Some("102"));
-    assert_eq!(b.site_totals("count"), [("a".to_owned(), Number::Integer(2))]);
+    assert_eq!(b.site_totals("count").await.expect("the totals"), [("a".to_owned(), Number::Integer(2))]);
     assert_eq!(b.element("board", "ada").await.expect("read").expect("present").score, Some(1.5));
     assert_eq!(b.pop("list", ListEnd::Front, 9).await.expect("popped").value, ["unseen"]);
 }

@@ -82,7 +82,7 @@ impl Tree {
     /// let cancelled = ValueFilter::json_field("status", r#""cancelled""#)?;
     /// let deleted = tree.delete_where(KeySelection::prefix("order-"), cancelled).await?;
     /// assert_eq!(deleted.keys, ["order-17"]);
-    /// assert!(tree.get("order-18").is_some());
+    /// assert!(tree.fetch("order-18").await?.is_some());
     /// # Ok(())
     /// # }
     /// ```

@@ -35,8 +35,8 @@ impl Cluster {
     /// stock.put("reserved/order-17", "book");
     /// let committed = cluster.batch([("orders", order), ("stock", stock)]).await?;
     ///
-    /// assert_eq!(orders.get("order-17").unwrap().version, committed.version);
-    /// assert_eq!(inventory.get("reserved/order-17").unwrap().version, committed.version);
+    /// assert_eq!(orders.fetch("order-17").await?.unwrap().version, committed.version);
+    /// assert_eq!(inventory.fetch("reserved/order-17").await?.unwrap().version, committed.version);
     /// # cluster.shutdown().await?;
     /// # Ok(())
     /// # }

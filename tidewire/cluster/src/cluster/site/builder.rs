@@ -161,7 +161,7 @@ impl ClusterBuilder {
     /// let cluster = Cluster::builder(ClusterConfig::new("test", "never-made")).in_memory().open().await?;
     /// let orders = cluster.tree("orders").await?;
     /// orders.put("order-17", "paid").await?;
-    /// assert!(orders.get("order-17").is_some() && !std::path::Path::new("never-made").exists());
+    /// assert!(orders.fetch("order-17").await?.is_some() && !std::path::Path::new("never-made").exists());
     /// # cluster.shutdown().await
     /// # }
     /// ```

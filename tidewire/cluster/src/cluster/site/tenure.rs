@@ -270,8 +270,7 @@ impl Cluster {
 
     /// Checks that no other node can have taken the site over. Without `[site]`, this succeeds immediately.
     ///
-    /// [`Tree::get`](crate::Tree::get) and [`Tree::scan`](crate::Tree::scan) cannot fail, so they may return stale data
-    /// on a node that was paused. Call this method *after* such a read. [`Tree::fetch`](crate::Tree::fetch) does so itself.
+    /// [`Tree::fetch`](crate::Tree::fetch) and the other reads of keys make this check themselves.
     ///
     /// # Errors
     /// Returns `Unavailable` if the node has resigned, or cannot renew its lease within `site.lease`.

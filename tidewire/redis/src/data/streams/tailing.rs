@@ -143,7 +143,7 @@ pub(super) fn start(
         return Err(CommandError::BUFFERS_FULL);
     }
     // `$` must be resolved before the client gets its earlier replies, because it may react to them with an `XADD`.
-    let positions = client.tree.view(|view| request.positions(view))?;
+    let positions = client.tree.local_view(|view| request.positions(view))?;
     let mut command = CommandBatch::default();
     command.push(commands::find(args).ok_or(CommandError::SYNTAX)?, args);
     Ok(Box::pin(async move {

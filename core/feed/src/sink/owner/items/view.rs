@@ -19,10 +19,6 @@ pub(in crate::sink::owner) struct ItemView {
 }
 
 impl ChangeView for ItemView {
-    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
-        self.try_decode(batch, from).expect("a stream is unreadable; use `try_decode` to get the error")
-    }
-
     fn try_decode(&self, batch: &Batch, from: Lsn) -> Result<Vec<Change>, Error> {
         let (owned, passed) = (self.tenure.owned(), self.tenure.durable_progress());
         let mut items = self.source.decode(batch, from)?;

@@ -134,7 +134,7 @@ impl Planner<'_> {
             // The two sites also agree if the value has expired or was deleted here in the meantime.
             other.interest().contains(key)
                 && !missing.explains(version)
-                && self.tree.view(|view| view.info(key)).is_some_and(|info| info.version == version)
+                && self.tree.local_view(|view| view.info(key)).is_some_and(|info| info.version == version)
         })
     }
 
