@@ -38,8 +38,9 @@ pub(super) fn reads_that_cannot_fail(source: &Source) -> Vec<String> {
         return Vec::new();
     }
     let code = source.shipped_code();
-    let calls =
-        ["tree.get(", "tree.scan(", "tree.page("].into_iter().flat_map(|call| code.match_indices(call));
+    let calls = ["tree.get(", "tree.scan(", "tree.page(", ".local_value(", ".local_rows(", ".local_view("]
+        .into_iter()
+        .flat_map(|call| code.match_indices(call));
     calls.map(|(at, _)| source.finding(at, "the server reads with `fetch` or `fetch_page`")).collect()
 }
 
