@@ -1,4 +1,7 @@
-"""Celery, BullMQ and Sidekiq retry jobs, delay them and survive a killed worker, on two sites as on Redis."""
+"""Celery, BullMQ and Sidekiq retry jobs, delay them and survive a killed worker, on two sites as on Redis.
+
+The cache of Rails runs with `local_conditions`. Without that or a home, each of them shows an error that names both.
+"""
 
 import os
 import shutil
@@ -24,6 +27,7 @@ FRAMEWORKS = {
     "bullmq": (["node", JOBS / "bullmq_app.js"], ["node", JOBS / "bullmq_app.js"]),
     "sidekiq": (["ruby", JOBS / "sidekiq_app.rb"], ["sidekiq", "-c", 1, "-t", 1, "-r", JOBS / "sidekiq_app.rb"]),
 }
+RAILS_CACHE = ["ruby", JOBS / "rails_cache.rb"]
 
 
 def install(manifest):
@@ -87,6 +91,27 @@ def exercise(framework, binary, variables):
     print(f"{framework} on {Path(binary).name}: {expected.total()} starts and completions, as expected")
 
 
+def is_told_both_settings(name: str, command: list[object], binary: str, variables: dict[str, str]) -> None:
+    with servers.two_sites(binary) as sites, servers.scratch() as folder, Path(folder, "log").open("w") as log:
+        def names_both() -> bool:
+            lines = Path(folder, "log").read_text(errors="replace").splitlines()
+            return any("`home`" in line and "`local_conditions" in line for line in lines)
+
+        environment = servers.environment() | variables | {"REDIS_URL": f"redis://{servers.HOST}:{sites.ports[0]}"}
+        with servers.process(command, cwd=folder, env=environment, stdout=log, stderr=log):
+            servers.eventually(f"{name} to show the refusal", names_both)
+    print(f"{name} without a setting: its error names both")
+
+
+def rails_cache(binary: str) -> None:
+    with servers.two_sites(binary, tree_settings=servers.LOCAL_CONDITIONS) as sites:
+        for port in sites.ports:
+            environment = servers.environment() | {"REDIS_URL": f"redis://{servers.HOST}:{port}"}
+            subprocess.run(RAILS_CACHE, env=environment, timeout=120, check=True)
+            sites.settle()
+    print(f"the cache of Rails on {Path(binary).name}: works on both sites")
+
+
 def clear_backlog(binary, variables, size=BACKLOG):
     with servers.two_sites(binary, tree_settings='home = "a"\n') as sites:
         environment = servers.environment() | variables | {"REDIS_URL": f"redis://{servers.HOST}:{sites.ports[1]}"}
@@ -98,9 +123,15 @@ def clear_backlog(binary, variables, size=BACKLOG):
 
 
 def run(options):
-    assert shutil.which("sidekiq"), "Sidekiq is missing (Debian 12: apt-get install ruby-sidekiq)"
+    assert shutil.which("sidekiq"), "Sidekiq is missing (Debian 12: apt-get install ruby-sidekiq ruby-activesupport)"
     variables = {"PYTHONPATH": f"{install('requirements.txt')}:{JOBS}", "PACKAGES": install("package-lock.json"),
                  "PYTHONDONTWRITEBYTECODE": "1", "C_FORCE_ROOT": "1"}
+    if options.match in "rails":
+        rails_cache(options.binary)
+    programs = {name: worker for name, (_, worker) in FRAMEWORKS.items()} | {"rails": RAILS_CACHE}
+    for name, command in programs.items():
+        if options.match in f"{name} refusal" and not servers.is_redis(options.binary):
+            is_told_both_settings(name, command, options.binary, variables)
     with ThreadPoolExecutor(6) as pool:
         runs = [pool.submit(exercise, framework, binary, variables) for framework in FRAMEWORKS if options.match in framework
                 for binary in {shutil.which("redis-server"), options.binary}]

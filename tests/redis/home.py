@@ -165,14 +165,20 @@ def clients_survive_a_restart_and_a_retirement_of_the_home(new_node):
     equal(b.connect()("GET", "k"), b"v")
 
 
-def status_suggests_a_home_for_pops_and_locks(new_node):
-    a, b = linked(new_node)
-    for node, command in (a, ["SET", "lock", 1, "PX", 100, "NX"]), (b, ["EVAL", "return redis.call('rpop', 'queue')", 0]):
-        node.connect()(*command)
-        client = subscribed(node, "SET", "k", "nx", database=1)
-        assert "home_suggested" not in node.problems()
-        client(*command)
-        assert "set `home`" in node.admin("status")
+def pops_and_locks_need_a_home_once_there_is_a_peer(new_node):
+    a, b = new_node("a").configure(cache="").start(), new_node("b")
+    blocked = a.connect(database=1)
+    blocked.send(encode(["BLPOP", "queue", 0]))
+    a.await_blocked(1)
+    a.configure(b, cache="").reload()
+    b.configure(a, cache="").start().await_reply("INCR", "ready")
+    b.connect(database=1)("RPUSH", "queue", "job")
+    fails(blocked.read(), "`home`", "`local_conditions")
+    for node in a, b:
+        for command in ["SET", "lock", 1, "PX", 100, "NX"], ["EVAL", "return redis.call('rpop', 'queue')", 0]:
+            node.connect()(*command)
+            fails(node.connect(database=1).call(*command), "`home`", "`local_conditions")
+        equal(node.connect(database=1)("LLEN", "queue"), 1)
         eventually("health to be ok", lambda node=node: "health ok" in node.admin("status"))
 
 
@@ -338,6 +344,6 @@ def run(options):
         a_restored_site_asks_for_a_retry_and_a_retired_one_does_not,
         standbys_reach_the_home_across_a_takeover, a_frozen_site_loses_its_blocked_pops, a_waiting_home_names_the_missing_site,
         a_move_under_load_loses_no_write_and_grants_no_lock_twice, a_session_moves_at_its_first_other_command,
-        sites_may_number_their_databases_differently, status_suggests_a_home_for_pops_and_locks, connections_move_over_mutual_tls,
+        sites_may_number_their_databases_differently, pops_and_locks_need_a_home_once_there_is_a_peer, connections_move_over_mutual_tls,
         clients_survive_a_restart_and_a_retirement_of_the_home, pubsub_through_another_site_matches_redis,
         the_home_moves_only_to_a_site_that_has_its_database, health_reports_the_stopped_scripts_of_writers])

@@ -70,7 +70,7 @@ def redis_py_lock(sites):
     yield
     equal(b.lock("lock").acquire(blocking=False), False)
     held.release()
-    # The documented limit: each site grants a lock that the other has not reported.
+    # The price of `local_conditions`: each site grants a lock that the other has not reported.
     equal([site.lock("contested", timeout=1000).acquire(blocking=False) for site in (a, b)], [True, sites.are_separate])
     yield
     with b.lock("lock", timeout=1000, blocking=False):
@@ -109,6 +109,22 @@ def django_cache(sites, backend, database):
     yield
     for site in a, b:
         equal(site.get_many(["page", "one", "three", "views"]), {})
+
+
+def django_names_both_settings(binary: str) -> None:
+    """Without `home` or `local_conditions`, a cache works until its first `add`."""
+    from django.utils.module_loading import import_string
+    from redis import ResponseError
+
+    with servers.two_sites(binary) as sites:
+        for backend in "django.core.cache.backends.redis.RedisCache", "django_redis.cache.RedisCache":
+            cache = import_string(backend)(urls(sites)[0], {})
+            cache.set("page", 1)
+            try:
+                cache.add("other", 1)
+                raise AssertionError(f"{backend} was not refused")
+            except ResponseError as error:
+                assert "`home`" in str(error) and "`local_conditions" in str(error), error
 
 
 def flask_session(sites):
@@ -208,8 +224,10 @@ def build(sites, match=""):
 
 
 def run(options):
-    with servers.two_sites(options.binary) as sites:
+    with servers.two_sites(options.binary, tree_settings=servers.LOCAL_CONDITIONS) as sites:
         selected = build(sites, options.match)
         failed = scenarios.play(sites, selected)
+    if "Django's cache" in selected and sites.are_separate:
+        django_names_both_settings(options.binary)
     print(f"{'; '.join(selected)}: {len(failed)} failed")
     return not failed

@@ -202,6 +202,11 @@ def the_check_knows_homes_and_rights(binary: str) -> None:
         stack.enter_context(Connection(port))("SUBSCRIBE", "__sentinel__:hello")
         run_import(binary, source, f"{writer}/1", "--check")
         assert away.connect(database=1)("TTL", "session") > 4000
+        redis("SETNX", "lock", 1)
+        run_import(binary, source, f"{writer}/1", "--check")
+        with servers.two_sites(binary) as sites:
+            (problem,) = run_import(binary, source, sites.ports[0], "--check", status=1)["problems"]
+            assert all(part in problem for part in ("SETNX", "`home`", "`local_conditions")), problem
 
 
 def collections_wait_for_a_peer_that_may_be_older(binary: str) -> None:

@@ -31,12 +31,13 @@ class Node:
     def password(self, role):
         return f"the-password-of-the-{role}-at-{self.site}"
 
-    def configure(self, *peer_nodes, more="", databases=("jobs", "cache"), scheme="http", events=""):
-        """`more` continues the section of the peer."""
+    def configure(self, *peer_nodes, more="", databases=("jobs", "cache"), scheme="http", events="",
+                  cache=servers.LOCAL_CONDITIONS):
+        """`more` continues the section of the peer, and `cache` that of the tree without a home."""
         text = f'[cluster]\nid = "{self.site}"\ndata_dir = "data"\n[redis]\ndatabases = {list(databases)}\n'
         text += (f'keyspace_events = "{events}"\n' if events else "") + "[listen]\n"
         text += f'http = "{HOST}:{self.http}"\nreplication = "{HOST}:{self.replication}"\nredis = "{HOST}:{self.port}"\n'
-        text += '[[trees]]\nname = "jobs"\nhome = "a"\n[[trees]]\nname = "cache"\n'
+        text += f'[[trees]]\nname = "jobs"\nhome = "a"\n[[trees]]\nname = "cache"\n{cache}'
         text += "".join(f'[[tokens]]\nname = "{role}"\nfile = "{role}"\n{rights}\n' for role, rights in ROLES.items())
         if urls := [f"{scheme}://{HOST}:{node.proxy.port}" for node in peer_nodes]:
             text += f'[[peers]]\nid = "{peer_nodes[0].site}"\nurl = "{urls[0]}"\nother_urls = {urls[1:]}\n'

@@ -15,6 +15,7 @@ from resp import HOST, Connection
 
 ROOT = Path(__file__).resolve().parents[2]
 DATABASES = ("sessions", "cache")
+LOCAL_CONDITIONS = "local_conditions = true\n"
 
 
 def eventually(what, condition, seconds=60):

@@ -193,7 +193,7 @@ def build(sites):
 
 def run(options):
     manual.require_same("When two sites write", ROWS)
-    with servers.two_sites(options.binary) as sites:
+    with servers.two_sites(options.binary, tree_settings=servers.LOCAL_CONDITIONS) as sites:
         selected = {name: scenario for name, scenario in build(sites).items() if options.match in name}
         failed = scenarios.play(sites, selected)
     print(f"{len(selected)} scenarios, {len(failed)} failed")

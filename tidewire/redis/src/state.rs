@@ -51,7 +51,7 @@ pub(crate) struct ServerState {
     pub(crate) homes: HomeContacts,
     /// These two have an item for each database.
     pub(crate) events: Vec<EventSetting>,
-    pub(crate) first_pop_or_lock: Vec<OnceLock<&'static str>>,
+    pub(crate) has_logged_condition: Vec<AtomicBool>,
     pub(crate) cursor_tag: CursorTag,
     #[cfg(feature = "lua")]
     pub(crate) scripts: super::scripts::Scripts,
@@ -85,7 +85,7 @@ impl ServerState {
             broker: Broker::new(databases, config.max_buffer_bytes),
             events: (0..databases).map(|_| EventSetting::default()).collect(),
             homes: HomeContacts::default(),
-            first_pop_or_lock: vec![OnceLock::new(); databases],
+            has_logged_condition: (0..databases).map(|_| AtomicBool::new(false)).collect(),
             cursor_tag: CursorTag::random(),
             #[cfg(feature = "lua")]
             scripts: super::scripts::Scripts::default(),

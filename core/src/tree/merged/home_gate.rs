@@ -31,13 +31,17 @@ impl TreeHome {
     }
 }
 
-/// The home of a tree, with flags that spare each write the lock. They change only while `home` is locked.
+/// The home of a tree, with flags that spare each write the lock. Those that depend on `home` change only under its lock.
 pub(in crate::tree) struct HomeGate {
     tree: TreeName,
     home: Latest<TreeHome>,
     is_open: AtomicBool,
     is_alone: AtomicBool,
     is_single_writer: AtomicBool,
+    /// Whether no peer sends writes here. Unlike with `is_alone`, peers may still read the tree.
+    is_only_writer: AtomicBool,
+    /// The setting `local_conditions`.
+    has_local_conditions: AtomicBool,
 }
 
 impl HomeGate {
@@ -48,6 +52,8 @@ impl HomeGate {
             is_open: AtomicBool::new(true),
             is_alone: AtomicBool::new(false),
             is_single_writer: AtomicBool::new(false),
+            is_only_writer: AtomicBool::new(false),
+            has_local_conditions: AtomicBool::new(false),
         }
     }
 
@@ -62,6 +68,11 @@ impl HomeGate {
 
     pub(in crate::tree) fn is_open(&self) -> bool {
         self.is_open.load(Ordering::SeqCst)
+    }
+
+    /// Returns whether writes of other sites can be concurrent with those of this one.
+    pub(super) fn has_rival_writers(&self) -> bool {
+        !self.is_single_writer.load(Ordering::Relaxed) && !self.is_only_writer.load(Ordering::Relaxed)
     }
 
     /// Checks that this site may write ordinary keys.
@@ -128,6 +139,26 @@ impl Tree {
         if gate.is_alone.load(Ordering::SeqCst) != is_alone {
             gate.modify(|_| gate.is_alone.store(is_alone, Ordering::SeqCst));
         }
+    }
+
+    /// Declares whether the tree has no peers that write to it.
+    #[doc(hidden)]
+    pub fn declare_only_writer(&self, is_only_writer: bool) {
+        self.0.merging.home.is_only_writer.store(is_only_writer, Ordering::Relaxed);
+    }
+
+    /// Applies the setting `local_conditions`.
+    #[doc(hidden)]
+    pub fn set_local_conditions(&self, are_allowed: bool) {
+        self.0.merging.home.has_local_conditions.store(are_allowed, Ordering::Relaxed);
+    }
+
+    /// Returns whether this site's copy may decide a lock or a pop: no other site writes concurrently, or the operator
+    /// has accepted that each site decides for itself.
+    #[doc(hidden)]
+    pub fn may_decide_conditions(&self) -> bool {
+        let gate = &self.0.merging.home;
+        !gate.has_rival_writers() || gate.has_local_conditions.load(Ordering::Relaxed)
     }
 }
 

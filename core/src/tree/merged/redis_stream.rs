@@ -266,7 +266,8 @@ impl Transaction<'_> {
             return Ok(());
         }
         let message = format!(
-            "Redis streams need one site that assigns their IDs, but several sites write to tree {}; set `home` for that tree",
+            "Redis streams need one site that assigns their IDs, but several sites write to tree {}; set `home` for that \
+             tree, because `local_conditions` does not cover streams",
             self.context.identity.tree
         );
         Err(Error::new(ErrorKind::Conflict, message))

@@ -22,9 +22,9 @@ const OPERATOR_COMMANDS: &str = "acl asking bgrewriteaof bgsave client|capa clie
      save script|debug script|kill shutdown slaveof slowlog sync xinfo";
 /// Commands that usually come from a person or a tool, but may come from an application.
 const TOOL_COMMANDS: &str = "client|unblock dump flushall migrate object randomkey restore";
-/// Commands that need one place that decides.
-const HOME_COMMANDS: &str = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin eval evalsha hsetnx lmove \
-     lmpop lpop msetnx rpop rpoplpush setnx spop zmpop zpopmax zpopmin";
+/// Commands that a tree with several writing sites refuses unless it has a home or `local_conditions`.
+const DECIDING_COMMANDS: &str = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin eval evalsha getdel getset \
+     hsetnx lmove lmpop lpop lpushx msetnx renamenx rpop rpoplpush rpushx setnx smove spop watch zmpop zpopmax zpopmin";
 /// Commands that a tree with peers refuses unless it has a home.
 const HOME_ONLY_COMMANDS: &str = "linsert psubscribe publish spublish ssubscribe subscribe xadd";
 /// The channels of Sentinel, and those that the usual .NET client subscribes to by itself.
@@ -59,6 +59,8 @@ pub(super) struct ImportCheck {
     findings: CheckFindings,
     /// The commands that need a home. Redis counts them for all databases together, so one tree with a home clears them.
     refused_commands: Vec<String>,
+    /// The same for the commands that `local_conditions` also allows.
+    refused_conditions: Vec<String>,
     has_renamed: bool,
     /// Whether the tree of the current database has peers and no home.
     lacks_home: bool,
@@ -103,7 +105,8 @@ impl ImportCheck {
             let shown = name.to_uppercase().replace('|', " ");
             check.has_renamed |= name.starts_with("rename");
             check.refused_commands.extend(is_listed(HOME_ONLY_COMMANDS, &name).then(|| shown.clone()));
-            if is_listed(HOME_COMMANDS, &name) || is_listed(HOME_ONLY_COMMANDS, &name) {
+            check.refused_conditions.extend(is_listed(DECIDING_COMMANDS, &name).then(|| shown.clone()));
+            if is_listed(DECIDING_COMMANDS, &name) || is_listed(HOME_ONLY_COMMANDS, &name) {
                 check.findings.home_commands.push(shown.clone());
             }
             if is_listed(TOOL_COMMANDS, &name) {
@@ -196,6 +199,8 @@ impl ImportCheck {
         }
         let (site, mut states) = (&mut servers.target, Vec::new());
         site.send(cmd("PUBSUB").arg("NUMPAT"));
+        site.send(cmd("WATCH").arg("probe"));
+        site.send(&cmd("UNWATCH"));
         for key in keys {
             // No expiry time is below zero, so this changes nothing, but it is checked like any other write.
             site.send(key.command("PEXPIREAT").arg(0).arg("GT"));
@@ -203,6 +208,9 @@ impl ImportCheck {
         }
         self.lacks_home = site.receive::<()>()?.is_err_and(|error| error.starts_with("ERR"));
         self.refused_commands.retain(|_| self.lacks_home);
+        let refuses_conditions = site.receive::<()>()?.is_err() && self.lacks_home;
+        self.refused_conditions.retain(|_| refuses_conditions);
+        let _unwatched = site.receive::<()>()?;
         for key in keys {
             let (mut problem, is_new) = (site.receive::<()>()?.err(), site.receive()? != Ok(true));
             if problem.as_ref().is_some_and(|error| FATAL_ERRORS.iter().any(|code| error.starts_with(code))) {
@@ -231,6 +239,13 @@ impl ImportCheck {
     pub(super) fn finish(self, servers: &Servers, summary: &mut ImportSummary) {
         if !self.refused_commands.is_empty() {
             summary.add_problem(format!("Redis has run {}; {SET_HOME}", self.refused_commands.join(", ")));
+        }
+        if !self.refused_conditions.is_empty() {
+            summary.add_problem(format!(
+                "Redis has run {}; several sites write to the tree, so on every site set `home` for it, or \
+                 `local_conditions = true` if it is a cache",
+                self.refused_conditions.join(", ")
+            ));
         }
         let used = servers.target_number("used_memory").unwrap_or(0);
         let needed = self.findings.memory_bytes.max(used + self.added_memory);

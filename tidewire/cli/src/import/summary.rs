@@ -98,12 +98,13 @@ impl ImportSummary {
             match (check.needs_home, check.home_commands.join(", ").as_str()) {
                 (false, _) if !check.has_statistics => writeln!(out, "home: unknown")?,
                 (false, _) => {
-                    writeln!(out, "home: not needed, unless the application relies on SET NX or WATCH")?
+                    writeln!(out, "home: not needed, unless the application uses options such as SET NX")?
                 }
                 (true, "") => writeln!(out, "home: needed on several sites, because there are streams")?,
-                (true, used) => {
-                    writeln!(out, "home: advised on several sites, because Redis has run {used}")?
-                }
+                (true, used) => writeln!(
+                    out,
+                    "home: needed on several sites (a cache may use local_conditions), because Redis has run {used}"
+                )?,
             }
         }
         let (keys, problems) = (counted(self.keys, "key"), counted(self.problem_count as u64, "problem"));

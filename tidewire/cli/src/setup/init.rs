@@ -32,6 +32,9 @@ pub struct InitArgs {
     /// Give a tree a home, the only site that accepts its writes, as job queues and locks need; may be repeated
     #[arg(long = "home", value_name = "TREE=SITE")]
     homes: Vec<String>,
+    /// Let each site decide a tree's Redis commands such as SET NX for itself, which suits caches; may be repeated
+    #[arg(long, value_name = "TREE")]
+    local_conditions: Vec<String>,
     /// Open a Redis port on every site. The trees are its databases, in the order of --tree
     #[arg(long, requires = "trees")]
     redis: bool,
@@ -68,7 +71,27 @@ pub fn init(args: &InitArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         profile.path(AUTHORITY).join("ca.crt").display(),
         args.folder.display()
     )?;
+    if args.redis {
+        print_undecided_trees(&template.created_trees, out)?;
+    }
     Ok(())
+}
+
+/// Explains the choice for trees that will refuse locks and pops. It is the operator's, because a home cannot be removed.
+fn print_undecided_trees(trees: &[TreeConfig], out: &mut dyn Write) -> std::io::Result<()> {
+    let undecided = trees.iter().filter(|tree| tree.home.is_none() && tree.local_conditions.is_none());
+    let names: Vec<&str> = undecided.map(|tree| tree.name.as_str()).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    writeln!(
+        out,
+        "\nWith several sites, Redis commands that decide (SET NX, pops, WATCH, scripts that write) are refused in: {}\n\
+         If an application needs them, choose a setting for its tree once the sites run:\n  \
+         tidewire trees set TREE home=SITE --all              # queues and locks; cannot be removed (init --home)\n  \
+         tidewire trees set TREE local_conditions=true --all  # caches (init --local-conditions)",
+        names.join(", ")
+    )
 }
 
 fn trees(args: &InitArgs) -> Result<Vec<TreeConfig>, CommandFailure> {
@@ -87,6 +110,15 @@ fn trees(args: &InitArgs) -> Result<Vec<TreeConfig>, CommandFailure> {
         if tree.home.replace(site.to_owned()).is_some() {
             return Err(invalid("a tree can have only one home"));
         }
+    }
+    for name in &args.local_conditions {
+        let invalid = |problem: &str| CommandFailure::usage(format!("--local-conditions {name}: {problem}"));
+        let tree = trees.iter_mut().find(|tree| tree.name == *name);
+        let tree = tree.ok_or_else(|| invalid(&format!("there is no such tree; add --tree {name}")))?;
+        if tree.home.is_some() {
+            return Err(invalid("the tree also has --home, where one site decides; choose one of the two"));
+        }
+        tree.local_conditions = Some(true);
     }
     Ok(trees)
 }

@@ -27,7 +27,7 @@ impl Cluster {
     ///
     /// - added, changed and removed peers and sources
     /// - new trees, new transports, and new or changed sinks
-    /// - the `home`, `interest`, `canary` and `verify_every` settings of trees
+    /// - the `home`, `local_conditions`, `interest`, `canary` and `verify_every` settings of trees
     /// - `[limits]` and `[log]`, except for `max_record_bytes`, `pending_bytes`, `replay_save_interval` and `provider`
     /// - the trees' overrides of those settings, and the settings of log providers that are not in use yet
     /// - new stores, if the site runs on [nodes](crate::site)
@@ -207,6 +207,10 @@ impl Cluster {
             }
             if std::mem::replace(&mut known.home, tree.home.clone()) != tree.home {
                 set("home");
+            }
+            if std::mem::replace(&mut known.local_conditions, tree.local_conditions) != tree.local_conditions
+            {
+                set("local_conditions");
             }
             if std::mem::replace(&mut known.verify_every, tree.verify_every) != tree.verify_every {
                 set("verify_every");

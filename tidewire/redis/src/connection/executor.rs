@@ -15,7 +15,7 @@ use super::writes::{FLUSH_BYTES, Step, SubmittedWrites, WriteBatch, is_key_read}
 use crate::commands::{self, BlockedReply, Command, Handler, flags};
 use crate::data::{self, Client, Handover, Keyspace};
 use crate::error::CommandError;
-use crate::home::{self, Departure, Greeting, LinkEnd, Report, Route, notices};
+use crate::home::{self, Departure, Greeting, LinkEnd, Report, Route};
 use crate::memory::{FREE_BYTES, MemoryShare};
 use crate::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter};
 use crate::pubsub::{self, events};
@@ -330,7 +330,6 @@ impl Executor {
         let Handler::Waiting(start, _) = command.handler else { return Err(commands::unknown(args)) };
         data::check_keys(command, args)?;
         if command.has(flags::WRITE) {
-            notices::note_command(self.session.client()?, command, args);
             self.session.note_write(command, args);
         }
         let give_up = CancellationToken::new();

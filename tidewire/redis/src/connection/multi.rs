@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::writes::{Answers, SMALL_REPLY_BYTES};
 use crate::commands::flags::{FAST, LOADING, NOSCRIPT, SLOW, WRITE};
 use crate::commands::{self, Access, Command, CommandBatch, Handler};
-use crate::data::{self, Client, Keyspace, Watches};
+use crate::data::{self, Client, Keyspace, Watches, conditions};
 use crate::error::CommandError;
 use crate::memory::MemoryShare;
 use crate::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter, too_large};
@@ -115,6 +115,8 @@ fn watch(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Resu
     let client = session.client()?.clone();
     let watches = session.watches.get_or_insert_with(|| Watches::new(client.server.clone()));
     args.skip(1).iter().try_for_each(|key| watches.add(&client, key))?;
+    // The watches stay after a refusal. Otherwise a transaction in the same pipeline would run unguarded.
+    conditions::check_site(&client)?;
     reply.ok();
     Ok(())
 }
@@ -205,6 +207,9 @@ impl Execution {
     /// Runs all commands but those that need the connection.
     fn run(&mut self, transaction: &mut Transaction<'_>) -> Result<bool, CommandError> {
         self.discard_answers();
+        if self.watches.is_some() && self.has(WRITE) {
+            conditions::check_site(&self.client).map_err(|error| discarded(&error))?;
+        }
         if self.watches.as_ref().is_some_and(|watches| !watches.are_intact(self.client.database, transaction))
         {
             return Ok(false);
@@ -221,7 +226,7 @@ impl Execution {
                 return Err(discarded(&TOO_SLOW));
             }
             // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
-            // An unreadable value or a key that the site does not store must not do that either.
+            // Nor must an unreadable value, a key that the site does not store or a command that it may not decide.
             let result = self.answers.decide(&mut keyspace, &self.commands, index);
             if result.as_ref().is_err_and(CommandError::causes_retry) {
                 return result.map(|()| false);
@@ -229,6 +234,7 @@ impl Execution {
             if let Some(error) = result.err().or_else(|| self.answers.replied_error(index))
                 && (error.text().starts_with(b"OOM ")
                     || keyspace.has_failed_read()
+                    || conditions::is_refusal(&self.client, &error)
                     || data::is_about_interest(&error))
             {
                 return Err(discarded(&error));

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::arguments::float;
 use super::pop_queues::Place;
-use super::{Client, Keyspace, Replied, check_interest, lists, sorted_sets};
+use super::{Client, Keyspace, Replied, check_interest, conditions, lists, sorted_sets};
 use crate::commands::flags::{BLOCKING, DENYOOM, FAST, NOSCRIPT, WRITE};
 use crate::commands::{self, BlockedReply, Command, CommandBatch, Handler};
 use crate::error::CommandError;
@@ -138,6 +138,7 @@ fn start(
     let request = PopRequest::new(args);
     let (deadline, client) = (deadline_after(request.timeout()?), session.client()?.clone());
     let definition = commands::find(args).ok_or(CommandError::SYNTAX)?;
+    conditions::check_site(&client)?;
     client.tree.local_view(|view| {
         check_interest(view, definition, args)?;
         request.first_source(view)
@@ -203,7 +204,8 @@ impl BlockedPop {
         let Some(key) = self.available(transaction) else { return Ok(None) };
         let (client, mut reply) = (&self.client, ReplyWriter::new(self.protocol));
         let (command, args) = self.command.get(0);
-        // The interest may have changed while the client waited.
+        // The interest and the peers may have changed while the client waited.
+        conditions::check_site(client)?;
         check_interest(transaction, command, args)?;
         let popped = transaction.atomically(|transaction| {
             events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {

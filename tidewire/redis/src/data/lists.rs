@@ -143,7 +143,8 @@ fn linsert(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWri
     }
     if !keyspace.is_single_writer() {
         return Err(CommandError::new(
-            "'linsert' cannot be merged with the writes of other sites; set `home` for the tree",
+            "'linsert' cannot be merged with the writes of other sites; set `home` for the tree, because \
+             `local_conditions` does not cover it",
         ));
     }
     let list = keyspace.collection(key, List)?;

@@ -5,6 +5,7 @@
 
 mod arguments;
 mod blocking;
+pub(crate) mod conditions;
 mod counters;
 mod expiry;
 mod hashes;
@@ -44,7 +45,6 @@ pub(crate) use self::watches::{WatchRegistry, Watches};
 use super::commands::flags::{FAST, READONLY, WRITE};
 use super::commands::{Command, Handler};
 use super::error::CommandError;
-use super::home::notices;
 use super::protocol::{Args, ReplyWriter};
 use super::pubsub::{Outbox, events};
 use super::rights::Rights;
@@ -138,7 +138,7 @@ pub(crate) fn call(
         Handler::Data(run) | Handler::Waiting(_, run) => {
             check_keys(command, args)?;
             check_interest(keyspace.transaction, command, args)?;
-            notices::note_command(client, command, args);
+            conditions::check_command(client, command, args)?;
             keyspace.transaction.atomically(|transaction| {
                 events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {
                     measured(run, keyspace, command, args, reply)

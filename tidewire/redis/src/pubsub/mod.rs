@@ -41,7 +41,7 @@ fn check_single_writer(tree: &Tree) -> Result<(), CommandError> {
     if !tree.is_single_writer() {
         return Err(CommandError::new(format_args!(
             "pub/sub needs one site that all clients reach, but several sites write to tree {name}; set `home` for \
-             the tree on every site"
+             the tree on every site, because `local_conditions` does not cover pub/sub"
         )));
     }
     if !tree.home().accepts_writes() {

@@ -10,7 +10,7 @@ use super::native::{RunState, as_number};
 use super::replies::ReplyReader;
 use crate::commands::flags::{NOSCRIPT, WRITE};
 use crate::commands::{self, Command, Handler};
-use crate::data::{self, Keyspace};
+use crate::data::{self, Keyspace, conditions};
 use crate::error::CommandError;
 use crate::protocol::{Args, Protocol, ReplyWriter, Span, format_double, push_integer};
 
@@ -87,6 +87,10 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             }
             // The client repeats the whole script, so not even `pcall` may continue.
             Err(error) if error.causes_retry() => Err(state.budget.stop(error)),
+            // With `pcall`, the script would hide the refusal, and its caller would take the result for a decision.
+            Err(error) if conditions::is_refusal(self.keyspace.client, &error) => {
+                Err(state.budget.stop(error))
+            }
             Err(error) if self.has_written && self.is_unexpected(&error) => Err(state.budget.stop(error)),
             Err(error) => Ok(Err(error)),
         }
@@ -143,6 +147,9 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
         }
         if command.has(WRITE) && !self.may_write {
             return Err(CommandError::new("Write commands are not allowed from read-only scripts."));
+        }
+        if command.has(WRITE) {
+            conditions::check_site(client)?;
         }
         if command.name == "xread" {
             data::check_read_in_script(args)?;

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "sets up files beside a real process")]
 
 pub(super) mod client;
+mod conditions;
 pub(super) mod largest_write;
 mod values_on_disk;
 

@@ -94,6 +94,8 @@ impl LinksState {
             let policy = reports::policy(&self.roll, name, self.complete);
             let has_peers = policy.peers.values().any(|role| role.writes || role.is_sent_to);
             enrolled.tree.declare_alone(self.complete && !has_peers);
+            let has_writers = policy.peers.values().any(|role| role.writes);
+            enrolled.tree.declare_only_writer(self.complete && !has_writers);
             reports::declare_audience(&self.roll, &enrolled.tree);
             enrolled.tree.reports().declare(policy);
         }

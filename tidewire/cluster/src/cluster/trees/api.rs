@@ -66,8 +66,8 @@ impl Cluster {
 
     /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
     ///
-    /// `home`, `interest`, `canary`, `verify_every` and the settings for eviction, retention, collection and snapshots take effect
-    /// immediately. Returns the names of the changed settings that take effect at the next start.
+    /// `home`, `local_conditions`, `interest`, `canary`, `verify_every` and the settings for eviction, retention, collection and
+    /// snapshots take effect immediately. Returns the names of the changed settings that take effect at the next start.
     ///
     /// # Errors
     /// - `NotFound` if there is no such tree.
@@ -246,7 +246,8 @@ impl<'a> TreeCatalog<'a> {
                 ErrorKind::Conflict,
                 format!(
                     "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
-                     home, interest, canary, verify_every and the settings for eviction, retention, collection and snapshots immediately"
+                     home, local_conditions, interest, canary, verify_every and the settings for eviction, retention, collection and \
+                     snapshots immediately"
                 ),
             )),
             _ if self.cluster.find_tree(name).is_some() => Err(Error::new(

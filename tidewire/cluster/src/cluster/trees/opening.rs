@@ -186,7 +186,7 @@ impl<'a> TreeCatalog<'a> {
         let prepare = |tree: &Tree| {
             opened = Some(LogView::standing(tree));
             self.cluster.restoration().hold_writes(tree);
-            self.cluster.0.apply_snapshot_triggers(tree);
+            self.cluster.0.apply_tree_settings(tree);
         };
         let tree = self.cluster.0.coordinator.open_tree_with(config, prepare).await;
         let tree = self.cluster.damage().note_damage(&name, tree).await?;

@@ -273,20 +273,21 @@ impl Inner {
         }
     }
 
-    /// Gives a tree its own settings for automatic snapshots.
-    pub(in crate::cluster) fn apply_snapshot_triggers(&self, tree: &Tree) {
+    /// Gives a tree its own settings for automatic snapshots and local conditions.
+    pub(in crate::cluster) fn apply_tree_settings(&self, tree: &Tree) {
         let config = self.config();
         let own = config.trees.iter().find(|settings| settings.name == tree.identity().tree.as_str());
+        tree.set_local_conditions(own.is_some_and(|own| own.local_conditions == Some(true)));
         tree.set_snapshot_triggers(SnapshotTriggers {
             interval: own.and_then(|own| own.snapshot_interval).map(|interval| interval.get()),
             records: own.and_then(|own| own.snapshot_records).map(u64::from),
         });
     }
 
-    /// Applies the configured bounds and snapshot triggers to every log.
+    /// Applies the configured bounds to every log, and the other reloadable settings to its tree.
     pub(in crate::cluster) fn bound_logs(&self) {
         for enrolled in self.links.enrolled() {
-            self.apply_snapshot_triggers(&enrolled.tree);
+            self.apply_tree_settings(&enrolled.tree);
             let wanted = self.log_bounds_of(enrolled.tree.identity().tree.as_str());
             if enrolled.bounds.get() != wanted {
                 enrolled.bounds.set(wanted);

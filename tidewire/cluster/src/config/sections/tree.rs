@@ -123,9 +123,17 @@ settings! {
         #[setting(reloadable)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub home: Option<String> = None,
+        /// Lets each site decide Redis commands such as SET NX, pops and scripts from its own copy, which suits caches. Two
+        /// sites can then grant the same lock.
+        ///
+        /// Otherwise a tree that several sites write refuses them, unless it has a home. See
+        /// docs/data/redis.md#commands-that-decide.
+        #[setting(reloadable)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub local_conditions: Option<bool> = None,
         /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
         ///
-        /// Without it, the tree is compared only after a recovery, and with "0s" never. See
+        /// Without it, the tree is compared once a day and after a recovery. "0s" disables comparisons. See
         /// docs/operate/peers.md#scheduled-comparisons.
         #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
         #[setting(reloadable)]

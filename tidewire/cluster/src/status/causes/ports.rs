@@ -43,12 +43,6 @@ causes! {
         remedy: "make the script do less at once. In BullMQ, repeat `queue.clean(0, 1000, STATE)` until the backlog is gone, and \
             check the failed jobs, because successful ones may be among them",
     }
-    /// Two sites can pop the same item or grant the same lock. See `docs/data/home.md`.
-    HOME_SUGGESTED = "redis.home_suggested", HOME_SUGGESTED {
-        message: "a Redis client has sent {command} to tree {tree}, where two sites can pop the same item or grant the same \
-            lock",
-        remedy: "if the tree holds queues or locks, set `home` for it on every site",
-    }
     /// Clients have subscribed to keyspace events, which are off.
     KEYSPACE_EVENTS_OFF = "redis.keyspace_events_off", KEYSPACE_EVENTS_OFF {
         message: "Redis clients have subscribed to the keyspace events of tree {tree}, which are off",
