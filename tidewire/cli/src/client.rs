@@ -211,6 +211,7 @@ impl Client {
         let body = self.body(&mut response).map_err(|lost| lost.with("the write has happened"))?;
         let mut result: serde_json::Map<String, serde_json::Value> =
             serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))?;
+        result.remove("error");
         result.extend(written(&response).replicas.map(|replicas| ("replicas".to_owned(), replicas.into())));
         Ok((result.into(), self.replicas.check(response.headers())))
     }
@@ -413,7 +414,8 @@ impl Client {
             error => self.lost(&error),
         })?;
         let status = response.status().as_u16();
-        if response.status().is_success() {
+        // The caller reads the results of a write that lacks replicas, and then reports the shortfall.
+        if response.status().is_success() || ReplicaArgs::is_shortfall(&response) {
             return self.gaps.check(response.headers()).map(|()| response);
         }
         let body = self.body(&mut response)?;

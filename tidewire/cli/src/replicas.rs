@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::units::HumanDuration;
-use ureq::http::HeaderMap;
+use ureq::http::{HeaderMap, Response};
 
 const HEADER: &str = "Tidewire-Replicas";
 /// The longest time that a server waits.
@@ -41,7 +41,12 @@ impl ReplicaArgs {
             .chain(self.wait.map(|wait| ("Tidewire-Wait", wait.get().as_millis().to_string())))
     }
 
-    /// Checks that a successful response confirms enough replicas.
+    /// Returns whether a response is the error `too_few_replicas`. Its write was stored, so it must not be repeated.
+    pub(super) fn is_shortfall<B>(response: &Response<B>) -> bool {
+        response.status() == 504 && response.headers().contains_key(HEADER)
+    }
+
+    /// Checks that the response to a stored write confirms enough replicas.
     pub(super) fn check(&self, response: &HeaderMap) -> Result<(), CommandFailure> {
         let Some(wanted) = self.replicas else { return Ok(()) };
         let text = |name: &str| response.get(name).and_then(|value| value.to_str().ok());

@@ -229,7 +229,14 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
         };
         let mut committed = committed.await.map_err(|error| {
             let message = format!("{done} of {count} operations were applied, and this one failed: {error}");
-            in_operation(done, &error.reworded(message))
+            // Clients and proxies repeat a request after 429 and 503, which would apply the earlier operations again.
+            let invites_retry = matches!(error.kind(), ErrorKind::Busy | ErrorKind::Unavailable);
+            let error = if done > 0 && invites_retry {
+                Error::outcome_unknown(message)
+            } else {
+                error.reworded(message)
+            };
+            in_operation(done, &error)
         })?;
         appended.append(&mut committed.appended);
         answers.append(&mut committed.answers);

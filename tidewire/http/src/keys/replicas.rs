@@ -2,17 +2,21 @@
 
 use std::time::Duration;
 
-use axum::body::Body;
-use axum::http::{HeaderMap, StatusCode};
+use axum::body::{Body, to_bytes};
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::Response;
 use futures::future::join_all;
+use serde_json::{Map, Value, json};
+use tidewire_cluster::record_text::version_text;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Version;
 use tidewire_core::tree::Tree;
 use tokio::sync::SemaphorePermit;
 
-use super::{REPLICAS, text_of, wait_of};
+use super::{REPLICAS, VERSION, text_of, wait_of};
 use crate::api::Api;
+use crate::conditions::marks_of;
 use crate::failure::{RequestFailure, invalid};
 
 /// A request's wish for replicas, with its place among the waiting requests.
@@ -23,12 +27,32 @@ pub(crate) struct ReplicaWait<'a> {
 }
 
 impl ReplicaWait<'_> {
-    fn report(&self, reached: usize, mut response: Response) -> Response {
+    /// Adds the number of replicas to the response of a write. If they are too few, the response becomes an error. It
+    /// keeps the results of the write, because the items that a pop returns exist nowhere else.
+    async fn report(
+        &self,
+        reached: usize,
+        write: Option<(&Tree, Version)>,
+        mut response: Response,
+    ) -> Response {
         response.headers_mut().insert(REPLICAS, reached.into());
-        if reached < self.replicas {
-            *response.status_mut() = StatusCode::ACCEPTED;
-        }
-        response
+        let Some((tree, version)) = write.filter(|_| reached < self.replicas) else { return response };
+        let (mut head, results) = response.into_parts();
+        // The body is already in memory. It is a JSON object, or empty.
+        let results = to_bytes(results, usize::MAX).await.unwrap_or_default();
+        let mut body: Map<String, Value> = serde_json::from_slice(&results).unwrap_or_default();
+        let text = version_text(tree, version);
+        let message = format!(
+            "the write was stored on this site as {text}, but only {reached} of {} sites confirmed it in time; do not \
+             repeat it, because replication continues, and see in `tidewire status` which site is behind",
+            self.replicas
+        );
+        body.entry("version").or_insert(text.into());
+        body.insert("error".to_owned(), json!({"kind": "too_few_replicas", "message": message}));
+        head.status = StatusCode::GATEWAY_TIMEOUT;
+        head.headers.insert(VERSION, marks_of(tree, version).0);
+        head.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        Response::from_parts(head, Value::from(body).to_string().into())
     }
 }
 
@@ -68,8 +92,7 @@ impl Api {
         }))
     }
 
-    /// Waits for the replicas of a write, and adds their number to its response. The write has happened, so too few
-    /// replicas give the status 202 instead of an error.
+    /// Waits for the replicas of a write, and reports their number in its response.
     pub(super) async fn confirm(
         &self,
         wanted: Option<ReplicaWait<'_>>,
@@ -78,8 +101,7 @@ impl Api {
     ) -> Response {
         let Some(wanted) = wanted else { return response };
         // The future is boxed so that it does not enlarge that of every plain write.
-        let reached = Box::pin(self.reached(&wanted, tree, version)).await;
-        wanted.report(reached, response)
+        Box::pin(self.confirm_all(Some(wanted), &[(tree.clone(), version)], response)).await
     }
 
     /// Like [`confirm`](Self::confirm), for a write to several trees. Reports the lowest number that a tree reached.
@@ -93,7 +115,7 @@ impl Api {
         let waits: Vec<_> =
             writes.iter().map(|(tree, version)| self.reached(&wanted, tree, *version)).collect();
         let reached = join_all(waits).await.into_iter().min().unwrap_or(wanted.replicas);
-        wanted.report(reached, response)
+        wanted.report(reached, writes.first().map(|(tree, version)| (tree, *version)), response).await
     }
 
     async fn reached(&self, wanted: &ReplicaWait<'_>, tree: &Tree, version: Version) -> usize {

@@ -31,12 +31,17 @@ async fn a_write_with_too_few_replicas_has_happened_and_says_how_many_it_has() {
     let server = with_a_silent_peer().await;
     for (request, body) in WRITES {
         assert_eq!(server.send(request, &[], body).header("Tidewire-Replicas"), None, "{request}");
-        for (replicas, status) in [("1", 200), ("2", 202)] {
+        for (replicas, status) in [("1", 200), ("2", 504)] {
             let end = server.parts.tree.size().log.next;
             let answer =
                 server.send(request, &[("Tidewire-Replicas", replicas), ("Tidewire-Wait", "20")], body);
             assert_eq!((answer.status, answer.header("Tidewire-Replicas")), (status, Some("1")), "{request}");
             assert!(server.parts.tree.size().log.next > end, "{request}");
+            if status == 504 {
+                let version = answer.header("Tidewire-Version").expect("a version");
+                let message = answer.refused(504, "too_few_replicas");
+                assert!(message.contains(&format!("stored on this site as {version}")), "{message}");
+            }
         }
     }
     server.stop().await;
@@ -83,6 +88,6 @@ async fn a_stop_answers_a_waiting_write_with_what_was_reached() {
     });
     let headers = [("Tidewire-Replicas", "2"), ("Tidewire-Wait", "60000")];
     let answer = server.send("PUT /v1/trees/orders/keys/k", &headers, b"v");
-    assert_eq!((answer.status, answer.header("Tidewire-Replicas")), (202, Some("1")));
+    assert_eq!((answer.status, answer.header("Tidewire-Replicas")), (504, Some("1")));
     server.stop().await;
 }
