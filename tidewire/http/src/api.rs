@@ -262,8 +262,10 @@ impl Api {
             (Resource::Sagas(saga), _) => Box::pin(self.sagas(saga, caller, (headers, query), body)).await?,
             (Resource::CrossTreeBatch, _) => Box::pin(self.batch_across_trees(caller, headers, body)).await?,
             (Resource::Changes(tree), &Method::HEAD) => self.tree(&tree).and_then(|_| changes_head(query))?,
-            (Resource::Changes(tree), _) => self.changes(&self.tree(&tree)?, query).await?,
-            (Resource::Reader(tree, name), _) => acknowledge(&self.tree(&tree)?, &name, query).await?,
+            (Resource::Changes(tree), _) => self.changes(&self.tree(&tree)?, caller, query).await?,
+            (Resource::Reader(tree, name), _) => {
+                acknowledge(&self.tree(&tree)?, &name, self.reader_user(caller), query).await?
+            }
             (Resource::Admin(route), method) => self.admin(route, method, query, body).await?,
             (Resource::Streams(tree), _) => self.list_streams(&self.tree(&tree)?, query)?,
             (Resource::Stream(tree, path), _) => self.stream(&self.tree(&tree)?, &path, parts, body).await?,

@@ -67,3 +67,58 @@ fn a_named_reader_goes_on_where_it_stopped_until_its_ttl_ends() {
         assert!(code != Some(0) && said.contains(expected), "{said}");
     }
 }
+
+/// Gives the server the tokens `billing`, `viewer` and `admin`, whose secrets end in `generation`.
+fn configure_tokens(server: &Server, generation: u32) {
+    let tokens = [("billing", "read"), ("viewer", "write"), ("admin", "admin")].map(|(name, role)| {
+        let file = server.dir().join(name);
+        #[expect(clippy::disallowed_methods, reason = "a file for a real process")]
+        std::fs::write(&file, format!("the-secret-of-{name}-{generation}")).expect("written");
+        format!("[[tokens]]\nname = {name:?}\nfile = {file:?}\nrole = {role:?}\n")
+    });
+    server.configure(&[], &tokens.concat());
+}
+
+#[test]
+fn a_named_reader_belongs_to_the_token_that_first_opens_it() {
+    let mut server = Server::new("a");
+    server.start();
+    assert!(server.api().wrote("k1", "v"));
+    // Like a reader of an earlier release, this one has no owner.
+    let change = server.api().change_lines("as=old").next().expect("a change");
+    let acknowledge =
+        format!("/v1/trees/{TREE}/readers/old?cursor={}", change["cursor"].as_str().expect("a cursor"));
+    let port = server.http_port();
+    let status = |token: &str, method: &str, path: &str| {
+        let agent = ureq::Agent::config_builder().http_status_as_error(false).build().new_agent();
+        let request =
+            ureq::http::Request::builder().method(method).uri(format!("http://127.0.0.1:{port}{path}"));
+        let request = request.header("Authorization", format!("Bearer the-secret-of-{token}"));
+        agent.run(request.body(Vec::<u8>::new()).expect("a request")).expect("a response").status().as_u16()
+    };
+    let open = |token: &str, query: &str| status(token, "GET", &format!("/v1/trees/{TREE}/changes?{query}"));
+
+    server.kill();
+    configure_tokens(&server, 1);
+    server.start();
+    assert_eq!(open("admin-1", "as=old&from=beginning"), 200, "moving a reader does not claim it");
+    assert_eq!([open("billing-1", "as=old"), open("admin-1", "as=audit&from=now")], [200, 200]);
+
+    server.kill();
+    configure_tokens(&server, 2);
+    server.start();
+    for query in ["as=old", "as=old&from=now", "as=old&ttl=1s", "as=old&prefix=x", "as=audit"] {
+        assert_eq!(open("viewer-2", query), 403, "{query}");
+    }
+    assert_eq!(
+        ["viewer-2", "billing-2", "admin-2"].map(|token| status(token, "POST", &acknowledge)),
+        [403, 200, 200]
+    );
+    assert_eq!(["admin-2", "billing-2", "viewer-2"].map(|token| open(token, "as=old")), [200, 200, 403]);
+
+    assert_eq!(
+        ["viewer-2", "admin-2"].map(|token| status(token, "DELETE", "/v1/admin/readers/old")),
+        [403, 200]
+    );
+    assert_eq!(["viewer-2", "billing-2"].map(|token| open(token, "as=old")), [200, 403]);
+}

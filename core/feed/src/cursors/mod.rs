@@ -4,6 +4,7 @@
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod expiry_marks;
+mod reader_user;
 mod readers;
 mod registry;
 mod stored_reader;
@@ -12,6 +13,7 @@ mod stored_sink;
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 pub use expiry_marks::ExpiryMarks;
+pub use reader_user::ReaderUser;
 pub use readers::{OpenReader, READER, ReaderInfo, Readers, consumer_of_reader};
 pub use registry::{Consumer, Registry, ReportOutcome, SINK, Window, consumer_of};
 pub use stored_sink::StoredSink;

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
+use super::reader_user::ReaderUser;
 use super::registry::{Registry, ReportOutcome};
 use super::stored_reader::StoredReader;
 use crate::error::{Error, ErrorKind};
@@ -50,6 +51,8 @@ pub struct ReaderInfo {
 
 struct Known {
     stored: StoredReader,
+    /// The name of the token to which the reader belongs. Readers of earlier releases have none until they are opened.
+    owner: Option<String>,
     /// The last acknowledged position in the log.
     cursor: Option<Cursor>,
     open: usize,
@@ -89,6 +92,7 @@ pub struct Readers {
     meta: Arc<dyn MetaStore>,
     registry: Arc<Registry>,
     prefix: String,
+    owner_prefix: String,
     known: Mutex<BTreeMap<ReaderName, Known>>,
     /// Notified when a read is closed.
     changed: Notify,
@@ -157,6 +161,8 @@ impl Readers {
     ) -> Result<Self, Error> {
         let (prefix, mut known) = (keys::READER.of(tree), BTreeMap::new());
         let cursors: BTreeMap<String, Option<Cursor>> = registry.stored().into_iter().collect();
+        let owner_prefix = keys::READER_OWNER.of(tree);
+        let owners: BTreeMap<_, _> = meta.list(&owner_prefix).await?.into_iter().collect();
         let mut lost = Vec::new();
         for (key, value) in meta.list(&prefix).await? {
             let name = ReaderName::new(&key[prefix.len()..]).ok();
@@ -179,13 +185,15 @@ impl Readers {
                 );
             }
             let cursor = cursors.get(&consumer_of_reader(&name)).copied().flatten();
-            known.insert(name, Known { stored, cursor, open: 0, since: Instant::now() });
+            let owner = owners.get(&format!("{owner_prefix}{name}"));
+            let owner = owner.map(|owner| String::from_utf8_lossy(owner).into_owned());
+            known.insert(name, Known { stored, owner, cursor, open: 0, since: Instant::now() });
         }
         if !lost.is_empty() {
             meta.commit(lost).await?;
         }
         let (known, changed, changing) = (Mutex::new(known), Notify::new(), tokio::sync::Mutex::default());
-        Ok(Self { meta, registry, prefix, known, changed, changing })
+        Ok(Self { meta, registry, prefix, owner_prefix, known, changed, changing })
     }
 
     /// Opens a read under `name`, creating the reader if needed. The log is retained for it once this returns.
@@ -202,14 +210,14 @@ impl Readers {
         ttl: Option<Duration>,
         anew: bool,
     ) -> Result<OpenReader, Error> {
-        self.enter_with_prefix(name, ttl, anew, &[]).await
+        self.enter_with_prefix(name, ttl, anew, &[], &ReaderUser::Unrestricted).await
     }
 
-    /// Like [`enter`](Self::enter), for a read that skips the keys outside `key_prefix`.
+    /// Like [`enter`](Self::enter), for a read by `user` that skips the keys outside `key_prefix`.
     ///
     /// # Errors
-    /// Also returns `Conflict` if the read would resume with keys that the previous one has skipped, and `TooLarge` if
-    /// the prefix is longer than any key.
+    /// Also returns `Conflict` if the read would resume with keys that the previous one has skipped, `TooLarge` if
+    /// the prefix is longer than any key, and `Refused` if the reader belongs to another token.
     #[doc(hidden)]
     pub async fn enter_with_prefix(
         self: &Arc<Self>,
@@ -217,6 +225,7 @@ impl Readers {
         ttl: Option<Duration>,
         anew: bool,
         key_prefix: &[u8],
+        user: &ReaderUser,
     ) -> Result<OpenReader, Error> {
         if key_prefix.len() > MAX_KEY_BYTES {
             let message = format!("a reader's prefix can have at most {MAX_KEY_BYTES} bytes");
@@ -226,6 +235,9 @@ impl Readers {
         let key_prefix = key_prefix.escape_ascii().to_string();
         let _one = self.changing.lock().await;
         let before = self.known.lock().get(name).map(|known| known.stored.clone());
+        let owner = self.owner(name);
+        user.check(name, owner.as_deref())?;
+        let owner = owner.or_else(|| user.claim(anew && before.is_some()));
         if before.as_ref().is_some_and(|before| before.is_over) && !anew {
             return Err(self.fell_off(name));
         }
@@ -244,11 +256,16 @@ impl Readers {
         let ttl = ttl.or(before.as_ref().map(|before| before.ttl)).unwrap_or(TTL);
         let position = before.and_then(|before| before.position).filter(|_| !anew);
         let stored = StoredReader { ttl, position: position.clone(), key_prefix, ..StoredReader::default() };
-        self.store([(name, &stored)]).await?;
+        let owner_key = format!("{}{name}", self.owner_prefix);
+        let owner_change = match &owner {
+            Some(owner) => MetaChange::put(owner_key, owner.clone()),
+            None => MetaChange::delete(owner_key),
+        };
+        self.meta.commit(vec![self.put(name, &stored), owner_change]).await?;
         self.registry.register(&consumer_of_reader(name)).await?;
         let mut readers = self.known.lock();
         let open = readers.get(name).map_or(0, |known| known.open) + 1;
-        readers.insert(name.clone(), Known { stored, cursor: None, open, since: Instant::now() });
+        readers.insert(name.clone(), Known { stored, owner, cursor: None, open, since: Instant::now() });
         Ok(OpenReader { readers: self.clone(), name: name.clone(), position })
     }
 
@@ -277,6 +294,26 @@ impl Readers {
         Ok(())
     }
 
+    /// Checks that `user` may move a reader.
+    ///
+    /// # Errors
+    /// Returns `Refused` if the reader belongs to another token.
+    pub fn check_user(&self, name: &ReaderName, user: &ReaderUser) -> Result<(), Error> {
+        user.check(name, self.owner(name).as_deref())
+    }
+
+    fn owner(&self, name: &ReaderName) -> Option<String> {
+        self.known.lock().get(name)?.owner.clone()
+    }
+
+    async fn remove(&self, name: &ReaderName) -> Result<(), Error> {
+        let deletes =
+            [&self.prefix, &self.owner_prefix].map(|prefix| MetaChange::delete(format!("{prefix}{name}")));
+        self.meta.commit(deletes.into()).await?;
+        self.known.lock().remove(name);
+        Ok(())
+    }
+
     /// Removes an expired reader to make room for a new one.
     async fn make_room(&self) -> Result<(), Error> {
         let oldest = {
@@ -289,9 +326,7 @@ impl Readers {
                 format!("there are {MOST} readers already; see `tidewire readers list` and remove some");
             return Err(Error::new(ErrorKind::Conflict, said));
         };
-        self.meta.commit(vec![MetaChange::delete(format!("{}{oldest}", self.prefix))]).await?;
-        self.known.lock().remove(&oldest);
-        Ok(())
+        self.remove(&oldest).await
     }
 
     /// Waits until a reader has been idle for its TTL, and returns its name so that the caller can [end](Self::end) it.
@@ -356,8 +391,7 @@ impl Readers {
             return Err(Error::new(ErrorKind::NotFound, format!("there is no reader {name}")));
         }
         let released = release.await?;
-        self.meta.commit(vec![MetaChange::delete(format!("{}{name}", self.prefix))]).await?;
-        self.known.lock().remove(name);
+        self.remove(name).await?;
         Ok(released)
     }
 
@@ -427,11 +461,13 @@ impl Readers {
         &self,
         readers: impl IntoIterator<Item = (&ReaderName, &StoredReader)>,
     ) -> Result<(), Error> {
-        let put = |(name, stored): (&ReaderName, &StoredReader)| {
-            MetaChange::put(format!("{}{name}", self.prefix), stored.encode())
-        };
-        let puts: Vec<MetaChange> = readers.into_iter().map(put).collect();
+        let puts: Vec<MetaChange> =
+            readers.into_iter().map(|(name, stored)| self.put(name, stored)).collect();
         if puts.is_empty() { Ok(()) } else { Ok(self.meta.commit(puts).await?) }
+    }
+
+    fn put(&self, name: &ReaderName, stored: &StoredReader) -> MetaChange {
+        MetaChange::put(format!("{}{name}", self.prefix), stored.encode())
     }
 
     fn fell_off(&self, name: &ReaderName) -> Error {

@@ -90,6 +90,8 @@ key_families! {
     HOME = "home/{tree}", Tree, AfterLog, Refuse;
     /// Empty. Present from a reseed, the return of a sealed site or the loss of the metadata, until all peers agree.
     COMPARISON_REQUEST = "compare/{tree}", Tree, AfterLog, Opaque;
+    /// When the next daily comparison with a peer is due, in decimal milliseconds since the Unix epoch.
+    COMPARISON_DUE = "compare_due/{tree}/{peer}", Tree, AfterLog, Reset;
     /// A [dead letter of the tree](#dead-letters-of-a-tree). The dot is `<origin>-<incarnation>-<partition>-<offset>` in
     /// hexadecimal, with 16, 16, 4 and 16 digits.
     TREE_DEAD_LETTER = "dead/{tree}//{dot}", Tree, AfterLog, Refuse;
@@ -108,9 +110,7 @@ key_families! {
     LONE_PARTS = "lone_parts/{tree}", Tree, AfterLog, Report;
     /// Written by release 0.4 when it freed expired values early. Later releases ignore it.
     FREED = "freed/{tree}", Tree, AfterLog, Reset;
-    /// Present while a put may arrive that is older than a delete for which memory was full. The HLC up to which deletes
-    /// may have been skipped, then `ORIGIN:HLC` for the writes that need no further check, in decimal and separated by
-    /// spaces.
+    /// Written by release 0.6 and earlier when memory was too full for a delete. Later releases ignore it.
     SKIPPED_DELETES = "skipped_deletes/{tree}", Tree, AfterLog, Reset;
     /// The tree's possible losses, as a protobuf `FindingRegister`. [Earlier releases](#losses-as-text) stored text.
     LOSSES = "losses/{tree}", Tree, AfterLog, Report;
@@ -166,6 +166,8 @@ key_families! {
     EXPIRY = "expiry/{tree}/{consumer...}", Tree, BeforeLog, Refuse;
     /// The state of a [named reader](#named-readers).
     READER = "reader/{tree}/{reader}", Tree, BeforeLog, Refuse;
+    /// The name of the access token to which a named reader belongs. It is empty for `listen.token_file` and the library.
+    READER_OWNER = "reader_owner/{tree}/{reader}", Tree, BeforeLog, Opaque;
 
     // Sinks and sources
     /// TOML: the settings of a sink that a command added. Removing the sink deletes this key before all others.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::changes::{Changes, Event};
 use crate::causal::VersionVector;
 use crate::contract::Start;
-use crate::cursors::{OpenReader, ReaderInfo, Readers};
+use crate::cursors::{OpenReader, ReaderInfo, ReaderUser, Readers};
 use crate::error::{Error, ErrorKind};
 use crate::feed::FeedError;
 use crate::id::ReaderName;
@@ -101,14 +101,14 @@ impl Tree {
         ttl: Option<Duration>,
         start: NamedStart,
     ) -> Result<NamedChanges, Error> {
-        self.changes_as_with_prefix(name, ttl, start, Vec::new()).await
+        self.changes_as_with_prefix(name, ttl, start, Vec::new(), ReaderUser::Unrestricted).await
     }
 
     /// Opens a named reader for a caller that skips the keys outside `key_prefix`. The changes are not filtered.
     ///
     /// # Errors
-    /// Fails like [`changes_as_from`](Self::changes_as_from), and returns `Conflict` if the reader would resume with
-    /// keys that it has skipped.
+    /// Fails like [`changes_as_from`](Self::changes_as_from). Returns `Conflict` if the reader would resume with keys
+    /// that it has skipped, and `Refused` if `user` may not move it.
     #[doc(hidden)]
     pub async fn changes_as_with_prefix(
         &self,
@@ -116,6 +116,7 @@ impl Tree {
         ttl: Option<Duration>,
         start: NamedStart,
         key_prefix: Vec<u8>,
+        user: ReaderUser,
     ) -> Result<NamedChanges, Error> {
         if ttl.is_some_and(|ttl| ttl < Duration::from_secs(1)) {
             return Err(Error::new(ErrorKind::Invalid, "a reader's time to live must be at least a second"));
@@ -126,7 +127,7 @@ impl Tree {
         }
         // Run to completion even if the caller is dropped. A partly registered reader would retain the log unnoticed.
         let tree = self.clone();
-        let begin = async move { tree.begin_as(&name, ttl, start, &key_prefix).await };
+        let begin = async move { tree.begin_as(&name, ttl, start, &key_prefix, &user).await };
         self.0.tasks.finish(format!("beginning a reader of {}", self.0.identity.tree), begin).await
     }
 
@@ -136,9 +137,10 @@ impl Tree {
         ttl: Option<Duration>,
         start: NamedStart,
         key_prefix: &[u8],
+        user: &ReaderUser,
     ) -> Result<NamedChanges, Error> {
         let anew = matches!(start, NamedStart::Anew(_));
-        let reader = self.readers()?.enter_with_prefix(name, ttl, anew, key_prefix).await?;
+        let reader = self.readers()?.enter_with_prefix(name, ttl, anew, key_prefix, user).await?;
         let changes = match (start, reader.position()) {
             (NamedStart::Anew(start), _) => self.changes(start),
             (NamedStart::Behind(position), _) => self.changes_from(position),

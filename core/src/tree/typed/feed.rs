@@ -11,7 +11,7 @@ use futures::{Stream, StreamExt};
 use super::feed_registry::FeedName;
 use super::keyspace::Keyspace;
 use super::steps::{Step, StepReader};
-use crate::cursors::OpenReader;
+use crate::cursors::{OpenReader, ReaderUser};
 use crate::error::Error;
 use crate::feed::Cursor;
 use crate::id::{Incarnation, ReaderName};
@@ -165,7 +165,8 @@ async fn register(
     }
     let can_resume = has_same_prefix.is_none_or(|is_same| is_same && stored.is_some());
     let resumed = saved.clone().filter(|saved| can_resume && is_in_log(saved));
-    let reader = readers.enter_with_prefix(&name, None, resumed.is_none(), &prefix).await?;
+    let reader =
+        readers.enter_with_prefix(&name, None, resumed.is_none(), &prefix, &ReaderUser::Unrestricted).await?;
     if let Some(resumed) = resumed {
         reader.begin_at(resumed.cursor, &resumed.to_string()).await?;
         return Ok((reader, resumed, false));

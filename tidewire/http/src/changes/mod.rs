@@ -17,10 +17,13 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt};
 use serde_json::json;
+use tidewire_cluster::config::Role;
+use tidewire_cluster::frontend::access::Caller;
 use tidewire_connectors::format::FormatName;
 use tidewire_core::causal::VersionVector;
-use tidewire_core::cursors::OpenReader;
+use tidewire_core::cursors::{OpenReader, ReaderUser};
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ReaderName;
 use tidewire_core::tree::{Changes, Event, NamedStart, ReadPosition, ResolvedMark, Start, Tree};
 use tidewire_core::units::HumanDuration;
 use tokio::sync::OwnedSemaphorePermit;
@@ -64,7 +67,22 @@ type PositionedEvent = (Event, ReadPosition, Option<ResolvedMark>, Option<Versio
 type Events = Pin<Box<dyn Stream<Item = Result<PositionedEvent, Error>> + Send>>;
 
 impl Api {
-    pub(super) async fn changes(&self, tree: &Tree, raw: Option<&str>) -> Result<Response, Error> {
+    pub(super) fn reader_user(&self, caller: Caller<'_>) -> ReaderUser {
+        match caller {
+            Caller::Token(token) => {
+                ReaderUser::Token { name: token.name.clone(), is_admin: token.role == Role::Admin }
+            }
+            Caller::Unrestricted if self.config.asks_for_token() => ReaderUser::Unrestricted,
+            Caller::Unrestricted => ReaderUser::Anonymous,
+        }
+    }
+
+    pub(super) async fn changes(
+        &self,
+        tree: &Tree,
+        caller: Caller<'_>,
+        raw: Option<&str>,
+    ) -> Result<Response, Error> {
         let mut query = Query::parse(raw, PARAMETERS)?;
         let rows = match query.take_text("format")?.as_deref() {
             None | Some("json") => None,
@@ -101,7 +119,8 @@ impl Api {
         if conflicts {
             return self.conflicts(tree, start, resolved, (prefix, checked), place);
         }
-        let (reading, reader) = reading(tree, start, key_prefix, &mut query).await?;
+        let (reading, reader) =
+            reading(tree, start, key_prefix, self.reader_user(caller), &mut query).await?;
         let reading = if rows.is_some() { reading.without_ranges() } else { reading };
         let reading =
             if resolved { reading.with_periodic_marks().with_checked_prefix(checked) } else { reading };
@@ -138,13 +157,14 @@ async fn reading(
     tree: &Tree,
     start: NamedStart,
     key_prefix: Vec<u8>,
+    user: ReaderUser,
     query: &mut Query,
 ) -> Result<(Changes, Option<OpenReader>), Error> {
     let ttl = query.take_text("ttl")?.map(|ttl| ttl.parse::<HumanDuration>());
     let ttl = ttl.transpose().map_err(|error| invalid(format!("ttl: {error}")))?.map(HumanDuration::get);
     if let Some(name) = query.take_text("as")? {
         let (changes, reader) =
-            tree.changes_as_with_prefix(&name, ttl, start, key_prefix).await?.into_parts();
+            tree.changes_as_with_prefix(&name, ttl, start, key_prefix, user).await?.into_parts();
         return Ok((changes, Some(reader)));
     }
     if ttl.is_some() {
@@ -159,10 +179,16 @@ async fn reading(
 }
 
 /// Acknowledges all changes before a cursor for a named reader.
-pub(super) async fn acknowledge(tree: &Tree, name: &str, raw: Option<&str>) -> Result<Response, Error> {
+pub(super) async fn acknowledge(
+    tree: &Tree,
+    name: &str,
+    user: ReaderUser,
+    raw: Option<&str>,
+) -> Result<Response, Error> {
     let cursor = Query::parse(raw, &["cursor"])?.take_text("cursor")?;
     let cursor = cursor
         .ok_or_else(|| invalid("cursor is missing; set it to the cursor of the last processed change"))?;
+    tree.readers()?.check_user(&ReaderName::new(name)?, &user)?;
     tree.acknowledge_as(name, &cursor.parse()?).await?;
     Ok(json_answer(&json!({"reader": name, "cursor": cursor})))
 }
