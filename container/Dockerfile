@@ -5,7 +5,8 @@ COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target \
     cargo build --profile dist --locked -p tidewire --features full && \
     install -D target/dist/tidewire /built/tidewire && \
-    /built/tidewire config example > /built/tidewire.toml
+    /built/tidewire config example > /built/tidewire.toml && \
+    sed -i 's|^data_dir = "./data"|data_dir = "/var/lib/tidewire/data"|' /built/tidewire.toml
 
 FROM debian:bookworm-slim
 # Sinks and commands verify servers against the system's CA certificates. Kafka and the health check use OpenSSL.
@@ -22,7 +23,7 @@ ENV MALLOC_ARENA_MAX=1
 USER 10001:10001
 # Fails the build if a shared library is missing.
 RUN ["tidewire", "--version"]
-# A relative cluster.data_dir starts here. Mount a folder from `tidewire init` here, and run `serve -c tidewire.toml`.
+# Mount a folder from `tidewire init` here, and run `serve -c tidewire.toml`.
 WORKDIR /var/lib/tidewire
 VOLUME /var/lib/tidewire
 # 6379 is in use only if listen.redis is set to it.

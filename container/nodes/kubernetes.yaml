@@ -9,6 +9,7 @@ data:
   tidewire.toml: |
     [cluster]
     id = "eu-west"
+    data_dir = "/var/lib/tidewire/data"
 
     [listen]
     http = "0.0.0.0:7401"

@@ -18,6 +18,19 @@ fn the_image_is_a_full_build_with_certificates_and_a_numeric_user() {
     assert!(user.split(':').all(|id| id.parse::<u32>().is_ok_and(|id| id > 0)), "{user}");
 }
 
+#[test]
+fn every_configuration_keeps_its_data_in_the_volume() {
+    for name in ["Dockerfile", "eu-west.toml", "us-east.toml", "nodes/tidewire.toml", "nodes/kubernetes.yaml"]
+    {
+        let text = std::fs::read_to_string(file(name)).expect(name);
+        assert!(text.contains(r#"data_dir = "/var/lib/tidewire/data""#), "{name}");
+    }
+    assert!(
+        tidewire::config::example().contains("\ndata_dir = \"./data\""),
+        "the Dockerfile replaces this line"
+    );
+}
+
 #[cfg(feature = "kafka")]
 #[test]
 fn the_sites_of_the_compose_file_are_valid_and_check_the_host_header() {

@@ -42,9 +42,6 @@ pub(super) fn render(topic_prefix: &str, source: &Section, sink: &Section) -> St
 id = "main"
 data_dir = "./data"
 
-[paths]
-relative_to_file = true
-
 # The tree's log carries the events from the source to the sink. It stores no rows.
 [[trees]]
 name = {tree}

@@ -46,7 +46,6 @@ impl SiteTemplate {
         let mut text = format!(
             "# `tidewire config example` describes every setting. Settings may also name the trees of members.toml.\n\
              [cluster]\nid = \"{name}\"\ndata_dir = \"data\"\n\n\
-             [paths]\nrelative_to_file = true\n\n\
              [listen]\n"
         );
         if !self.is_edge {

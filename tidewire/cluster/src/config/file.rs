@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 use super::members::Members;
 use super::schema::{self, SECTIONS, SectionSchema};
 use super::unreadable_sections::UnreadableSections;
-use super::{ClusterConfig, ConfigError, Problem, Types};
+use super::{ClusterConfig, ConfigError, Problem, Types, former_locations, ignored_settings, relative_paths};
 
 /// Where the value of a key came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,9 +31,11 @@ pub(super) struct LoadedConfig {
 }
 
 /// Reads a configuration file, applies the `TIDEWIRE__SECTION__KEY` environment variables, and validates the result.
+/// Relative paths start at the directory of the file.
 ///
 /// # Errors
-/// Fails if the file cannot be read or is invalid. The error lists every problem, each with its line.
+/// Fails if the file cannot be read or is invalid, or if a relative path also leads to data from the working directory.
+/// The error lists every problem, each with its line.
 pub fn load(path: &Path) -> Result<ClusterConfig, ConfigError> {
     load_with(path, &Types::default())
 }
@@ -82,9 +84,12 @@ fn parse_in(
 ) -> Result<LoadedConfig, ConfigError> {
     let (mut config, mut problems, reader) = read(text, environment, types)?;
     if let Some(file) = file {
-        let path = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
-        if let Some(directory) = path.parent().filter(|_| config.paths.relative_to_file) {
-            super::relative_paths::resolve(&mut config, directory);
+        if let Some(directory) = relative_paths::directory_of(file) {
+            if !config.relative_paths.were_always_resolved {
+                let ambiguous = former_locations::check(&config, &directory);
+                problems.extend(ambiguous.iter().map(|problem| reader.located(problem)));
+            }
+            relative_paths::resolve(&mut config, &directory);
         }
         config.find_unlisted_trees(file)?;
     }
@@ -104,6 +109,7 @@ pub(super) fn read<'a>(
     let mut reader = ConfigReader::new(text, types);
     let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?;
     let mut values: toml::Table = toml::from_str(text).map_err(|error| reader.syntax(&error))?;
+    reader.enabled_ignored = ignored_settings::remove_from(&mut values);
     reader.check_root(tree.get_ref(), &values);
     reader.overlay(environment, &mut values);
     reader.check_required(&values);
@@ -116,6 +122,8 @@ pub(super) fn read<'a>(
             for (sink, settings) in config.sinks.iter_mut().zip(plugin_settings) {
                 sink.settings.extend(settings);
             }
+            config.relative_paths.were_always_resolved =
+                reader.enabled_ignored.contains(&ignored_settings::RELATIVE_TO_FILE);
             Ok((config, problems, reader))
         }
         Err(error) => {
@@ -178,6 +186,8 @@ pub(super) struct ConfigReader<'a> {
     invalid_keys: Vec<(String, String)>,
     /// The same for each optional key whose value is a table. The schema does not check the contents of those.
     table_keys: Vec<(String, String)>,
+    /// The section and key of each ignored setting that is `true`.
+    enabled_ignored: Vec<(&'static str, &'static str)>,
     unreadable: UnreadableSections,
     sources: BTreeMap<String, ValueSource>,
 }
@@ -190,6 +200,7 @@ impl<'a> ConfigReader<'a> {
             problems: Vec::new(),
             invalid_keys: Vec::new(),
             table_keys: Vec::new(),
+            enabled_ignored: Vec::new(),
             unreadable: UnreadableSections::default(),
             sources: BTreeMap::new(),
         }
@@ -223,7 +234,9 @@ impl<'a> ConfigReader<'a> {
     }
 
     fn check_root(&mut self, tree: &DeTable<'_>, values: &toml::Table) {
-        let mut entries: Vec<_> = tree.iter().collect();
+        // `values` lacks the sections that have only ignored settings.
+        let mut entries: Vec<_> =
+            tree.iter().filter(|(name, _)| values.contains_key(&**name.get_ref())).collect();
         entries.sort_by_key(|(name, _)| name.span().start);
         for (name, value) in entries {
             let line = self.line_of(name.span().start);
@@ -281,6 +294,7 @@ impl<'a> ConfigReader<'a> {
         let takes_any = known.is_none();
         let keys = known.unwrap_or_else(|| section.common_keys(plain, self.types));
         let mut entries: Vec<_> = table.iter().collect();
+        entries.retain(|(name, _)| !ignored_settings::is_ignored(path, name.get_ref()));
         entries.sort_by_key(|(name, _)| name.span().start);
         for (name, value) in entries {
             let line = self.line_of(name.span().start);
@@ -325,11 +339,17 @@ impl<'a> ConfigReader<'a> {
         let mut variables: Vec<_> = environment.filter(|(name, _)| name.starts_with("TIDEWIRE__")).collect();
         variables.sort();
         for (variable, given) in variables {
-            let Some((section, key)) =
-                overridable_settings().find(|(section, key)| variable_name(section, key) == variable)
+            if let Some(setting) = ignored_settings::of_variable(&variable) {
+                self.enabled_ignored.retain(|other| *other != setting);
+                self.enabled_ignored.extend((given == "true").then_some(setting));
+                continue;
+            }
+            let Some((section, key)) = overridable_settings()
+                .find(|(section, key)| variable_name(section.name, key.name) == variable)
             else {
-                let names: Vec<String> =
-                    overridable_settings().map(|(section, key)| variable_name(section, key)).collect();
+                let names: Vec<String> = overridable_settings()
+                    .map(|(section, key)| variable_name(section.name, key.name))
+                    .collect();
                 let hint = schema::did_you_mean(&variable, names.iter().map(String::as_str));
                 self.problems.push(Problem::new(
                     &variable,
@@ -407,8 +427,8 @@ fn overridable_settings() -> impl Iterator<Item = (&'static SectionSchema, &'sta
         .flat_map(|section| section.keys.iter().map(move |key| (section, key)))
 }
 
-fn variable_name(section: &SectionSchema, key: &schema::SettingSchema) -> String {
-    format!("TIDEWIRE__{}__{}", section.name, key.name).to_uppercase()
+pub(super) fn variable_name(section: &str, key: &str) -> String {
+    format!("TIDEWIRE__{section}__{key}").to_uppercase()
 }
 
 /// Returns the sections that the user may have meant: those with a similar name, or with a key of this name.

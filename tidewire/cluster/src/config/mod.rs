@@ -15,7 +15,11 @@ mod difference;
 mod event_sinks;
 #[cfg(feature = "server")]
 pub(crate) mod file;
+#[cfg(feature = "server")]
+mod former_locations;
 pub(crate) mod hosts;
+#[cfg(feature = "server")]
+mod ignored_settings;
 mod mailboxes;
 pub(crate) mod members;
 pub(crate) mod plugins;
@@ -60,7 +64,6 @@ pub use sections::listen::Listen;
 pub use sections::log::{LogSettings, ProviderSettings};
 pub(crate) use sections::mailbox::MAILBOX_TRANSPORT;
 pub use sections::mailbox::MailboxConfig;
-pub use sections::paths::PathSettings;
 pub use sections::peer::{Dial, Peer};
 pub use sections::peer_rights::TreeRight;
 pub use sections::redis::RedisSettings;

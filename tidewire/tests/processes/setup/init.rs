@@ -14,6 +14,8 @@ fn init_keeps_secrets_private_and_writes_nothing_after_a_mistake() {
         ("authority=a.example", "another name"),
         ("a=a.example --tree t --home t=b", "not one of the sites"),
         ("a=a.example --home t=a", "--tree t"),
+        ("a=a.example --local-conditions t", "--tree t"),
+        ("a=a.example --tree t --home t=a --local-conditions t", "choose one"),
         ("a=a.example --tree t --tree t", "trees[1]"),
     ] {
         operator.fails(&format!("tidewire init shop {arguments}"), 2, message);
@@ -40,7 +42,7 @@ fn init_keeps_secrets_private_and_writes_nothing_after_a_mistake() {
 }
 
 #[test]
-fn relative_paths_start_at_the_file_only_on_request() {
+fn relative_paths_start_at_the_file() {
     let mut operator = Operator::new();
     operator.run(
         r#"cat > machines/site.toml <<END
@@ -54,13 +56,50 @@ sinks = [
 ]
 END"#,
     );
-    assert!(!operator.run("tidewire config show machines/site.toml").contains("machines/"));
-    let shown =
-        operator.run("TIDEWIRE__PATHS__RELATIVE_TO_FILE=true tidewire config show machines/site.toml");
+    let shown = operator.run("tidewire config show machines/site.toml");
     for name in ["data", "shelf", "out", "secret", "lines"] {
         assert!(shown.contains(&format!("/machines/{name}\"")), "{name}: {shown}");
     }
     assert_eq!(shown.matches("machines/").count(), 5, "{shown}");
+}
+
+#[test]
+fn data_in_the_working_directory_is_not_left_behind() {
+    let mut operator = Operator::new();
+    operator.run("tidewire init shop a=$a b=$b --tree t; cp -rp shop/a machines/; start a");
+    operator.until("tidewire put t k v --at a", "");
+    operator.run("tidewire backup daily --at a; crash a; cp -r machines/a/{data,backups} .");
+    // One of the two folders has data of its own.
+    for folder in ["machines/a", "shop/a"] {
+        for command in ["serve -c", "config check", "site init -c"] {
+            let command = format!("tidewire {command} {folder}/tidewire.toml");
+            operator.fails(&command, 2, &format!("/{folder}/data, because"));
+            operator.fails(&command, 2, "/data in the working directory has data");
+        }
+    }
+    operator.run("test ! -e shop/a/data");
+    let check = "tidewire config check machines/a/tidewire.toml";
+    operator.fails(&format!("TIDEWIRE__CLUSTER__DATA_DIR=$PWD/data {check}"), 2, "backup.dir: means");
+
+    // The data is of another site, the file is a link in this directory, or its paths never started here.
+    operator.run("tidewire config check shop/b/tidewire.toml");
+    let shown = operator.run("ln -s machines/a/tidewire.toml link.toml; tidewire config show link.toml");
+    assert!(shown.contains("/data\"") && !shown.contains("machines/"), "{shown}");
+    operator.run(&format!("TIDEWIRE__PATHS__RELATIVE_TO_FILE=true {check}"));
+    operator.run("printf '[paths]\\nrelative_to_file = true\\n' >> machines/a/tidewire.toml; start a");
+    operator.until("tidewire get t k --at a", "v");
+}
+
+#[test]
+fn init_leaves_the_choice_between_a_home_and_local_conditions_to_the_operator() {
+    let mut operator = Operator::new();
+    let printed = operator.run(
+        "tidewire init shop a=$a b=$b --tree t --tree jobs --tree cache --home jobs=a --local-conditions cache --redis",
+    );
+    for part in ["refused in: t\n", "home=SITE", "local_conditions=true"] {
+        assert!(printed.contains(part), "{printed}");
+    }
+    assert_eq!(operator.run("grep -c 'local_conditions = true' shop/b/members.toml"), "1\n");
 }
 
 #[test]

@@ -10,12 +10,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tidewire_core::limits::Limits;
 
+use super::paths::RelativePaths;
 use crate::config::declaration::settings;
 use crate::config::members::UnlistedTrees;
 use crate::config::{
-    CompatibilitySettings, LimitSettings, Listen, LogSettings, PathSettings, Peer, ProviderSettings,
-    RedisSettings, SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings,
-    TokenConfig, TreeConfig,
+    CompatibilitySettings, LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings,
+    SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig,
+    TreeConfig,
 };
 use crate::memory::process_bound;
 
@@ -44,9 +45,6 @@ use crate::memory::process_bound;
 pub struct ClusterConfig {
     /// The name of this site, and its directories.
     pub cluster: Identity,
-    /// Where the relative paths of the file start.
-    #[serde(default)]
-    pub paths: PathSettings,
     /// What this site may assume about the releases of the other sites.
     #[serde(default)]
     pub compatibility: CompatibilitySettings,
@@ -102,6 +100,10 @@ pub struct ClusterConfig {
     #[doc(hidden)]
     #[serde(skip)]
     pub unlisted: UnlistedTrees,
+    /// Not a section either.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub relative_paths: RelativePaths,
 }
 
 impl ClusterConfig {
@@ -109,7 +111,6 @@ impl ClusterConfig {
     pub fn new(id: impl Into<String>, data_dir: impl Into<PathBuf>) -> Self {
         Self {
             cluster: Identity { data_dir: data_dir.into(), ..Identity::with_defaults(id.into()) },
-            paths: PathSettings::default(),
             compatibility: CompatibilitySettings::default(),
             listen: Listen::default(),
             tls: TlsSettings::default(),
@@ -128,6 +129,7 @@ impl ClusterConfig {
             sinks: Vec::new(),
             sources: Vec::new(),
             unlisted: UnlistedTrees::default(),
+            relative_paths: RelativePaths::default(),
         }
     }
 
@@ -200,7 +202,7 @@ settings! {
         ///
         /// The node refuses a data directory that has another name.
         pub id: String,
-        /// The directory for all stored data. A relative path starts at the working directory, unless paths.relative_to_file is set.
+        /// The directory for all stored data. A relative path starts at the directory of this file.
         ///
         /// See docs/operate/running.md#files.
         pub data_dir: PathBuf = PathBuf::from("./data"),

@@ -1,21 +1,37 @@
-//! `[paths]`: where the relative paths of a configuration file start.
+//! [`RelativePaths`]: the paths of a configuration as its file has them.
 
-use crate::config::declaration::settings;
+use toml::{Table, Value};
 
-settings! {
-    /// The `[paths]` section. It applies when a file is loaded, and has no effect on a configuration built in code.
-    ///
-    /// Later versions may add fields, so create it with `..Default::default()`.
-    #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-    #[serde(deny_unknown_fields)]
-    pub struct PathSettings {
-        /// If true, relative paths start at the directory of this file instead of the working directory.
-        pub relative_to_file: bool = false,
-    }
+/// The relative paths that the loader has resolved. It is empty for a configuration that was built in code.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RelativePaths {
+    /// Each resolved path, with its text in the file.
+    pub(crate) originals: Vec<(String, String)>,
+    /// Whether the file has `paths.relative_to_file = true`, so that release 0.6 resolved its paths too.
+    pub(crate) were_always_resolved: bool,
 }
 
-impl Default for PathSettings {
-    fn default() -> Self {
-        Self::with_defaults()
+impl RelativePaths {
+    /// Gives the paths in `settings` the form that nodes compare. It does not depend on a node's folder, and it is that
+    /// of release 0.6, so that an upgrade does not count as a change of the settings.
+    pub(super) fn restore_in(&self, settings: &mut Table) {
+        if !self.were_always_resolved {
+            settings.iter_mut().for_each(|(_, value)| self.restore(value));
+        }
+        let section = Table::from_iter([("relative_to_file".to_owned(), self.were_always_resolved.into())]);
+        settings.insert("paths".to_owned(), section.into());
+    }
+
+    fn restore(&self, value: &mut Value) {
+        match value {
+            Value::Table(table) => table.iter_mut().for_each(|(_, value)| self.restore(value)),
+            Value::Array(items) => items.iter_mut().for_each(|item| self.restore(item)),
+            Value::String(text) => {
+                if let Some((_, original)) = self.originals.iter().find(|(resolved, _)| resolved == text) {
+                    text.clone_from(original);
+                }
+            }
+            _ => {}
+        }
     }
 }

@@ -70,6 +70,7 @@ impl ClusterConfig {
             ..site
         });
         let mut table = toml::Table::try_from(&shared).unwrap_or_default();
+        self.relative_paths.restore_in(&mut table);
         // Nodes that predate this section must get the same checksum from the same file.
         table.retain(|section, _| section != "compatibility" || self.compatibility.oldest_release.is_some());
         xxhash_rust::xxh3::xxh3_64(table.to_string().as_bytes())

@@ -11,7 +11,7 @@ const MAX_LINKS: usize = 40;
 /// Identifies the target of a path by its deepest existing file or directory, plus the components that do not exist
 /// yet. It is equal for all paths to one file, whether they are relative or use symbolic or hard links.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct FileIdentity {
+pub(in crate::config) struct FileIdentity {
     device: u64,
     inode: u64,
     missing: PathBuf,
@@ -19,7 +19,7 @@ pub(super) struct FileIdentity {
 
 impl FileIdentity {
     /// Returns `None` if the file system cannot resolve the path.
-    pub(super) fn of(path: &Path) -> Option<Self> {
+    pub(in crate::config) fn of(path: &Path) -> Option<Self> {
         let (there, missing) = split(path, MAX_LINKS)?;
         let there = metadata(there).ok()?;
         Some(Self { device: there.dev(), inode: there.ino(), missing })

@@ -5,7 +5,7 @@ mod cluster;
 mod database_sinks;
 mod eviction;
 mod exposure;
-mod file_identity;
+pub(super) mod file_identity;
 mod http_clients;
 mod limits;
 mod log_providers;

@@ -1,0 +1,34 @@
+//! The settings that no longer mean anything. `init` or the manual has put them into users' files, so the loader accepts
+//! them, also from the environment.
+
+use toml::{Table, Value};
+
+/// Relative paths always start at the directory of the file.
+pub(super) const RELATIVE_TO_FILE: (&str, &str) = ("paths", "relative_to_file");
+
+/// The section and the key of each ignored setting. The section must be one that appears once.
+const IGNORED: [(&str, &str); 1] = [RELATIVE_TO_FILE];
+
+pub(super) fn is_ignored(section: &str, key: &str) -> bool {
+    IGNORED.contains(&(section, key))
+}
+
+/// Returns the ignored setting that an environment variable stands for.
+pub(super) fn of_variable(variable: &str) -> Option<(&'static str, &'static str)> {
+    IGNORED.into_iter().find(|(section, key)| super::file::variable_name(section, key) == variable)
+}
+
+/// Removes the ignored settings and the sections that have no others. Returns the settings that were `true`.
+pub(super) fn remove_from(values: &mut Table) -> Vec<(&'static str, &'static str)> {
+    let mut enabled = Vec::new();
+    for (section, key) in IGNORED {
+        let Some(Value::Table(table)) = values.get_mut(section) else { continue };
+        if table.remove(key) == Some(Value::Boolean(true)) {
+            enabled.push((section, key));
+        }
+        if table.is_empty() {
+            values.remove(section);
+        }
+    }
+    enabled
+}
