@@ -7,6 +7,7 @@ mod reload;
 mod settings;
 mod signals;
 mod standalone;
+mod start_mark;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -16,6 +16,7 @@ use super::allocator::tidy_while_full;
 use super::reload::Reloader;
 use super::settings::{redis_config, server_limits};
 use super::signals::{SignalRequest, Signals};
+use super::start_mark::StartMark;
 use super::{ServeArgs, finish_opening, stop};
 
 pub(super) async fn serve(
@@ -25,6 +26,10 @@ pub(super) async fn serve(
     types: &Types,
     mut signals: Signals,
 ) -> Result<ExitCode, Error> {
+    let mark = StartMark::next_to(&args.config, &config);
+    if !args.rejoin {
+        mark.check()?;
+    }
     let replays = ReplayMonitor::default();
     let members = (!args.isolated).then(|| MembersFile::next_to(&args.config));
     let opening = StartupListener::bind(http.clone(), replays.metrics().clone(), members.clone()).await?;
@@ -47,6 +52,9 @@ pub(super) async fn serve(
         ControlFlow::Continue(cluster) => cluster,
         ControlFlow::Break(exit_code) => return Ok(exit_code),
     };
+    if !args.isolated {
+        mark.leave(&cluster);
+    }
     let site = Arc::new(cluster.clone());
     let server = match HttpServer::start_on(opening.into_parts(), http, site.clone(), cluster.tasks()) {
         Ok(server) => server,

@@ -4,6 +4,7 @@
 #[cfg(feature = "http")]
 mod drills;
 mod dumps;
+mod lost_directories;
 mod replacing;
 mod timer;
 
@@ -92,7 +93,7 @@ fn a_word_that_looks_like_a_command_names_a_backup_only_after_two_hyphens() {
 }
 
 #[test]
-fn a_backup_names_the_trees_that_it_leaves_out() {
+fn a_backup_names_the_trees_that_it_leaves_out_and_replaces_none_that_has_them() {
     let mut server = Server::new("a");
     let section = section(&server.dir().join("backups"));
     server.configure(&[], &format!("{section}\n[[trees]]\nname = \"archive\""));
@@ -101,8 +102,11 @@ fn a_backup_names_the_trees_that_it_leaves_out() {
     server.kill();
     server.configure(&[], &section);
     server.start();
-    let (code, said) = server.tidewire(&["backup", "daily"]);
+    assert_fails(server.tidewire(&["backup", "daily"]), 1, "lacks (archive)");
+    let (code, said) = server.tidewire(&["backup", "weekly"]);
     assert!(code == Some(0) && said.contains("tree archive has files on this site, but is not in"), "{said}");
+    assert_eq!(server.tidewire(&["trees", "delete", "archive"]).0, Some(0));
+    backup(&server);
 }
 
 #[test]

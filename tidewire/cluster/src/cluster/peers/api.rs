@@ -108,6 +108,25 @@ impl Cluster {
         self.0.links.members()
     }
 
+    /// Returns whether any other site is a peer.
+    #[doc(hidden)]
+    pub fn has_peers(&self) -> bool {
+        self.peers().iter().any(|member| member.peer.is_some())
+    }
+
+    /// Waits until the site has a peer.
+    #[doc(hidden)]
+    pub async fn first_peer(&self) {
+        let mut changes = self.0.links.changes.follow();
+        loop {
+            changes.mark_seen();
+            if self.has_peers() {
+                return;
+            }
+            changes.changed().await;
+        }
+    }
+
     /// Releases the log that is retained for sites that are not peers, or that this site does not send to.
     ///
     /// Call this after a start, once all peers have been added. Returns the number of bytes that were retained only for
