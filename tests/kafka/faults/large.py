@@ -146,7 +146,7 @@ class Run:
         site.close()
 
     def restore(self, site):
-        site.command("backup")
+        site.command("backup", "backup")
         site.close()
         shutil.rmtree(site.folder / "data")
         site.command("restore", "backups/backup", "--data-dir", "data", "--alone", is_offline=True)

@@ -36,10 +36,10 @@ const COMMAND_WORDS: [&str; 15] = [
 pub struct BackupArgs {
     #[command(subcommand)]
     command: Option<BackupCommand>,
-    /// The name of the backup, which the server writes under its backup.dir or to its backup.store. A name that
-    /// looks like a command, such as list, must follow --
-    #[arg(default_value = "backup")]
-    name: String,
+    /// The name of the backup, which the server writes under its backup.dir or to its backup.store. By default,
+    /// it gets a name with the date and time, and the last seven such backups are kept. A name that looks like a
+    /// command, such as list, must follow --
+    name: Option<String>,
     /// Back up every active site of the profile
     #[arg(long, conflicts_with_all = ["at", "url"])]
     all: bool,
@@ -115,8 +115,8 @@ pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(
             told(out, &check(source.as_ref()).await?, source.location(), *json, "is intact")
         });
     }
-    let name = &args.name;
-    if COMMAND_WORDS.contains(&name.as_str()) && is_before_marker(name.as_ref()) {
+    let name = args.name.as_deref();
+    if let Some(name) = name.filter(|name| COMMAND_WORDS.contains(name) && is_before_marker(name.as_ref())) {
         return Err(CommandFailure::usage(format!(
             "no backup was made, because {name:?} looks like a command; backups are the folders in backup.dir or \
              backup.store, `tidewire status` shows the age of the last one, and `tidewire backup check PATH` verifies \
@@ -133,14 +133,14 @@ pub fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(
 /// Backs up one server, which warnings call `site`. Returns the result as JSON and as text.
 pub(crate) fn write_backup(
     client: &Client,
-    name: &str,
+    name: Option<&str>,
     site: &str,
 ) -> Result<(Value, String), CommandFailure> {
     // Whether the awaited backup was requested by this command, and therefore has all writes made before it.
     let mut is_own = false;
     loop {
         // The server responds within a minute, finished or not. Repeating the request waits for the same backup.
-        let reply = client.call(&WriteBackup { name: Some(name.to_owned()) })?;
+        let reply = client.call(&WriteBackup { name: name.map(str::to_owned) })?;
         let answer = reply.parse()?;
         is_own |= !answer.resumed;
         if !answer.done || !is_own {

@@ -56,7 +56,7 @@ fn a_site_that_lacks_data_does_not_replace_a_good_dump() {
         b.tidewire(&["dump", TREE, file]),
         (Some(0), format!("2 lines of {TREE} written to {file}\n"))
     );
-    check(&b, &["backup"], 0, "backed up");
+    check(&b, &["backup", "backup"], 0, "backed up");
 
     a.kill();
     check(&b, &["peers", "reseed", "a"], 0, "snapshot");

@@ -12,7 +12,7 @@ use crate::client::{Connection, Profile};
 
 /// Backs up one site after the other. A failure does not keep the remaining sites from their backups.
 pub(crate) fn back_up(
-    name: &str,
+    name: Option<&str>,
     connection: &Connection,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {

@@ -13,8 +13,6 @@ use super::{Action, Parameter};
 use crate::collected::Collected;
 use crate::frontend::admin_command::AdminCommand;
 
-const DEFAULT_BACKUP_NAME: &str = "backup";
-
 commands! {
     /// Compare the tree with a peer's copy
     VerifyTree: Post "/v1/trees/{tree}/verify", Read, TreeScoped, Slow, IgnoresBody, ExactPath {
@@ -64,12 +62,13 @@ commands! {
     /// Write a backup of the running node
     WriteBackup: Post "/v1/admin/backup", Admin, IgnoresBody, ExactPath {
         name: Option<String> = Parameter::query(
-            "The name of the backup in backup.dir or backup.store. The default is \"backup\".",
+            "The name of the backup in backup.dir or backup.store. By default, it gets a name with the date and \
+             time, and the last seven such backups are kept.",
         ).example("first"),
     } -> BackupProgress,
         "The location of the backup. If the backup takes more than 20 s, done is false and the backup continues. \
          Repeat the request until done is true."
-    => AdminCommand::Backup { name: name.unwrap_or_else(|| DEFAULT_BACKUP_NAME.to_owned()) };
+    => AdminCommand::Backup { name };
 }
 
 fn preferred_site(name: &str) -> Result<Prefer, Error> {
@@ -206,7 +205,7 @@ responses! {
 
     /// A backup that is complete or still being written.
     pub struct BackupProgress {
-        /// The name of the backup.
+        /// The name of the backup. A generated name is empty until the backup is complete.
         #[serde(default)]
         pub name: String,
         /// Whether the backup is complete. The optional fields are present only then.

@@ -292,7 +292,7 @@ impl Site for Cluster {
             AdminCommand::Source { name, tree, action } => self.act_on_source(tree, &name, action).await,
             AdminCommand::Letters { tree, action } => self.carry_out_letters(&tree, action).await,
             AdminCommand::Nodes(action) => self.act_on_nodes(action).await,
-            AdminCommand::Backup { name } => self.backup(&name).await,
+            AdminCommand::Backup { name } => self.request_backup(name.as_deref()).await,
             AdminCommand::Verify { tree, peer } => {
                 self.repairs().verify_by_command(&tree, &peer).await.map(VerifyTree::respond)
             }
@@ -385,8 +385,8 @@ impl Cluster {
                 // The consumers and streams of a site that is only sealed can have failed over too.
                 if was_retired || was_sealed {
                     peer.warning = Some(format!(
-                        "{id} may bring effects of consumers and commits of sagas that only it had, and another site \
-                         may have repeated them; stream items that only {id} had are listed by `tidewire streams rolled-back`"
+                        "{id} may bring commits of sagas that only it had, and another site may have repeated them; \
+                         stream items that only {id} had are listed by `tidewire streams rolled-back`"
                     ));
                 }
                 if let Some(late_writes) = self.0.homes.readmission_warning(id).filter(|_| was_retired) {

@@ -173,8 +173,8 @@ pub enum AdminCommand {
     Nodes(NodeAction),
     /// Writes a backup.
     Backup {
-        /// The name of the backup.
-        name: String,
+        /// The name of the backup, or `None` for one with the date and time.
+        name: Option<String>,
     },
     /// Compares a tree with a peer's copy.
     Verify {

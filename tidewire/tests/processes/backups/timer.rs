@@ -1,31 +1,31 @@
-//! The command of the packaged timer, and the space that its backups take.
+//! Backups without a name, the commands of the packaged timer, and the space that its backups take.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::process::Command;
 
 use super::{assert_fails, backup, section, text, tidewire};
 use crate::processes::TREE;
+use crate::processes::dumped_streams::run;
 use crate::processes::server::Server;
 
-const BINARY: &str = env!("CARGO_BIN_EXE_tidewire");
 const UNIT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../debian/tidewire-backup.service");
 
-/// Runs the unit's command as systemd would on the given day of the week, and returns whether it succeeds.
-fn run_timer(server: &Server, weekday: usize) -> bool {
+/// Runs the unit's commands as systemd would, and returns whether they succeed.
+fn run_timer(server: &Server) -> bool {
     let unit = fs::read_to_string(UNIT).expect("readable");
-    let line = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/bin/sh -c '")?.strip_suffix('\''));
-    let line = line.expect("the unit runs a shell");
-    assert!(!line.replace("$$", "").replace("%%", "").contains(['$', '%']), "systemd would expand {line}");
-    let script = line.replace("$$", "$").replace("%%", "%").replace("/usr/bin/tidewire", "\"$0\"");
-    let script = format!("date() {{ test \"$*\" = +%u && echo {weekday}; }}; {script}");
-    let url = format!("http://127.0.0.1:{}", server.http_port());
-    let mut command = Command::new("/bin/sh");
-    let output = command.args(["-c", &script, BINARY]).env("TIDEWIRE_URL", url).output().expect("it runs");
-    println!("{}", String::from_utf8_lossy(&output.stderr));
-    output.status.success()
+    let mut commands = unit.lines().filter_map(|line| line.strip_prefix("ExecStart=/usr/bin/tidewire "));
+    commands.all(|command| server.tidewire(&Vec::from_iter(command.split(' '))).0 == Some(0))
+}
+
+/// Returns the generated names in a directory of backups, oldest first.
+fn dated_names(dir: &Path) -> Vec<String> {
+    let names =
+        fs::read_dir(dir).expect("listed").flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let mut names: Vec<String> = names.filter(|name| name.starts_with("auto-")).collect();
+    names.sort();
+    names
 }
 
 fn started() -> Server {
@@ -51,32 +51,68 @@ fn the_timer_keeps_a_week_and_the_newest_backup_under_its_old_name() {
     let server = started();
     write_night(&server, 0);
     backup(&server);
-    assert_eq!(server.tidewire(&["backup", "daily-8"]).0, Some(0));
+    run(&server, &["backup", "daily-8"]);
+    let backups = server.dir().join("backups");
+    fs::create_dir_all(backups.join("auto-2001-01-01-000000/files")).expect("an interrupted backup");
     for night in 1..=9 {
         write_night(&server, night);
-        assert!(run_timer(&server, (night - 1) % 7 + 1));
+        assert!(run_timer(&server));
     }
-    for night in 3..=9 {
-        assert_has_night(&server, &format!("daily-{}", (night - 1) % 7 + 1), night);
+    for (name, night) in dated_names(&backups).iter().zip(3..) {
+        assert_has_night(&server, name, night);
     }
     assert_has_night(&server, "daily", 9);
     assert_has_night(&server, "daily-8", 0);
-    assert_eq!(fs::read_dir(server.dir().join("backups")).expect("listed").count(), 9);
+    assert_eq!(fs::read_dir(backups).expect("listed").count(), 9);
 }
 
 #[test]
-fn a_backup_that_fails_keeps_its_predecessor_and_does_not_stop_the_other_one() {
+fn a_backup_that_fails_keeps_its_predecessor() {
     let server = started();
-    for (night, failing, other) in [(1, "daily-1", "daily"), (3, "daily", "daily-1")] {
-        write_night(&server, night);
-        assert!(run_timer(&server, 1));
-        write_night(&server, night + 1);
-        let lock = fs::File::open(server.dir().join("backups").join(failing).join("LOCK")).expect("opened");
-        lock.lock().expect("locked");
-        assert!(!run_timer(&server, 1));
-        lock.unlock().expect("unlocked");
-        assert_has_night(&server, failing, night);
-        assert_has_night(&server, other, night + 1);
+    let backups = server.dir().join("backups");
+    write_night(&server, 1);
+    assert!(run_timer(&server));
+    write_night(&server, 2);
+    let lock = fs::File::open(backups.join("daily/LOCK")).expect("opened");
+    lock.lock().expect("locked");
+    assert!(!run_timer(&server));
+    assert_has_night(&server, "daily", 1);
+    assert_has_night(&server, &dated_names(&backups)[1], 2);
+}
+
+#[test]
+fn old_backups_stay_if_they_are_of_another_site_or_have_data_that_this_one_has_lost() {
+    let (mut server, mut other) = (started(), Server::new("b"));
+    let backups = server.dir().join("backups");
+    other.configure(&[], &section(&backups));
+    other.start();
+    run(&other, &["backup"]);
+    write_night(&server, 1);
+    run(&server, &["backup"]);
+    let earlier = dated_names(&backups);
+    server.kill();
+    fs::remove_dir_all(server.data_dir()).expect("removed");
+    server.start();
+    (0..9).for_each(|_| _ = run(&server, &["backup"]));
+    let names = dated_names(&backups);
+    assert!(names.len() == 9 && names.starts_with(&earlier), "{names:?}");
+    assert_has_night(&server, &names[1], 1);
+}
+
+#[test]
+fn a_store_keeps_the_last_seven_backups_without_a_name() {
+    let mut server = Server::new("a");
+    let (store, config) = (server.dir().join("store"), server.config());
+    server.configure(&[], &format!("[stores.far]\ntype = 'dir'\npath = {store:?}\n[backup]\nstore = 'far'"));
+    server.start();
+    let back_up =
+        |_| serde_json::from_str::<serde_json::Value>(&run(&server, &["backup", "--json"])).expect("JSON");
+    for (index, backup) in Vec::from_iter((0..9).map(back_up)).iter().enumerate() {
+        let name = backup["name"].as_str().expect("a name");
+        let (code, output) = tidewire(&["backup", "check", name, "--store", "far", "-c", text(&config)]);
+        assert_eq!(code == Some(0), index >= 2, "{output}");
+        let files = fs::read_dir(store.join("_backups/a").join(name).join("files"));
+        assert_eq!(files.is_ok_and(|mut files| files.next().is_some()), index >= 2, "{name}");
     }
 }
 
@@ -95,19 +131,19 @@ fn backups_share_only_intact_files_and_outlast_each_other() {
     assert!(server.api().wrote("large", &value.collect::<String>()));
     backup(&server);
     let one: u64 = stored_files(&backups).values().sum();
-    (1..=7).for_each(|weekday| assert!(run_timer(&server, weekday)));
+    (0..7).for_each(|_| assert!(run_timer(&server)));
     let eight: u64 = stored_files(&backups).values().sum();
     assert!(eight < 2 * one, "eight backups take {eight} bytes, and one takes {one}");
 
     let check = |name: &str| tidewire(&["backup", "check", text(&backups.join(name))]);
-    (1..=6)
-        .for_each(|weekday| fs::remove_dir_all(backups.join(format!("daily-{weekday}"))).expect("removed"));
-    assert_eq!(check("daily-7").0, Some(0));
+    let names = dated_names(&backups);
+    names[..6].iter().for_each(|name| fs::remove_dir_all(backups.join(name)).expect("removed"));
+    assert_eq!(check(&names[6]).0, Some(0));
 
     let files = fs::read_dir(backups.join("daily/files")).expect("listed").flatten();
     let largest = files.max_by_key(|file| file.metadata().expect("there").len()).expect("a file").path();
     fs::write(&largest, vec![0; fs::read(&largest).expect("read").len()]).expect("written");
-    assert_fails(check("daily-7"), 1, "is damaged");
-    assert!(run_timer(&server, 1));
-    assert_eq!([check("daily-1").0, check("daily").0], [Some(0); 2]);
+    assert_fails(check(&names[6]), 1, "is damaged");
+    assert!(run_timer(&server));
+    assert_eq!([check(&dated_names(&backups)[1]).0, check("daily").0], [Some(0); 2]);
 }

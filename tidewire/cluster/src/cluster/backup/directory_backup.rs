@@ -247,4 +247,33 @@ impl BackupDestination for DirectoryBackup {
             self.remove_unlisted(&list, self.new.start).await;
         }
     }
+
+    async fn neighbour_names(&self) -> Result<Vec<String>, Error> {
+        // If the directory is missing or cannot be read, `begin` creates it or says why it cannot.
+        self.blocking(|disk, backup| Ok(disk.list(backup.parent().unwrap_or(backup)).unwrap_or_default()))
+            .await
+    }
+
+    async fn remove(&self) -> Result<(), Error> {
+        let remove = |disk: &dyn Disk, backup: &Path| {
+            let (lock, list, files) = (backup.join("LOCK"), backup.join(LIST), backup.join("files"));
+            let _lock = disk.lock(&lock)?;
+            if disk.exists(&list)? {
+                disk.remove(&list)?;
+                disk.sync_dir(backup)?;
+            }
+            if disk.exists(&files)? {
+                for number in file_numbers(disk, backup)? {
+                    disk.remove(&file_path(backup, number))?;
+                }
+                disk.remove_dir(&files)?;
+            }
+            disk.remove(&lock)?;
+            disk.remove_dir(backup)
+        };
+        self.blocking(move |disk, backup| {
+            remove(disk, backup).map_err(|error| io_error("cannot be removed", backup, error))
+        })
+        .await
+    }
 }

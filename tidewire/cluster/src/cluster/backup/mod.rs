@@ -3,6 +3,7 @@
 //! A backup is a set of numbered files and a [`BackupList`] that names them. The list is written last
 //! and atomically, so a backup with a list is complete, and a failed backup leaves the previous one intact.
 //! `writer` creates a backup, `trees` chooses the moment at which each tree is captured, and `restore` reads a backup.
+//! `rotation` names and removes the backups that were requested without a name.
 //! They work on a directory (`directory_backup`) or on a store (`store_backup`), through the traits in `storage`.
 //! `catch_up` blocks writes on a restored site until it has recovered its later writes from its peers, and `old_seals`
 //! checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers alone,
@@ -31,6 +32,8 @@ mod reader;
 pub(super) mod rejoin;
 #[cfg(feature = "server")]
 mod restore;
+#[cfg(feature = "server")]
+mod rotation;
 mod seed_retries;
 #[cfg(feature = "server")]
 mod storage;

@@ -2,7 +2,7 @@
 //!
 //! The site's ID is not enough to tell. Two installations may use the same ID, and a node that has lost its disk starts
 //! empty under its old one. Each data directory therefore gets a random mark, which its backups and their restored
-//! copies share.
+//! copies share. Even its own backup stays if it has a tree that the site no longer serves, and that no command has deleted.
 //!
 //! A site that was restored or has rejoined since the backup is judged by its data instead, whatever its mark. It may
 //! replace the backup once it has all of its trees and writes.
@@ -87,16 +87,22 @@ impl Cluster {
         let stored = |wanted: &str| entries.iter().find(|(key, _)| key == wanted).map(|(_, value)| value);
         let is_foreign = stored(MARK).is_some_and(|other| other != mark);
         let refuse_foreign = || refuse(&format!("another data directory of a site named {id}"));
+        let refuse_lacking = |tree: &str| refuse(&format!("a tree that this site lacks ({tree})"));
         let (meta, restore_end) = (self.0.meta.store(), keys::RESTORE_END.key());
         if meta.get(restore_end).await?.is_none_or(|end| stored(restore_end) == Some(&end)) {
-            return if is_foreign { refuse_foreign() } else { Ok(()) };
+            if is_foreign {
+                return refuse_foreign();
+            }
+            let is_lacking =
+                |tree: &&str| self.find_tree(tree).is_none() && self.catalog().deleted_at(tree).is_none();
+            return list.trees().into_iter().find(is_lacking).map_or(Ok(()), refuse_lacking);
         }
         for name in list.trees() {
             let Some(tree) = self.find_tree(name) else {
                 if self.was_deleted_since(name, list.written_ms).await? {
                     continue;
                 }
-                return refuse(&format!("a tree that this site lacks ({name})"));
+                return refuse_lacking(name);
             };
             let has_everything = match read_coverage(backup, &list, name).await? {
                 Some(coverage) => coverage.is_within(&tree, is_foreign).await?,

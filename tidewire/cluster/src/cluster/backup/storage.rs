@@ -71,4 +71,10 @@ pub(super) trait BackupDestination: BackupSource {
 
     /// Removes the new files after a failure, unless a list may name them. The next backup removes any that remain.
     async fn discard(&mut self);
+
+    /// Returns the names of the backups in the same place, complete or not. A name may be repeated.
+    async fn neighbour_names(&self) -> Result<Vec<String>, Error>;
+
+    /// Removes the backup. The list goes first, so an interruption leaves nothing that looks complete.
+    async fn remove(&self) -> Result<(), Error>;
 }

@@ -189,4 +189,18 @@ impl BackupDestination for StoreBackup {
         let names = std::mem::take(&mut self.uncommitted);
         self.delete(names).await;
     }
+
+    async fn neighbour_names(&self) -> Result<Vec<String>, Error> {
+        let prefix = self.folder.trim_end_matches(|letter| letter != '/');
+        let objects = self.request(|| self.store.list(prefix, "")).await?;
+        let names = objects.iter().filter_map(|object| Some(object.strip_prefix(prefix)?.split_once('/')?.0));
+        Ok(names.map(str::to_owned).collect())
+    }
+
+    async fn remove(&self) -> Result<(), Error> {
+        let list = self.list_name();
+        self.request(|| self.store.delete(&list)).await?;
+        self.delete(self.stored_pieces().await?.into_iter().map(|(name, _)| name).collect()).await;
+        Ok(())
+    }
 }

@@ -5,6 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use serde_json::Value;
 use tidewire_core::disk::read_whole;
@@ -41,28 +42,46 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
-    /// of another site or by one with data that a restore or a rejoin has not brought back,
+    /// of another site, by one with a tree that this site lacks, or by one with data that a restore or a rejoin has
+    /// not brought back,
     /// `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
     /// written, for example because the disk is full, or would replace one while this site knows that it has lost
     /// data. Returns `Corrupt` if a value file is damaged. The previous backup stays intact.
     #[doc(hidden)]
     #[inline(never)]
     pub fn backup<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Value, Error>> {
+        self.request_backup(Some(name))
+    }
+
+    /// Like [`backup`](Self::backup). A backup without a name gets one with the date and time.
+    pub(in crate::cluster) fn request_backup<'a>(
+        &'a self,
+        name: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Value, Error>> {
         Box::pin(async move {
-            // Apply the rules for tree names, so that the name cannot be a path.
-            let name = TreeName::new(name)?.to_string();
+            // Requests without a name share one queue, so that a repeated one finds its backup.
+            let (queue, is_dated) = (name.unwrap_or_default(), name.is_none());
+            let name = match name {
+                // Apply the rules for tree names, so that the name cannot be a path.
+                Some(name) => TreeName::new(name)?.to_string(),
+                None => self.dated_backup_name(),
+            };
             let destination = match self.backup_destination(&name) {
                 Ok(destination) => destination,
                 Err(error) => return self.record_backup(&name, async { Err(error) }).await,
             };
-            let (job, assignment) = self.0.backups.assign(&name);
+            let (job, assignment) = self.0.backups.assign(queue);
             let resumed = matches!(assignment, Assignment::Resume);
             if let Assignment::Run(earlier) = assignment {
                 let (cluster, job, name) = (self.clone(), job.clone(), name.clone());
                 self.0.tasks.spawn(format!("backup {name}"), async move {
                     let path = destination.location();
                     let backup = async {
-                        let written = cluster.write_backup(&name, destination);
+                        let written = if is_dated {
+                            cluster.write_dated_backup().boxed()
+                        } else {
+                            cluster.write_backup(&name, destination).boxed()
+                        };
                         cluster.record_backup(&name, written).await.inspect_err(|error| {
                             tracing::error!(%path, %error, "backup failed; the previous backup is intact");
                         })
@@ -73,8 +92,8 @@ impl Cluster {
             let progress = match tokio::time::timeout(ANSWER_TIMEOUT, job.result()).await {
                 Ok(result) => result?,
                 Err(_) => {
-                    self.0.backups.expect_repeat(&name);
-                    BackupProgress { name, done: false, ..BackupProgress::default() }
+                    self.0.backups.expect_repeat(queue);
+                    BackupProgress { name: queue.to_owned(), done: false, ..BackupProgress::default() }
                 }
             };
             Ok(WriteBackup::respond(BackupProgress { resumed, ..progress }))
@@ -82,7 +101,7 @@ impl Cluster {
     }
 
     /// Returns the place for the backup `name`. A store is reopened each time, so it uses the current credentials.
-    fn backup_destination(&self, name: &str) -> Result<Box<dyn BackupDestination>, Error> {
+    pub(super) fn backup_destination(&self, name: &str) -> Result<Box<dyn BackupDestination>, Error> {
         let config = self.0.config();
         if let Some(store) = &config.backup.store {
             let store = self.0.types.open_store(&config, store)?.store;
@@ -100,7 +119,7 @@ impl Cluster {
         Ok(Box::new(backup.sparing(self.0.directory.root.clone(), space.reserved() + space.margin())))
     }
 
-    async fn write_backup(
+    pub(super) async fn write_backup(
         &self,
         name: &str,
         mut destination: Box<dyn BackupDestination>,
