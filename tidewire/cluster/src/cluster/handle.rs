@@ -222,6 +222,7 @@ impl Cluster {
             self.catalog().open_trees(&config).await?;
             self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;
+            self.guard_against_drills(&self.trees()).await?;
             for name in self.0.stored_trees() {
                 let is_remembered = self.0.tree_roll.lock().remembered.contains(&name);
                 if !is_remembered && !config.trees.iter().any(|tree| tree.name == name) {
@@ -274,7 +275,7 @@ impl Cluster {
         let Inner { links, limits, random, partners, .. } = &**self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
-        self.0.apply_snapshot_triggers(tree);
+        self.0.apply_tree_settings(tree);
         if !self.0.is_isolated {
             self.eviction().start_evicting(tree);
         }
@@ -389,6 +390,7 @@ impl Cluster {
 
     async fn open_and_connect(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
         let tree = self.catalog().open_tree(settings).await?;
+        self.guard_against_drills(std::slice::from_ref(&tree)).await?;
         self.enroll(&tree).await?;
         self.0.homes.start(self, &tree).await;
         self.publish_trees();

@@ -3,10 +3,15 @@
 //! This start lists what an isolated site does, so background work that is added to the ordinary start stays off here.
 //! The trees never learn who their peers are, and therefore assume that everything in them is still needed. The HTTP API
 //! refuses the admin commands that change anything.
+//!
+//! The writes of a drill must never reach the live sites. Before a tree is served in isolation, the site stores how many
+//! writes of its own the tree has. The first write then marks the directory by exceeding that number, so no crash can
+//! separate the two, and the write path needs no check.
 
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::tree::{Tree, TreeHome};
+use tidewire_core::meta::{MetaChange, keys};
+use tidewire_core::tree::{LogView, Tree, TreeHome};
 
 use super::handle::Cluster;
 use super::peers::registry::PeerRegistry;
@@ -33,6 +38,7 @@ impl Cluster {
             self.catalog().open_trees(&self.0.config()).await?;
             self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;
+            self.guard_against_drills(&self.trees()).await?;
             for tree in self.trees() {
                 self.enroll(&tree).await?;
             }
@@ -47,6 +53,37 @@ impl Cluster {
             tracing::info!("isolated: no links, mailboxes, sinks, sources, webhooks or backups will run");
             Ok(())
         })
+    }
+
+    /// In isolation, stores the number of own writes of each tree that has none stored. Otherwise fails if a tree has
+    /// more than that. Call it before the trees accept writes or are replicated.
+    pub(super) async fn guard_against_drills(&self, trees: &[Tree]) -> Result<(), Error> {
+        let (meta, mut changes) = (self.0.meta.store(), Vec::new());
+        let counts = meta.list(keys::DRILL.prefix()).await?;
+        for tree in trees {
+            let name = &tree.identity().tree;
+            let (key, count) = (keys::DRILL.of(name), tree.tails().covered());
+            match counts.iter().find(|(other, _)| *other == key) {
+                None if self.0.is_isolated => changes.push(MetaChange::put(key, count.to_string())),
+                Some((_, before)) if !self.0.is_isolated => {
+                    if !String::from_utf8_lossy(before).parse().is_ok_and(|before: u64| count <= before) {
+                        let message = format!(
+                            "data_dir {} is the copy of a restore drill: tree {name} was written under --isolated, \
+                             and a normal start would send those writes to peers and sinks; start it with --isolated, \
+                             or restore the backup into a new directory",
+                            self.0.directory.root.display()
+                        );
+                        return Err(Error::new(ErrorKind::Refused, message));
+                    }
+                    changes.push(MetaChange::delete(key));
+                }
+                _ => {}
+            }
+        }
+        if !changes.is_empty() {
+            meta.commit(changes).await?;
+        }
+        Ok(())
     }
 }
 

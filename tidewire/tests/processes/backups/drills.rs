@@ -1,4 +1,4 @@
-//! `serve --isolated` serves its data, contacts nothing, and leaves its directory fit for a normal start.
+//! `serve --isolated` serves its data, contacts nothing, and keeps its writes from ever leaving the directory.
 
 use std::net::{TcpListener, TcpStream};
 
@@ -14,6 +14,11 @@ fn assert_quiet(server: &Server) {
     let status = server.api().json("/v1/status").expect("a status");
     assert!(status["problems"].as_array().is_none_or(Vec::is_empty), "{status}");
     assert!(!server.log().contains("WARN") && !server.log().contains("ERROR"));
+}
+
+#[track_caller]
+fn assert_only_isolated(server: &Server) {
+    assert_fails(tidewire(&["serve", "-c", text(&server.config())]), 1, "start it with --isolated");
 }
 
 fn stop(server: &mut Server) {
@@ -72,7 +77,11 @@ fn an_isolated_copy_contacts_nothing_that_is_stored_configured_added_or_reloaded
     assert!(TcpStream::connect(("127.0.0.1", copy.replication_port())).is_err());
     assert_quiet(&copy);
     stop(&mut copy);
+    assert_only_isolated(&copy);
     assert!(outside.accept().is_err(), "the copy has connected");
+    restore(&real, "daily", &copy, &["--alone"]);
+    serve_with(&mut copy, "--isolated");
+    stop(&mut copy);
     copy.start();
     assert!(run(&copy, &["sinks", "list"]).contains("stored") && copy.api().peer("b", "send").is_some());
 }
@@ -99,12 +108,14 @@ fn an_unfinished_restore_is_read_only_in_isolation_and_catches_up_later() {
 
 #[test]
 fn the_settings_of_a_drill_take_no_keys_and_no_log_from_the_site() {
-    let (mut a, b) = pair();
+    let (mut a, mut b) = pair();
+    b.kill();
+    assert!(a.api().wrote("unsent", "1"));
     stop(&mut a);
+    b.start();
     a.configure(&[], "[log]\nwal_retention = '1m'");
     a.hold(&["other"]);
     serve_with(&mut a, "--isolated");
-    assert!(a.api().wrote("unsent", "1"));
     let log = &a.api().json("/v1/status").expect("a status")["trees"][0]["log"];
     assert_eq!(log["pinned_by"]["consumer"], "peer b", "{log}");
     assert_eq!(log["collector_off"], true);
@@ -113,6 +124,24 @@ fn the_settings_of_a_drill_take_no_keys_and_no_log_from_the_site() {
     a.start();
     assert!(a.api().value("first").is_some());
     eventually("the peer gets the write", 60, || b.api().value("unsent"));
+}
+
+#[test]
+fn a_write_marks_a_drill_through_crashes_and_further_drills() {
+    let ((a, b), mut copy) = (pair(), Server::new("a"));
+    backup(&a);
+    restore(&a, "daily", &copy, &["--alone"]);
+    copy.configure(&[("b", b.replication_port())], "");
+    serve_with(&mut copy, "--isolated");
+    run(&copy, &["delete", TREE, "first"]);
+    copy.kill();
+    assert_only_isolated(&copy);
+    serve_with(&mut copy, "--isolated");
+    assert!(copy.api().value("first").is_none());
+    stop(&mut copy);
+    assert_only_isolated(&copy);
+    share(&a, &b, "later");
+    assert!(a.api().value("first").is_some() && b.api().value("first").is_some());
 }
 
 #[test]
