@@ -26,7 +26,7 @@ use super::replicas::ReplicaArgs;
 pub struct DeleteWhereArgs {
     /// The tree
     tree: String,
-    /// Look at the keys with this prefix; an empty one selects the whole tree
+    /// Look at the keys with this prefix, which must not be empty
     #[arg(long)]
     prefix: Option<OsString>,
     /// Look at the keys from this one (inclusive)

@@ -14,6 +14,8 @@ fn the_command_deletes_matching_keys_on_both_sites_and_mistakes_delete_nothing()
     for line in [
         "delete-where t --from o --to p",
         "delete-where t --value void",
+        "delete-where t --prefix= --value void",
+        "delete-where t --from= --to p --value void",
         "delete-where t --prefix o --to p --value void",
         "delete-where t --prefix o --field pay",
         "delete-where t --prefix o --field pay --equals void",

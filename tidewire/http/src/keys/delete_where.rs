@@ -50,6 +50,12 @@ fn parse(body: &[u8]) -> Result<(KeySelection, ValueFilter, bool), Error> {
     let from = bytes_of("from", request.from, request.from_base64)?;
     let to = bytes_of("to", request.to, request.to_base64)?;
     let keys = match (prefix, from, to) {
+        (Some(prefix), None, None) if prefix.is_empty() => {
+            return Err(invalid(
+                "nothing was deleted, because an empty prefix would select the whole tree; to select it on purpose, \
+                 give a range with from and to",
+            ));
+        }
         (Some(prefix), None, None) => KeySelection::prefix(prefix),
         (None, Some(from), Some(to)) => KeySelection::range(from, to),
         _ => return Err(invalid("nothing was deleted: select the keys with either prefix, or from and to")),

@@ -89,7 +89,7 @@ async fn a_token_allows_what_its_role_and_its_trees_say() {
     assert!(send("foreign-new", get).refused(403, "refused").contains("parcels"));
     send("reader-old", "POST /v1/trees/orders/keys/k").refused(403, "refused");
     for (who, status) in [("reader-old", 403), ("foreign-new", 403), ("writer-new", 200)] {
-        let (secret, body) = (format!("Bearer {who}"), br#"{"prefix":"","value":"other"}"#);
+        let (secret, body) = (format!("Bearer {who}"), br#"{"prefix":"k","value":"other"}"#);
         let answer = server.send("POST /v1/trees/orders/delete-where", &[("Authorization", &secret)], body);
         assert_eq!(answer.status, status, "{who}");
     }

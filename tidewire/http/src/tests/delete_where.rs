@@ -24,7 +24,7 @@ async fn a_dry_run_lists_the_keys_that_the_request_then_deletes() {
     assert_eq!(listed.json(), json!({"count": 2, "keys": [{"key": "a1"}, {"key_base64": "Yf8="}]}));
     for (body, count) in [
         (r#"{"prefix":"a","field":"id","equals":18446744073709551617}"#, 2),
-        (r#"{"prefix":"","field":"id","equals":null}"#, 1),
+        (r#"{"from_base64":"AA==","to_base64":"/w==","field":"id","equals":null}"#, 1),
         (r#"{"from":"b","to":"b2","value":"text"}"#, 0),
         (r#"{"from":"b","to_base64":"/w==","value_base64":"dGV4dA=="}"#, 1),
     ] {
@@ -49,6 +49,9 @@ async fn a_mistyped_request_deletes_nothing() {
         r#"{"from":"a","to":"z","value":null}"#,
         r#"{"from":"a","value":"1"}"#,
         r#"{"value":"1"}"#,
+        r#"{"prefix":"","value":"1"}"#,
+        r#"{"prefix_base64":"","value":"1"}"#,
+        r#"{"from":"","to":"z","value":"1"}"#,
         r#"{"prefix":"k","from":"a","to":"z","value":"1"}"#,
         r#"{"prefix":"k","value":"2","value":"1"}"#,
         r#"{"prefix":"k","value":"1","dryrun":true}"#,
