@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 use tidewire_cluster::admin::JsonText;
 use tidewire_cluster::admin::peers::AddPeer;
+use tidewire_cluster::admin::readers::ListReaders;
 use tidewire_cluster::admin::trees::DeleteTree;
 use tidewire_cluster::config::{Dial, Peer, TreeConfig, TreeRight};
 use tidewire_cluster::terminal::CommandFailure;
@@ -19,9 +20,9 @@ use super::invite::{check_name, check_settled, template_of, unfinished};
 use super::member_files::{EntryList, MemberFiles};
 use super::site_config::SiteTemplate;
 use super::site_folder::{self, APP_TOKEN, READ_TOKEN};
-use super::survey::Survey;
+use super::survey::{SiteReport, Survey};
 use super::{refusal, shell_word};
-use crate::client::ProfileSite;
+use crate::client::{ProfileSite, tree_path};
 
 /// How long an edge site and its hubs may be out of touch. It covers a long weekend or a week's holiday.
 const EXPECT_EVERY: Duration = Duration::from_hours(7 * 24);
@@ -183,20 +184,41 @@ fn print_next_steps(files: &MemberFiles, site: &SiteAddress, out: &mut dyn Write
     Ok(())
 }
 
-/// Deletes the tree of a cancelled invitation from the hubs, unless they have written to it.
+/// Describes the contents or users that a tree has on a hub, if there are any.
+fn use_of_tree(hub: &SiteReport, name: &str) -> Result<Option<&'static str>, CommandFailure> {
+    let status = &hub.detailed.status;
+    if status.trees.iter().any(|tree| tree.name == name && tree.entries > 0) {
+        return Ok(Some("is not empty"));
+    }
+    if status.sinks.iter().any(|sink| sink.tree == name) {
+        return Ok(Some("has a sink"));
+    }
+    if status.sources.iter().any(|source| source.tree == name) {
+        return Ok(Some("has a source"));
+    }
+    if hub.client.call(&ListReaders {})?.parse()?.readers.iter().any(|reader| reader.tree == name) {
+        return Ok(Some("has a named reader"));
+    }
+    let listing = hub.client.json(&tree_path(name, "streams"), &[])?;
+    Ok(listing["streams"].get(0).map(|_| "has streams"))
+}
+
+/// Deletes the tree of a cancelled invitation from the hubs, unless one of them uses it.
 pub(super) fn remove_tree(
     files: &mut MemberFiles,
     survey: &Survey,
     name: &str,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
-    let mut copies = survey.reports.iter().flat_map(|hub| &hub.detailed.status.trees);
-    if copies.any(|tree| tree.name == name && tree.entries > 0) {
-        writeln!(
-            out,
-            "the tree {name} is not empty, and stays; `tidewire trees delete {name} --all` deletes it"
-        )?;
-        return Ok(());
+    for hub in survey.holders(name) {
+        if let Some(reason) = use_of_tree(hub, name).map_err(|failure| unfinished(&hub.site, &failure))? {
+            let site = &hub.site.name;
+            writeln!(
+                out,
+                "the tree {name} {reason} on {site}, and stays; `tidewire trees delete {name} --all` deletes it"
+            )?;
+            return Ok(());
+        }
     }
     for hub in survey.holders(name) {
         let request = DeleteTree { tree: name.to_owned(), force: true };

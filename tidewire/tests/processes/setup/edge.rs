@@ -148,3 +148,19 @@ fn a_shop_without_a_port_renews_its_certificate_and_its_links_carry_large_writes
     operator.until("tidewire get catalogue later --at one && tidewire get one sale", "paid");
     operator.until("tidewire verify one --peer one", "");
 }
+
+#[test]
+fn a_cancelled_invitation_leaves_a_tree_with_a_stream_or_a_sink() {
+    let mut operator = fleet("");
+    operator.run(
+        r#"tidewire streams append deliveries '20 crates' --tree one
+        printf 'name = "sales"\ntype = "http"\ntree = "two"\nurl = "http://%s/"\n' $d > sink.toml
+        tidewire sinks add sink.toml"#,
+    );
+    for (site, reason) in [("one", "has streams"), ("two", "has a sink")] {
+        let output = operator.run(&format!("tidewire invite --cancel {site}"));
+        assert!(output.contains(reason), "{output}");
+    }
+    assert!(operator.run("tidewire streams read deliveries --tree one").contains("20 crates"));
+    assert!(operator.run("tidewire sinks list").contains("sales"));
+}
