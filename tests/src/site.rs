@@ -64,8 +64,8 @@ pub struct Site {
     pub members_file: Option<MembersFile>,
     /// Its setting `compatibility.oldest_release`, from the next start.
     pub oldest_release: Option<&'static str>,
-    /// Whether it compares its trees after a reseed or a readmission. Most runs compare the sites themselves instead.
-    pub compares_after_recovery: bool,
+    /// Whether it compares its trees daily and after a recovery. Most runs compare the sites themselves instead.
+    pub compares_by_default: bool,
     /// The length to which its writers pad their values with spaces.
     pub value_width: usize,
     cluster: Option<Cluster>,
@@ -98,7 +98,7 @@ impl Site {
             rejoins: false,
             members_file: None,
             oldest_release: None,
-            compares_after_recovery: false,
+            compares_by_default: false,
             value_width: 0,
             cluster: None,
             tree: Arc::default(),
@@ -267,7 +267,7 @@ impl Site {
         config.compatibility.oldest_release = self.oldest_release.map(str::to_owned);
         config.trees = vec![self.settings.clone()];
         config.trees.extend(self.other_trees.iter().cloned());
-        for tree in config.trees.iter_mut().filter(|_| !self.compares_after_recovery) {
+        for tree in config.trees.iter_mut().filter(|_| !self.compares_by_default) {
             tree.verify_every.get_or_insert(Duration::ZERO.into());
         }
         config.backup.dir = Some(backups::BACKUP_DIR.into());

@@ -18,7 +18,7 @@ use super::{SECOND, health};
 
 async fn started(sites: usize) -> World {
     let mut world = World::with_limits(1, sites, &Limits::tiny());
-    world.sites[0].compares_after_recovery = true;
+    world.sites[0].compares_by_default = true;
     world.start_all().await;
     sleep(SECOND).await;
     world
@@ -33,11 +33,11 @@ fn demand_healthy(world: &World, at: usize) {
 fn rolled_back_items_are_reported_until_they_are_dismissed_or_appended() {
     virtual_time(async {
         let mut world = started(2).await;
+        world.tree(1).stream("s").append("first").await.expect("appended");
+        world.recover().await;
         world.isolate(0);
-        for at in 0..2 {
-            world.tree(at).stream("s").append("first").await.expect("appended");
-            sleep(SECOND).await;
-        }
+        world.tree(1).stream("s").append("only on b").await.expect("appended");
+        world.tree(0).stream("s").take_over().await.expect("taken over");
         world.recover().await;
         sleep(30 * SECOND).await;
         let filter =
@@ -265,7 +265,11 @@ fn demand_comparison_after(event: impl AsyncFnOnce(&mut World)) {
         world.cluster(0).repair("t", "b", &options).await.expect("repaired");
         sleep(10 * SECOND).await;
         demand_healthy(&world, 0);
-        assert!(world.cluster(0).status().trees[0].comparisons.is_empty(), "the request has ended");
+        assert_eq!(
+            world.cluster(0).status().trees[0].comparisons[0].every_seconds,
+            86_400,
+            "the request has ended"
+        );
     });
 }
 

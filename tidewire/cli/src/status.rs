@@ -8,8 +8,8 @@ use std::io::Write;
 
 use serde::Deserialize;
 use tidewire_cluster::status::{
-    BackupStatus, DetailedStatus, Direction, HealthProblem, HealthState, HomeStatus, Lag, MemoryStatus,
-    PeerState, PeerStatus, ProblemSeverity, RefusedStatus, Status, TreeStatus, problem_kinds,
+    BackupStatus, ComparisonStatus, DetailedStatus, Direction, HealthProblem, HealthState, HomeStatus, Lag,
+    MemoryStatus, PeerState, PeerStatus, ProblemSeverity, RefusedStatus, Status, TreeStatus, problem_kinds,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -192,7 +192,7 @@ fn write_tables(
     if status.trees.iter().any(|tree| !tree.consumers_without_worker.is_empty()) {
         write!(out, "\n{}", super::consumers::unattended_table(&status.trees))?;
     }
-    if status.trees.iter().any(|tree| !tree.comparisons.is_empty()) {
+    if status.trees.iter().flat_map(|tree| &tree.comparisons).any(ComparisonStatus::was_attempted) {
         write!(out, "\n{}", super::verify::comparisons_table(&status.trees))?;
     }
     if !status.sinks.is_empty() {

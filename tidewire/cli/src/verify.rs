@@ -139,7 +139,7 @@ pub(super) fn comparisons_table(trees: &[TreeStatus]) -> Table {
     let mut table =
         Table::new(["VERIFIED TREE", "PEER", "EVERY", "LAST RESULT", "DIFFERENCES", "LAST ERROR"]);
     for tree in trees {
-        for comparison in &tree.comparisons {
+        for comparison in tree.comparisons.iter().filter(|comparison| comparison.was_attempted()) {
             let age = comparison.age_seconds.map(|age| format!("{} ago", seconds_for_people(age)));
             table.row([
                 tree.name.clone(),

@@ -118,13 +118,13 @@ tidewire_core::metrics! {
 
     /// The series of a scheduled comparison.
     pub(crate) struct ComparisonSeries by [tree, peer] {
-        /// Keys that differed from a peer in the last comparison. Only for trees that set `verify_every`. See
+        /// Keys that differed from a peer in the last comparison. See
         /// docs/operate/peers.md#scheduled-comparisons.
         differences: Gauge = "tidewire_differences",
-        /// Time since a tree was last compared with a peer, or since that was scheduled. Only for trees that set
-        /// `verify_every`.
+        /// Time since a tree was last compared with a peer, or since that was scheduled. Without `verify_every`, a peer
+        /// has these series only while its last comparison has a result.
         age: Gauge = "tidewire_last_verified_seconds",
-        /// The verify_every setting of a tree. Only for trees that set `verify_every`.
+        /// The interval between two comparisons of a tree with a peer.
         interval: Gauge = "tidewire_verify_interval_seconds",
     }
 }

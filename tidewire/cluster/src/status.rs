@@ -265,7 +265,7 @@ pub struct TreeStatus {
     /// The links between other sites, according to their reports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remote_links: Vec<SiteLink>,
-    /// The last comparison with each peer, if the tree sets `verify_every`.
+    /// The last scheduled comparison with each peer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub comparisons: Vec<ComparisonStatus>,
 }

@@ -1,6 +1,6 @@
 //! `verify_every`: scheduled comparisons in status, health and metrics.
 
-use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::config::{TreeConfig, TreeRight};
 use tidewire_cluster::status::{ComparisonStatus, HealthState, ProblemSubject, problem_kinds};
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
@@ -122,5 +122,93 @@ fn a_comparison_with_writes_in_flight_is_no_result() {
         let last = comparisons(&world).swap_remove(0);
         assert!(last.age_seconds.is_none(), "{last:?}");
         assert!(last.error.is_some_and(|error| error.contains("could not be compared")));
+    });
+}
+
+/// Starts sites with the default schedule.
+async fn start_with_daily_comparisons(world: &mut World) {
+    world.sites.iter_mut().for_each(|site| site.compares_by_default = true);
+    world.start_all().await;
+    sleep(10 * SECOND).await;
+}
+
+async fn restart_after(world: &mut World, hours: u32) {
+    for site in &mut world.sites {
+        site.stop().await;
+    }
+    sleep(hours * 3_600 * SECOND).await;
+    world.start_all().await;
+}
+
+#[test]
+fn sites_that_never_run_for_long_still_find_a_difference_within_a_day() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 2, &keeping_tombstones());
+        start_with_daily_comparisons(&mut world).await;
+        put_all(&mut world, &["k"]).await;
+        assert!(world.tree(0).flip_value(b"k"));
+        world.tree(0).snapshot().await.expect("written");
+        sleep(90 * SECOND).await;
+        let first = comparisons(&world).swap_remove(0);
+        assert!(first.every_seconds == 86_400 && !first.was_attempted(), "{first:?}");
+
+        let mut reports = Vec::new();
+        for _ in 0..5 {
+            restart_after(&mut world, 6).await;
+            sleep(90 * SECOND).await;
+            reports.push(world.cluster(0).has_problem(problem_kinds::KEYS_DIFFER));
+        }
+        assert!(reports[3] && reports.is_sorted(), "a restart postpones or hides nothing: {reports:?}");
+    });
+}
+
+#[test]
+fn a_restart_does_not_repeat_a_daily_comparison() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 2, &keeping_tombstones());
+        start_with_daily_comparisons(&mut world).await;
+        for (hours, is_due) in [(24, true), (12, false), (12, true)] {
+            restart_after(&mut world, hours).await;
+            sleep(90 * SECOND).await;
+            assert_eq!(comparisons(&world)[0].age_seconds.is_some(), is_due, "after {hours} more hours");
+            assert_eq!(gauge(&world, "tidewire_differences"), is_due.then_some(0));
+        }
+    });
+}
+
+#[test]
+fn daily_comparisons_raise_no_alarm_for_absent_peers_partial_copies_or_refused_origins() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 4, &keeping_tombstones());
+        let [b, c, d] = [1, 2, 3].map(|at| world.sites[at].id().clone());
+        // Site a accepts the writes of c by no route, b accepts them, and d stores only some keys.
+        let read_only = TreeRight { tree: "t".to_owned(), read: true, write: false };
+        world.sites[0].exchange(&c, |peer| peer.rights = vec![read_only.clone()]);
+        for relay in [&b, &d] {
+            world.sites[0].exchange(relay, |peer| peer.accept_forwarded = false);
+        }
+        world.sites[3].configure(|tree| tree.interest = vec!["eu/".to_owned()]);
+        start_with_daily_comparisons(&mut world).await;
+        for (at, key) in [(0, "eu/1"), (0, "us/1"), (2, "us/2")] {
+            world.tree(at).put(key, "value").await.expect("written");
+        }
+        sleep(10 * SECOND).await;
+        assert!(world.tree(0).get("us/2").is_none() && world.tree(1).get("us/2").is_some());
+
+        restart_after(&mut world, 24).await;
+        sleep(10 * SECOND).await;
+        world.sites[2].stop().await;
+        sleep(200 * SECOND).await;
+        for at in [0, 1, 3] {
+            let (site, results) =
+                (world.cluster(at), world.cluster(at).status().trees.swap_remove(0).comparisons);
+            let has_result = |last: &ComparisonStatus| last.age_seconds.is_some() == (last.peer != "c");
+            assert!(results.len() >= 2 && results.iter().all(has_result), "{results:?}");
+            assert!(!site.has_problem(problem_kinds::KEYS_DIFFER), "{results:?}");
+            assert!(!site.has_problem(problem_kinds::COMPARISONS_FAILING), "{results:?}");
+            assert!(
+                !site.metrics().render().contains("tidewire_last_verified_seconds{tree=\"t\",peer=\"c\"}")
+            );
+        }
     });
 }

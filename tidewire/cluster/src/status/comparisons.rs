@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The last comparison of a tree that sets `verify_every` with one of its peers.
+/// The last scheduled comparison of a tree with one of its peers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct ComparisonStatus {
     /// The peer's id.
@@ -16,4 +16,11 @@ pub struct ComparisonStatus {
     /// Why the latest attempt had no result. The other fields then describe an earlier comparison.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+}
+
+impl ComparisonStatus {
+    /// Returns whether a comparison has been attempted since this site started.
+    pub fn was_attempted(&self) -> bool {
+        self.age_seconds.is_some() || self.error.is_some()
+    }
 }

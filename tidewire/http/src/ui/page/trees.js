@@ -142,8 +142,9 @@ const fact = (name, value) => el('div', null, el('dt', null, name), el('dd', nul
 const repairHint = (tree, peer) => [el('p', null, `To see what a repair from ${peer} would do, run:`),
   copied(command(['verify', tree, '--peer', peer, '--repair', '--dry-run']))];
 
-function scheduledComparisons({ name, comparisons }) {
-  if (!comparisons?.length) return undefined;
+function scheduledComparisons({ name, comparisons: scheduled = [] }) {
+  const comparisons = scheduled.filter((last) => typeof last.age_seconds === 'number' || last.error);
+  if (!comparisons.length) return undefined;
   const result = ({ age_seconds: age, differences: keys }) => {
     if (typeof age !== 'number') return 'none yet';
     return el('span', null, keys ? badge('warn', many(keys, 'differing key')) : badge('good', 'Identical'), ` ${span(age)} ago`);

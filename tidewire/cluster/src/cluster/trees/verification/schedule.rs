@@ -1,9 +1,11 @@
-//! Compares the trees that set `verify_every` with their peers, and reports the results in status, health and metrics.
+//! Compares the trees with their peers on a schedule, and reports the results in status, health and metrics.
 //!
-//! A tree without that setting is compared once after an event that can leave sites different in rare cases: a reseed,
-//! the return of a sealed site, or the loss of the metadata. The request is stored until every peer agrees.
+//! A tree without `verify_every` is compared daily. Its due times are stored, so restarts do not postpone them. It is
+//! also compared after an event that can leave sites different in rare cases: a reseed, the return of a sealed site, or
+//! the loss of the metadata. That request is stored until every peer agrees.
 
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,14 +34,41 @@ const RETRY_DIVISOR: u32 = 10;
 const FAILURES_TO_REPORT: u32 = 2;
 /// The interval of a requested comparison, which determines how often it is retried.
 const REQUESTED_INTERVAL: Duration = Duration::from_secs(1_800);
+/// The interval for a tree without `verify_every`.
+const DAY: Duration = Duration::from_hours(24);
+/// The earliest time of the first daily comparison. A new deployment or peer has usually caught up by then.
+const FIRST_DAILY_DELAY: Duration = Duration::from_hours(1);
 
 /// The names of a tree and a peer.
 type TreeAndPeer = (String, String);
 
+/// Why a tree is compared.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    /// The tree has no `verify_every`. Nobody has asked for this comparison, so only real differences are reported.
+    Daily,
+    /// The same, but a recovery has requested a comparison.
+    Requested,
+    /// The tree has this `verify_every`.
+    Configured(Duration),
+}
+
+impl Occasion {
+    fn interval(self) -> Duration {
+        match self {
+            Self::Daily => DAY,
+            Self::Requested => REQUESTED_INTERVAL,
+            Self::Configured(interval) => interval,
+        }
+    }
+}
+
 /// The schedule and the last result of one tree and peer.
 struct Schedule {
-    interval: Duration,
+    occasion: Occasion,
     scheduled_at: Instant,
+    /// The due time of the daily comparison that the metadata store has, once it is known.
+    stored_due: Option<Instant>,
     attempted_at: Option<Instant>,
     verified_at: Option<Instant>,
     differences: usize,
@@ -55,11 +84,16 @@ impl Schedule {
     }
 
     fn due_at(&self) -> Instant {
+        let interval = self.occasion.interval();
         let Some(attempted_at) = self.attempted_at else {
-            return self.scheduled_at + FIRST_DELAY.min(self.interval);
+            let earliest = self.scheduled_at + FIRST_DELAY.min(interval);
+            return match self.occasion {
+                Occasion::Daily => self.stored_due.unwrap_or(earliest + DAY).max(earliest),
+                Occasion::Requested | Occasion::Configured(_) => earliest,
+            };
         };
-        let retry = (self.interval / RETRY_DIVISOR).max(FIRST_DELAY).min(self.interval);
-        attempted_at + if self.is_settled() { self.interval } else { retry }
+        let retry = (interval / RETRY_DIVISOR).max(FIRST_DELAY).min(interval);
+        attempted_at + if self.is_settled() { interval } else { retry }
     }
 }
 
@@ -74,8 +108,20 @@ pub(in crate::cluster) struct ScheduledComparisons {
 }
 
 impl ScheduledComparisons {
-    /// Records the result of a comparison or a repair. Does nothing unless the tree and the peer are scheduled.
+    /// Records the result of an operator's comparison or repair. Does nothing unless the tree and the peer are scheduled.
+    ///
+    /// Such a result includes the differences that the settings cause, so it starts no alarm for a daily comparison.
     pub(super) fn record(&self, tree: &str, peer: &str, differences: usize, uncompared: u64) {
+        let pair = (tree.to_owned(), peer.to_owned());
+        let is_quiet =
+            |schedule: &Schedule| schedule.occasion == Occasion::Daily && schedule.differences == 0;
+        let is_clean = differences == 0 && uncompared == 0;
+        if is_clean || !self.schedules.lock().get(&pair).is_some_and(is_quiet) {
+            self.record_result(tree, peer, differences, uncompared);
+        }
+    }
+
+    fn record_result(&self, tree: &str, peer: &str, differences: usize, uncompared: u64) {
         if differences == 0 && uncompared > 0 {
             // The keys that differed last time may be among those that were left out or in flight.
             return self.record_failure(
@@ -100,39 +146,45 @@ impl ScheduledComparisons {
         }
     }
 
-    /// Adds, changes and removes schedules so that they match `intervals`.
-    fn update(&self, intervals: SmallMap<TreeAndPeer, Duration>, metrics: &Metrics) {
+    /// Adds, changes and removes schedules so that they match `occasions`.
+    fn update(&self, occasions: SmallMap<TreeAndPeer, Occasion>, metrics: &Metrics) {
         let mut schedules = self.schedules.lock();
-        for ((tree, peer), _) in schedules.extract(|pair| !intervals.contains_key(pair)) {
+        for ((tree, peer), _) in schedules.extract(|pair| !occasions.contains_key(pair)) {
             ComparisonSeries::GROUP.remove(metrics, [&tree, &peer]);
         }
-        for (pair, interval) in intervals {
+        for (pair, occasion) in occasions {
             let new = || Schedule {
-                interval,
+                occasion,
                 scheduled_at: Instant::now(),
+                stored_due: None,
                 attempted_at: None,
                 verified_at: None,
                 differences: 0,
                 error: None,
                 failures: 0,
             };
-            schedules.entry(pair).or_insert_with(new).interval = interval;
+            schedules.entry(pair).or_insert_with(new).occasion = occasion;
         }
     }
 
     /// Returns the comparison that has been due for the longest time.
-    fn next_due(&self) -> Option<TreeAndPeer> {
+    fn next_due(&self) -> Option<(TreeAndPeer, Occasion)> {
         let schedules = self.schedules.lock();
         let (pair, first) = schedules.iter().min_by_key(|(_, schedule)| schedule.due_at())?;
-        (first.due_at() <= Instant::now()).then(|| pair.clone())
+        (first.due_at() <= Instant::now()).then(|| (pair.clone(), first.occasion))
     }
 
     fn show(&self, metrics: &Metrics) {
         for ((tree, peer), schedule) in &*self.schedules.lock() {
+            // Alerts on the age of a result must not fire for a peer that is away, or that cannot be compared.
+            if schedule.occasion == Occasion::Daily && schedule.differences == 0 && !schedule.is_settled() {
+                ComparisonSeries::GROUP.remove(metrics, [tree, peer]);
+                continue;
+            }
             let series = ComparisonSeries::new(metrics, [tree, peer]);
             series.differences.set(schedule.differences);
             series.age.set(schedule.verified_at.unwrap_or(schedule.scheduled_at).elapsed().as_secs());
-            series.interval.set(schedule.interval.as_secs());
+            series.interval.set(schedule.occasion.interval().as_secs());
         }
     }
 
@@ -142,13 +194,19 @@ impl ScheduledComparisons {
         let of_tree = schedules.iter().filter(|((name, _), _)| name == tree.as_str());
         let statuses = of_tree.map(|((_, peer), schedule)| ComparisonStatus {
             peer: peer.clone(),
-            every_seconds: schedule.interval.as_secs(),
+            every_seconds: schedule.occasion.interval().as_secs(),
             age_seconds: schedule.verified_at.map(|at| at.elapsed().as_secs()),
             differences: schedule.differences as u64,
             error: schedule.error.clone(),
         });
         statuses.collect()
     }
+}
+
+/// Spreads the first comparisons of all sites, trees and peers over a day.
+fn first_daily_delay(site: &str, pair: &TreeAndPeer) -> Duration {
+    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((site, pair));
+    FIRST_DAILY_DELAY + Duration::from_secs(hash % (DAY.as_secs() - FIRST_DAILY_DELAY.as_secs()))
 }
 
 impl Repairs<'_> {
@@ -210,6 +268,45 @@ impl Repairs<'_> {
         }
     }
 
+    /// Reads or chooses the due time of each new daily comparison, and stores the next one after a result without
+    /// differences. Any other outcome leaves the comparison due, so it is repeated soon after a restart.
+    async fn store_due_times(self) -> Result<(), Error> {
+        let changed = |(pair, schedule): (&TreeAndPeer, &Schedule)| {
+            let next = schedule.is_settled().then(|| schedule.due_at());
+            let is_current = schedule.stored_due.is_some() && (next.is_none() || next == schedule.stored_due);
+            (schedule.occasion == Occasion::Daily && !is_current).then(|| (pair.clone(), next))
+        };
+        let changed: Vec<_> = self.comparisons.schedules.lock().iter().filter_map(changed).collect();
+        let (meta, now, now_ms) =
+            (self.cluster.0.meta.store(), Instant::now(), self.cluster.0.clock.wall_millis());
+        let (mut puts, mut due_times) = (Vec::new(), Vec::new());
+        for (pair, next) in changed {
+            let key = keys::COMPARISON_DUE.of_pair(&pair.0, &pair.1);
+            let stored = if next.is_none() { meta.get(&key).await? } else { None };
+            let stored_ms = stored.and_then(|bytes| std::str::from_utf8(&bytes).ok()?.parse::<u64>().ok());
+            let left = stored_ms.map(|due_ms| Duration::from_millis(due_ms.saturating_sub(now_ms)));
+            // A time that is more than a day away comes from a clock that was wrong.
+            let due = if let Some(left) = left.filter(|left| *left <= DAY) {
+                now + left
+            } else {
+                let due = next.unwrap_or_else(|| now + first_daily_delay(self.cluster.id().as_str(), &pair));
+                let due_ms = u128::from(now_ms) + due.saturating_duration_since(now).as_millis();
+                puts.push(MetaChange::put(key, due_ms.to_string()));
+                due
+            };
+            due_times.push((pair, due));
+        }
+        if !puts.is_empty() {
+            meta.commit(puts).await?;
+        }
+        for (pair, due) in due_times {
+            if let Some(schedule) = self.comparisons.schedules.lock().get_mut(&pair) {
+                schedule.stored_due = Some(due);
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the `verify_every` of a tree, if it is set. Zero turns requested comparisons off too.
     fn verify_every(self, tree: &str) -> Option<Duration> {
         let config = self.cluster.0.config();
@@ -227,14 +324,21 @@ impl Repairs<'_> {
                     is_recalled = is_recalled || cluster.repairs().recall_requests().await.is_ok();
                     cluster.repairs().update_schedules();
                     cluster.repairs().finish_requests().await;
-                    let Some((name, peer)) = cluster.0.comparisons.next_due() else { break };
+                    if let Err(error) = cluster.repairs().store_due_times().await {
+                        tracing::debug!(%error, "cannot store when comparisons are due; the next tick tries again");
+                    }
+                    let Some(((name, peer), occasion)) = cluster.0.comparisons.next_due() else { break };
                     let Some(tree) = cluster.find_tree(&name) else { break };
                     // A comparison takes a while, and must not keep a dropped cluster alive.
                     let comparisons = cluster.0.comparisons.clone();
                     drop(cluster);
-                    match tree.verify(&peer).await {
-                        Ok(found) => {
-                            let differences = found.differences.len();
+                    match tree.comparisons().verify_in_detail(&peer).await {
+                        Ok(comparison) => {
+                            // Sites that accept the writes of different origins are meant to differ.
+                            let intended =
+                                if occasion == Occasion::Daily { comparison.refused.len() } else { 0 };
+                            let found = comparison.verified;
+                            let differences = found.differences.len() - intended;
                             if differences > 0 {
                                 tracing::warn!(
                                     tree = name,
@@ -243,7 +347,7 @@ impl Repairs<'_> {
                                     "a scheduled comparison found differences"
                                 );
                             }
-                            comparisons.record(&name, &peer, differences, super::uncompared(&found));
+                            comparisons.record_result(&name, &peer, differences, super::uncompared(&found));
                         }
                         Err(error) => {
                             let is_absent = inner.upgrade().is_some_and(|site| site.links.is_absent(&peer));
@@ -256,25 +360,34 @@ impl Repairs<'_> {
         self.cluster.0.tasks.spawn_until_stopped("scheduled comparisons", comparing);
     }
 
-    /// Schedules each open tree that sets `verify_every` or has a request, with each peer that exchanges it in both
-    /// directions. A peer that is reached through a mailbox cannot answer a comparison.
+    /// Schedules each open tree with each peer that exchanges it in both directions. A peer that is reached through a
+    /// mailbox cannot answer a comparison.
     fn update_schedules(self) {
         let (config, requested) = (self.cluster.0.config(), self.comparisons.requested.lock().clone());
-        let is_due =
-            |name: &&String| self.cluster.find_tree(name).is_some_and(|tree| tree.seed_wish().is_none());
-        let mut wanted: SmallMap<&String, Duration> =
-            requested.iter().filter(is_due).map(|name| (name, REQUESTED_INTERVAL)).collect();
-        wanted.extend(config.trees.iter().filter_map(|tree| Some((&tree.name, tree.verify_every?.get()))));
-        let mut intervals = SmallMap::new();
-        for (name, interval) in wanted.into_iter().filter(|(_, interval)| !interval.is_zero()) {
-            let Some(tree) = self.cluster.find_tree(name) else { continue };
-            let (name, state) = (&tree.identity().tree, self.links.state.lock());
-            let peers = state.roll.peers().filter(|(id, peer)| {
-                state.roll.sends(id, name) && peer.brings(name) && peer.mailbox.is_none()
-            });
-            intervals.extend(peers.map(|(id, _)| ((name.to_string(), id.to_string()), interval)));
-        }
-        self.comparisons.update(intervals, &self.cluster.0.metrics);
+        let configured: SmallMap<&str, Duration> = config
+            .trees
+            .iter()
+            .filter_map(|tree| Some((tree.name.as_str(), tree.verify_every?.get())))
+            .collect();
+        let state = self.links.state.lock();
+        let comparable = state.shippers.keys().filter(|(id, name)| {
+            let answers = state.roll.peer(id).is_ok_and(|peer| peer.brings(name) && peer.mailbox.is_none());
+            answers && state.roll.sends(id, name)
+        });
+        let pairs: Vec<TreeAndPeer> =
+            comparable.map(|(id, name)| (name.to_string(), id.to_string())).collect();
+        drop(state);
+        let occasion = |name: &str| {
+            let tree = self.cluster.find_tree(name)?;
+            match configured.get(name) {
+                Some(interval) => (!interval.is_zero()).then_some(Occasion::Configured(*interval)),
+                None if requested.contains(name) => tree.seed_wish().is_none().then_some(Occasion::Requested),
+                None => Some(Occasion::Daily),
+            }
+        };
+        let occasions =
+            pairs.into_iter().filter_map(|pair| occasion(&pair.0).map(|occasion| (pair, occasion)));
+        self.comparisons.update(occasions.collect(), &self.cluster.0.metrics);
     }
 
     /// Updates the gauges of the scheduled comparisons.
@@ -296,9 +409,9 @@ impl Repairs<'_> {
             };
             causes::KEYS_DIFFER.problem(ProblemSubject::of_tree(tree).peer(peer), &[("keys", &keys)])
         });
-        // A requested comparison waits quietly for a peer that is away.
-        let failing = schedules.iter().filter(|((tree, _), schedule)| {
-            schedule.failures >= FAILURES_TO_REPORT && self.verify_every(tree).is_some()
+        // The other comparisons wait quietly for a peer that is away, or that cannot be compared.
+        let failing = schedules.iter().filter(|(_, schedule)| {
+            schedule.failures >= FAILURES_TO_REPORT && matches!(schedule.occasion, Occasion::Configured(_))
         });
         let failures = failing.map(|((tree, peer), schedule)| {
             let error = schedule.error.as_deref().unwrap_or_default();
