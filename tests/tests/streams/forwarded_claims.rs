@@ -65,6 +65,7 @@ fn a_worker_on_another_site_gets_the_answers_of_the_home() {
                 local.append("2").await.expect("appended")
             });
         assert!(matches!(claimed, Ok(Claimed::Leased(_))) && started.elapsed().as_secs() < 3, "{claimed:?}");
+        consumer.pause("").await.expect("paused");
         assert_eq!(consumer.skip("by hand").await.expect("skipped"), appended);
         consumer.pause("maintenance").await.expect("paused");
         assert_eq!(consumer.claim("one").await.expect("asked"), Claimed::Paused("maintenance".into()));
@@ -185,4 +186,46 @@ fn a_worker_that_cannot_reach_the_home_shows_in_health() {
         assert!(!is_reported(), "{:?}", cluster.status().health);
         assert!(!tree.consumer("c").stream("s").expect("readable").is_pending);
     });
+}
+
+#[test]
+fn a_repeated_skip_is_refused_on_every_site_whether_or_not_a_worker_has_the_next_item() {
+    let source = || Source::stream("s");
+    for source in [source(), source().shared(), source().retry_forever()] {
+        virtual_time(async {
+            let mut world = World::new(1, 2);
+            world.start_all().await;
+            sleep(Duration::from_secs(1)).await;
+            let sites = [0, 1].map(|at| world.tree(at).consumer("c"));
+            world
+                .tree(0)
+                .stream("s")
+                .append_all(vec!["broken".into(), "intact".into()])
+                .await
+                .expect("appended");
+            sites[0].create(ConsumerOptions::new(source)).await.expect("created");
+            let claim = async || {
+                let Ok(Claimed::Leased(lease)) = sites[0].claim("worker").await else { panic!("no lease") };
+                lease
+            };
+            let (lease, failed) = (claim().await, Outcome::failed("broken"));
+            let item = ("s", lease.next.item.position);
+            sites[0].settle(lease.epoch, item, &failed, Batch::new(), false).await.expect("settled");
+            sites[0].pause("").await.expect("paused");
+            assert_eq!(sites[1].skip("").await.expect("skipped").number, 1);
+            for is_leased in [false, true] {
+                if is_leased {
+                    sites[0].resume().await.expect("resumed");
+                    assert_eq!(claim().await.next.item.value, "intact");
+                }
+                for consumer in &sites {
+                    assert_eq!(
+                        consumer.skip("").await.expect_err("it is intact").kind(),
+                        ErrorKind::Conflict
+                    );
+                }
+            }
+            assert_eq!(sites[0].skipped(9).expect("readable").len(), 1);
+        });
+    }
 }

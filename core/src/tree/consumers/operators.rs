@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -21,6 +22,9 @@ use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
 use crate::tree::streams::{StreamPosition, StreamStart, write};
 use crate::tree::write::batch::Batch;
+
+/// How long a worker must have been busy with an item before an operator can skip it.
+const HUNG_AFTER: Duration = Duration::from_secs(30);
 
 /// An item that a consumer skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +99,7 @@ impl Consumer {
         .await
     }
 
-    /// Skips the next item, resumes the consumer, and returns the item's position.
+    /// Skips the item at which the consumer is stuck or paused, resumes the consumer, and returns the item's position.
     ///
     /// The item stays in its stream, and [`skipped`](Self::skipped) lists it with `reason`. A worker that is processing
     /// the item loses its lease. If the next items were trimmed, all of them are skipped, and the last one is returned
@@ -104,7 +108,9 @@ impl Consumer {
     ///
     /// # Errors
     /// Fails like [`claim`](Self::claim). Returns `NotFound` if there is no next item, and `Conflict` if the consumer's
-    /// position was rolled back or the stream in which it stopped was deleted.
+    /// position was rolled back or the stream in which it stopped was deleted. So that a repeated call skips no intact
+    /// item, it also returns `Conflict` if the consumer is running, the item has not failed, and no worker has been busy
+    /// with it for 30 s.
     pub async fn skip(&self, reason: &str) -> Result<StreamPosition, Error> {
         self.run_at_home(Call::new(Action::Skip, reason)).await?.skipped()
     }
@@ -125,7 +131,13 @@ impl Consumer {
             );
             return Err(Error::new(ErrorKind::Conflict, message));
         }
-        let (path, position, reason) = self.item_to_skip(&record, self.leased_or_next(&record)?, reason)?;
+        let next = self.leased_or_next(&record)?;
+        if let Next::Item(found) = &next
+            && !self.is_stuck_at(&record, found).await
+        {
+            return Err(self.intact_item(found));
+        }
+        let (path, position, reason) = self.item_to_skip(&record, next, reason)?;
         record.paused.clear();
         let epoch = if record.is_shared {
             self.seize_stream(&record, bytes, &path).await?
@@ -140,6 +152,32 @@ impl Consumer {
         let epoch = epoch.ok_or_else(|| Error::new(ErrorKind::Conflict, changed))?;
         self.settle_here(epoch, (&path, position), &Outcome::DeadLetter(reason), Batch::new(), false).await?;
         Ok(position)
+    }
+
+    /// Returns whether the consumer does not get past an item by itself. Skipping the item ends each of these states, so
+    /// the next one never qualifies at once.
+    async fn is_stuck_at(&self, record: &ConsumerRecord, Found { path, item, checkpoint }: &Found) -> bool {
+        let of_stream =
+            self.slowest_lease(record).filter(|(leased, ..)| leased == path).map(|(.., busy)| busy);
+        let busy = of_stream.max(self.tree.0.consumers.activity.time_without_progress(&self.name));
+        // With endless retries, a pause outlasts the skip of a failed item.
+        (!record.paused.is_empty() && !record.retries_forever)
+            || checkpoint.failures > 0
+            || checkpoint.attempts > 1
+            || busy >= Some(HUNG_AFTER)
+            || item.clone().fetch().await.is_err()
+    }
+
+    /// Returns the refusal to skip an item that has not failed.
+    pub(super) fn intact_item(&self, Found { path, item, .. }: &Found) -> Error {
+        let (name, tree, position) = (&self.name, &self.tree.identity().tree, item.position);
+        let message = format!(
+            "nothing was skipped, because item {} of {path:?} is neither trimmed nor recorded as failed; to continue \
+             after it anyway, run `tidewire consumers restart {name} '{}' --from {position} --tree {tree}`",
+            position.number,
+            path.replace('\'', r"'\''")
+        );
+        Error::new(ErrorKind::Conflict, message)
     }
 
     /// Returns the stream, the position and the reason with which `next` is listed as skipped.

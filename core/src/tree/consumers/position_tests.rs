@@ -123,6 +123,7 @@ async fn nothing_stays_of_a_deleted_or_removed_stream() {
     for path in ["job/1", "job/2", "job/3", "listed"] {
         append(&tree, path, 0..2).await;
     }
+    consumer.pause("").await.expect("paused");
     consumer.skip("").await.expect("skipped");
     assert_eq!(drain(&consumer).await.len(), 7);
     assert_eq!(progress_keys(&tree).await, 5);
@@ -257,6 +258,7 @@ async fn skip_takes_the_item_of_the_worker_also_at_the_end_of_a_turn() {
         let following = consumer.settle(epoch, at(&next), &Outcome::Ack, Batch::new(), true).await;
         next = following.expect("settled").expect("there is another item");
     }
+    tokio::time::sleep(std::time::Duration::from_secs(30)).await;
     assert_eq!(consumer.skip("it hangs").await.expect("skipped"), next.item.position);
     assert_eq!(drain(&consumer).await, ["s2:1"]);
 }

@@ -45,6 +45,11 @@ impl WorkerActivity {
         self.0.lock().contains_key(name)
     }
 
+    /// Returns how long a consumer has had a worker without completing an item.
+    pub(super) fn time_without_progress(&self, name: &str) -> Option<Duration> {
+        self.0.lock().get(name).map(|activity| activity.first.elapsed())
+    }
+
     /// Records that a consumer has completed an item, or has none to complete.
     pub(super) fn clear(&self, name: &str) {
         self.0.lock().remove(name);

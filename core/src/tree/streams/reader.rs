@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::id::Version;
 use crate::latest::Follower;
 use crate::metrics::series::Gauge;
+use crate::tree::gate::Access;
 use crate::tree::store::{FETCH_BYTES, FetchedValues, HeldEntry, HeldValue, ValuePrefetch};
 
 /// The polling interval of a waiting reader. Items from a seed or a replayed dead letter do not wake readers.
@@ -52,6 +53,7 @@ pub struct StreamItem {
 }
 
 /// A [`StreamItem`] whose data may still be on disk.
+#[derive(Clone)]
 pub(in crate::tree) struct HeldItem {
     pub(in crate::tree) position: StreamPosition,
     pub(in crate::tree) version: Version,
@@ -164,6 +166,7 @@ impl StreamReader {
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
             self.stream.tree.check_open()?;
+            self.stream.tree.admit(Access::Read).await?;
             self.stream.tree.await_merge().await?;
             if let Some(item) = self.fetch().await? {
                 return Ok(item);

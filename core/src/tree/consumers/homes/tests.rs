@@ -29,6 +29,7 @@ async fn a_failover_keeps_the_progress_ends_the_leases_and_is_exported() {
         let (_site, _disk, tree) = opened(1).await;
         append(&tree, "s", 0..4).await;
         let consumer = created(&tree, source).await;
+        consumer.pause("").await.expect("paused");
         consumer.skip("bad").await.expect("skipped");
         for number in [2, 3] {
             let old = leased(&consumer, "old").await;

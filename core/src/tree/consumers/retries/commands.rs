@@ -7,7 +7,7 @@ use crate::tree::consumers::effects::Outcome;
 use crate::tree::consumers::handle::Consumer;
 use crate::tree::consumers::homes::{Action, Call};
 use crate::tree::consumers::keys;
-use crate::tree::consumers::pending::{Found, Next};
+use crate::tree::consumers::pending::Next;
 use crate::tree::consumers::records::{Checkpoint, ConsumerRecord};
 use crate::tree::consumers::settling::Change;
 use crate::tree::streams::{StreamPosition, write};
@@ -84,18 +84,11 @@ impl Consumer {
         // The item is chosen once. If a worker finishes it meanwhile, the command fails instead of skipping the next.
         let next = self.next_in(&record, path.into(), None)?;
         let is_stopped = !record.paused.is_empty() && record.stopped_at == path;
-        if let Next::Item(Found { item, checkpoint, .. }) = &next
-            && checkpoint.failures == 0
+        if let Next::Item(found) = &next
+            && found.checkpoint.failures == 0
             && !is_stopped
         {
-            let (name, tree, position) = (&self.name, &self.tree.identity().tree, item.position);
-            let message = format!(
-                "nothing was skipped, because item {} of {path:?} is neither trimmed nor recorded as failed; to continue \
-                 after it anyway, run `tidewire consumers restart {name} '{}' --from {position} --tree {tree}`",
-                position.number,
-                path.replace('\'', r"'\''")
-            );
-            return Err(Error::new(ErrorKind::Conflict, message));
+            return Err(self.intact_item(found));
         }
         let (_, position, reason) = self.item_to_skip(&record, next, reason)?;
         let outcome = Outcome::DeadLetter(reason);
