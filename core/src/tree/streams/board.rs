@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::chain::Chain;
 use super::elsewhere::UnforwardedAppends;
+use super::failover::AwaitedHeirs;
 use super::fork_search::ForkSearch;
 use super::key_streams::KeyStreams;
 use super::keys::{Part, parse};
@@ -139,6 +140,7 @@ pub(in crate::tree) struct Streams {
     /// Streams that a fork has released. The fork may have a different home, so each stream's own home removes the
     /// items.
     pub(super) released: Mutex<BTreeSet<Arc<str>>>,
+    pub(super) awaited_heirs: AwaitedHeirs,
     pub(super) fork_search: ForkSearch,
     pub(super) loads: UnfinishedLoads,
     /// When streams or consumers were last imported.
@@ -185,6 +187,7 @@ impl Streams {
             touched: Mutex::default(),
             unfinished_rules: Mutex::default(),
             released: Mutex::default(),
+            awaited_heirs: AwaitedHeirs::default(),
             fork_search: ForkSearch::default(),
             loads: UnfinishedLoads::default(),
             imported_at: Mutex::default(),
@@ -308,7 +311,7 @@ impl Streams {
             framed.block.records().flatten().map(move |record| (record, is_own))
         });
         for (record, is_own) in records {
-            let Some((path, _, rest)) = Some(record.key).filter(|key| is_stream_key(key)).and_then(parse)
+            let Some((path, epoch, rest)) = Some(record.key).filter(|key| is_stream_key(key)).and_then(parse)
             else {
                 if !is_own && let Some(path) = path_of_checkpoint(record.key) {
                     self.remote_progress.note(path);
@@ -351,8 +354,12 @@ impl Streams {
             if rule_for(&self.rules, path).is_some() {
                 self.touch(path);
             }
-            let Some(slot) = self.slots.lock().get(path).and_then(Weak::upgrade) else { continue };
             let ends = || read::<StreamState>(path, record.value).is_ok_and(|state| state.deleted);
+            // The home of a stream also deletes its rivals, and leaves their keys to the sites that created them.
+            if !is_own && !begins && epoch.site == self.own && ends() {
+                self.released.lock().insert(path.into());
+            }
+            let Some(slot) = self.slots.lock().get(path).and_then(Weak::upgrade) else { continue };
             let changes = begins || ends();
             slot.moved.modify(|moved| {
                 moved.writes += 1;

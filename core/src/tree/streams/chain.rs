@@ -88,6 +88,8 @@ pub(super) struct Chain {
     pub(super) known: Vec<StreamEpoch>,
     /// The known epochs that belonged to deleted streams.
     pub(super) gone: Vec<StreamEpoch>,
+    /// The epochs of the streams that other sites created at this path, and that have lost it without a failover.
+    pub(super) rivals: Vec<StreamEpoch>,
     /// The site that removes each deleted epoch, which is the last home of its stream.
     pub(super) removers: BTreeMap<StreamEpoch, String>,
     /// The source of the stream, if it is a fork.
@@ -136,6 +138,8 @@ impl Chain {
                 Ok(_) => {}
             }
         }
+        let candidates = live.iter().flat_map(|(_, stretches)| stretches);
+        chain.rivals = candidates.filter(|it| it.path.is_none()).map(|it| it.epoch).collect();
         if !live.is_empty() {
             let (root, stretches) = live.swap_remove(oldest_unsealed(&live));
             (chain.stretches, chain.fork, chain.inheritance) =
@@ -152,6 +156,7 @@ impl Chain {
                 Ok(_) => {}
             }
         }
+        chain.rivals.retain(|id| chain.stretches.iter().all(|stretch| stretch.epoch != *id));
         chain.known = epochs.iter().map(|epoch| epoch.id).collect();
         let remover = |id: &StreamEpoch| {
             let root = begun_by.get(id)?;

@@ -95,11 +95,13 @@ impl Stream {
         only: Option<StreamEpoch>,
         is_wanted: impl Fn(&StreamState) -> bool + Send + Sync + 'static,
     ) -> Result<(), Error> {
+        self.tree.stream_admin().check_knows_heirs()?;
         let mark = move |state: &mut StreamState| {
             let is_wanted = is_wanted(state);
             (state.first, state.deleted) = (state.last + 1, is_wanted);
             is_wanted
         };
+        self.delete_copied_rivals().await?;
         // An append calls this under the lock for new epochs, and a deleted stream needs none.
         if self.change_in_place(only, mark).await? {
             self.clear().await?;
@@ -216,6 +218,7 @@ impl Stream {
     /// Removes the trimmed and deleted items of this stream, and items of other streams that only deleted forks
     /// retained.
     pub(super) async fn clear(&self) -> Result<(), Error> {
+        self.tree.stream_admin().check_knows_heirs()?;
         self.remove_trimmed().await?;
         let mut paths = self.released_sources()?;
         paths.extend(self.remove_deleted().await?.into_iter().map(|source| source.path));

@@ -8,6 +8,7 @@
 //! - The items that only the former home had are rolled back, and can be appended again once ([`rolled_back`]).
 
 mod copies;
+mod heirs;
 mod inheritance;
 mod late;
 mod lineage;
@@ -20,6 +21,7 @@ mod takeover;
 mod tests;
 
 pub(super) use copies::Copies;
+pub(super) use heirs::AwaitedHeirs;
 pub(super) use inheritance::Inheritance;
 pub(super) use late::stream_of_letter;
 pub(super) use lineage::{Failover, Lineages, oldest_unsealed};

@@ -3,6 +3,8 @@
 //! An item is identified by the position at which it was first appended. That also holds for its copies, which a later
 //! failover can roll back in turn. The items themselves stay where they are: a failover that this site has not heard of
 //! yet may make them part of the stream again.
+//!
+//! The items of a *rival*, which another site created at the same path, are appended by the home without an operator.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,6 +18,7 @@ use super::copies::{Copies, positions};
 use super::late::LateRecords;
 use super::position_set::PositionSet;
 use crate::error::{Error, ErrorKind};
+use crate::record::Mutation;
 use crate::tree::streams::append::{Appended, Creates};
 use crate::tree::streams::catalog::StreamCatalog;
 use crate::tree::streams::chain::Chain;
@@ -23,9 +26,9 @@ use crate::tree::streams::handle::Stream;
 use crate::tree::streams::json::fit_item;
 use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::methods::StreamAdmin;
-use crate::tree::streams::position::StreamPosition;
+use crate::tree::streams::position::{StreamEpoch, StreamPosition};
 use crate::tree::streams::reader::StreamItem;
-use crate::tree::streams::records::read_item;
+use crate::tree::streams::records::{StreamState, read_item, write};
 
 /// The maximum number of items in one append.
 const BATCH_ITEMS: usize = 1_000;
@@ -88,8 +91,8 @@ impl Stream {
     /// [appended again](Self::append_left_out).
     ///
     /// After a failover, these are the items that only the former home had. If two sites created the stream
-    /// independently, they are the items of the stream that lost the path. If the home was restored from an older copy,
-    /// they are the items that were appended after the copy was made.
+    /// independently, they are the items of the stream that lost the path, until the home has appended them. If the home
+    /// was restored from an older copy, they are the items that were appended after the copy was made.
     ///
     /// # Errors
     /// Returns `Conflict` if the items were written by a newer version of Tidewire.
@@ -104,7 +107,7 @@ impl Stream {
     #[doc(hidden)]
     pub fn left_out_with_total(&self, limit: usize) -> Result<(Vec<StreamItem>, usize), Error> {
         let late = LateRecords::of(self);
-        let (pending, total) = self.pending_items(&late, limit)?;
+        let (pending, total) = self.pending_items(&late, limit, |_| true)?;
         let items = pending.values().filter_map(|stored| self.stored_item(&late, *stored).transpose());
         Ok((items.collect::<Result<_, _>>()?, total))
     }
@@ -126,7 +129,7 @@ impl Stream {
         Box::pin(async move {
             let needs_space = self.tree.letters().is_short_of_letter_space();
             self.settle_dead_letters().await?;
-            let appended = self.copy_all().await;
+            let appended = self.copy_all(&LateRecords::of(self), |_| true).await;
             if needs_space {
                 // Settled dead letters are removed once both snapshots contain their outcome.
                 self.tree.snapshot().await?;
@@ -136,11 +139,46 @@ impl Stream {
         })
     }
 
-    async fn copy_all(&self) -> Result<Vec<StreamPosition>, Error> {
-        let late = LateRecords::of(self);
-        let (mut pending, mut appended) = (self.pending_items(&late, usize::MAX)?.0, Vec::new());
+    /// Returns whether this site is the home of a stream that has won its path against another one.
+    #[doc(hidden)]
+    pub fn has_rivals_here(&self) -> bool {
+        self.chain().is_ok_and(|chain| {
+            !chain.rivals.is_empty() && chain.stretches.last().is_some_and(|now| self.check_home(now).is_ok())
+        })
+    }
+
+    /// Like [`append_left_out`](Self::append_left_out), but only for the items of rivals, and without dead letters.
+    #[doc(hidden)]
+    pub fn append_items_of_rivals(&self) -> BoxFuture<'_, Result<Vec<StreamPosition>, Error>> {
+        Box::pin(async move {
+            let chain = self.chain()?;
+            self.copy_all(&LateRecords::default(), |epoch| chain.rivals.contains(&epoch)).await
+        })
+    }
+
+    /// Deletes the rivals if this stream has all their items. They would otherwise get the path when it is deleted, and
+    /// bring those items back. The home of each rival then removes its keys.
+    pub(in crate::tree::streams) async fn delete_copied_rivals(&self) -> Result<(), Error> {
+        let chain = self.chain()?;
+        let is_rival = |epoch| chain.rivals.contains(&epoch);
+        if !self.has_rivals_here() || self.pending_items(&LateRecords::of(self), 0, is_rival)?.1 > 0 {
+            return Ok(());
+        }
+        let state = write(&StreamState { deleted: true, ..StreamState::default() });
+        let delete = |epoch: &StreamEpoch| {
+            Mutation::set(keys::of_part(self.path(), *epoch, Part::State), state.clone())
+        };
+        self.tree.append(&chain.rivals.iter().map(delete).collect::<Vec<_>>()).await.map(drop)
+    }
+
+    async fn copy_all(
+        &self,
+        late: &LateRecords,
+        is_wanted: impl Fn(StreamEpoch) -> bool,
+    ) -> Result<Vec<StreamPosition>, Error> {
+        let (mut pending, mut appended) = (self.pending_items(late, usize::MAX, is_wanted)?.0, Vec::new());
         while !pending.is_empty() {
-            let copied = self.copy_some(&late, &mut pending).await.map_err(|error| {
+            let copied = self.copy_some(late, &mut pending).await.map_err(|error| {
                 let (done, left) = (appended.len(), pending.len());
                 error.reworded(format!("{done} rolled-back items were appended, and {left} remain: {error}"))
             })?;
@@ -149,8 +187,13 @@ impl Stream {
         Ok(appended)
     }
 
-    /// Returns the first `limit` pending items, and the number of all. The others are only counted.
-    fn pending_items(&self, late: &LateRecords, limit: usize) -> Result<(PendingItems, usize), Error> {
+    /// Returns the first `limit` pending items of the wanted epochs, and the number of all. The others are only counted.
+    fn pending_items(
+        &self,
+        late: &LateRecords,
+        limit: usize,
+        is_wanted: impl Fn(StreamEpoch) -> bool,
+    ) -> Result<(PendingItems, usize), Error> {
         let (path, chain) = (self.path(), late.chain(self)?);
         // The originals that have a copy in the stream, or that were counted already.
         let (mut handled, mut copies_at) = (PositionSet::default(), BTreeMap::new());
@@ -159,7 +202,9 @@ impl Stream {
             copies_at.insert(copies.first, copies);
         }
         let (mut pending, mut total) = (PendingItems::new(), 0);
-        for epoch in chain.known.iter().copied().filter(|epoch| !chain.gone.contains(epoch)) {
+        for epoch in
+            chain.known.iter().copied().filter(|epoch| !chain.gone.contains(epoch) && is_wanted(*epoch))
+        {
             let stretch = chain.stretches.iter().find(|stretch| stretch.epoch == epoch);
             let Some(after) = stretch.map_or(Some(0), |stretch| stretch.last) else { continue };
             let items = keys::of_part(path, epoch, Part::Item);
