@@ -315,10 +315,14 @@ fn a_site_compares_its_trees_after_it_has_lost_its_metadata() {
 fn the_rolled_back_items_of_each_stream_are_accepted_alone() {
     virtual_time(async {
         let mut world = started(2).await;
+        for path in ["s", "u"] {
+            world.tree(1).stream(path).append("first").await.expect("appended");
+        }
+        world.recover().await;
         world.isolate(0);
-        for (at, path) in [(0, "s"), (0, "u"), (1, "s"), (1, "u")] {
-            world.tree(at).stream(path).append("first").await.expect("appended");
-            sleep(SECOND).await;
+        for path in ["s", "u"] {
+            world.tree(1).stream(path).append("only on b").await.expect("appended");
+            world.tree(0).stream(path).take_over().await.expect("taken over");
         }
         world.recover().await;
         sleep(30 * SECOND).await;

@@ -200,12 +200,19 @@ fn sites_agree_on_the_older_stream_unless_it_was_deleted() {
             if path != "kept" {
                 begun.remove(0).1.delete().await.expect("deleted");
             }
-            let items = Items::from([begun.remove(0).0]);
-            expected.push((path, items, begun.into_iter().map(|(item, _)| item).collect()));
+            expected.push((path, begun[0].0.0.epoch, begun.len()));
         }
         reunite(world).await;
-        for (path, items, left_out) in expected {
-            demand_everywhere(world, path, &items, &left_out);
+        sleep(20 * SECOND).await;
+        for (path, epoch, count) in expected {
+            // The items of the streams that have lost follow that of the winner.
+            let items = stream_items(&world.tree(0), path).0;
+            assert_eq!(
+                (items.keys().next().map(|first| first.epoch), items.len()),
+                (Some(epoch), count),
+                "{path}"
+            );
+            demand_everywhere(world, path, &items, &Items::new());
         }
     });
 }

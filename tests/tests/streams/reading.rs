@@ -39,16 +39,20 @@ fn sites_agree_about_streams_and_no_answered_item_disappears() {
             let answered = appends.stop().await;
             world.recover().await;
             endured.add(&world);
-            // Readers look again after a second.
-            tokio::time::sleep(Duration::from_secs(3)).await;
+            // The home appends the items of rivals within seconds, and readers look again after a second.
+            tokio::time::sleep(Duration::from_secs(15)).await;
             let read = appends.read().await;
             for (path, answered) in &answered {
                 let of = |at: usize| stream_items(&world.sites[at].tree().expect("it runs"), path);
                 let (items, left_out) = of(0);
                 demand_dense(seed, path, &items);
                 for (position, item) in answered {
-                    let there = items.get(position).or_else(|| left_out.get(position));
-                    assert_eq!(there, Some(item), "seed {seed}: {path}: {position}");
+                    let is_copied =
+                        || path == CONTESTED && items.values().filter(|it| *it == item).count() == 1;
+                    assert!(
+                        items.get(position) == Some(item) || is_copied(),
+                        "seed {seed}: {path}: {position}"
+                    );
                 }
                 assert!(path == CONTESTED || left_out.is_empty(), "seed {seed}: {path}: {left_out:?}");
                 for (at, read) in read.iter().enumerate() {

@@ -206,11 +206,16 @@ fn a_long_list_of_rolled_back_items_says_that_it_is_cut_short() {
     eventually("b has it", 30, || {
         (servers[1].tidewire(&["streams", "read", "mail"]).0 == Some(0)).then_some(())
     });
-    // Both sites create the same path while they are apart, and the newer stream is rolled back.
+    assert_eq!(servers[1].tidewire(&["streams", "create", "twice", "--type", "application/json"]).0, Some(0));
+    eventually("a has it", 30, || {
+        (servers[0].tidewire(&["streams", "read", "twice"]).0 == Some(0)).then_some(())
+    });
+    // The items that b accepts after the failover are rolled back.
     assert_eq!(servers[0].tidewire(&["peers", "pause", "b"]).0, Some(0));
-    for server in &servers {
-        assert_eq!(server.tidewire(&["streams", "create", "twice", "--type", "application/json"]).0, Some(0));
-    }
+    eventually("b is sealed", 30, || {
+        (servers[0].tidewire(&["peers", "seal", "b"]).0 == Some(0)).then_some(())
+    });
+    assert_eq!(servers[0].tidewire(&["streams", "failover", "twice", "--tree", TREE]).0, Some(0));
     let items = serde_json::json!(vec![7; 1_001]).to_string();
     assert_eq!(
         servers[1].api().post("/v1/stream/twice", &[("Content-Type", "application/json")], &items).0,

@@ -1,4 +1,5 @@
-//! Reports the streams that have rolled-back items, until an operator appends those items again or dismisses them.
+//! Recovers the items of streams that two sites have created. Reports all other rolled-back items, until an operator
+//! appends them again or dismisses them.
 //!
 //! Items are rolled back by the arrival of a record, so no operation could report it. The streams of a tree are searched
 //! in steps instead, whenever the tree has changed.
@@ -10,6 +11,7 @@ use std::time::Duration;
 use tidewire_core::error::Error;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{SeedNumber, TreeName};
+use tidewire_core::logging::redacted;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, LogView, Tree};
@@ -116,6 +118,25 @@ impl Search {
         }
     }
 
+    /// Appends the items of rivals to the streams of this home. If that keeps failing, the items are reported.
+    async fn recover_items_of_rivals(&self, cluster: &Cluster, tree: &Tree) {
+        for path in self.found.keys() {
+            let (stream, name) = (tree.stream(path.as_str()), &tree.identity().tree);
+            if !stream.has_rivals_here() || RolledBack::undismissed(cluster, tree, path).await.is_none() {
+                continue;
+            }
+            match stream.append_items_of_rivals().await.map(|positions| positions.len()) {
+                Ok(0) => {}
+                Ok(items) => {
+                    tracing::info!(tree = %name, items, "appended the items of a stream that another site had also created")
+                }
+                Err(error) => {
+                    tracing::debug!(tree = %name, error = redacted(&error), "cannot append rolled-back items")
+                }
+            }
+        }
+    }
+
     /// Describes the first streams that need an operator. Forgets the earlier ones that no longer do.
     async fn problems(&mut self, cluster: &Cluster, tree: &Tree) -> Vec<HealthProblem> {
         let mut problems = Vec::new();
@@ -143,6 +164,9 @@ impl Cluster {
                 for tree in cluster.trees() {
                     let search = searches.entry(tree.identity().tree.clone()).or_default();
                     search.step(&tree);
+                    if !cluster.0.is_isolated {
+                        search.recover_items_of_rivals(&cluster, &tree).await;
+                    }
                     problems.extend(search.problems(&cluster, &tree).await);
                 }
                 *cluster.0.health.rolled_back.lock() = problems;
