@@ -17,5 +17,6 @@ mod key_streams;
 mod new_sites;
 mod peer_requests;
 mod reading;
+mod rivals;
 mod rolled_back;
 mod workers;

@@ -347,13 +347,15 @@ async fn consumed_behind_relay(may_write: bool, items: usize) -> World {
     }
     world.start_all().await;
     pass(2).await;
+    let consumer = world.tree(2).consumer("c");
+    consumer.create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
+    // A site that refuses the consumer never confirms it, and a claim would wait for that.
+    pass(30).await;
     let options = StreamOptions { ttl_seconds: Some(60), ..StreamOptions::default() };
     let first = Append { items: vec![Bytes::from("x"); items], ..Append::default() };
     world.tree(0).stream("s").create(options, first).await.expect("created");
     pass(2).await;
     world.tree(2).stream("s").append("y").await.expect_err("there is no direct link");
-    let consumer = world.tree(2).consumer("c");
-    consumer.create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
     for _ in 0..items {
         assert!(!world.cluster(2).has_problem(problem_kinds::STREAM_NOT_RENEWED));
         let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else {

@@ -107,6 +107,12 @@ impl<'a> ProgressNeeds<'a> {
 }
 
 impl SiteReport {
+    /// Returns whether the site that made this report had a working connection on which it sent to `site`.
+    #[doc(hidden)]
+    pub fn is_connected_to(&self, site: &ClusterId) -> bool {
+        Neighbors::of(self).is_acknowledged_by(site)
+    }
+
     /// Returns whether this report differs from an earlier one of its site only in how far that site is.
     pub(crate) fn is_progress_since(&self, earlier: &Self) -> bool {
         self.copy.continues(&earlier.copy) && self.attachments == earlier.attachments

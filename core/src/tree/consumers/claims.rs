@@ -9,12 +9,14 @@ use futures::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::handle::Consumer;
+use super::homes::MEETING_LIMIT;
 use super::pending::{Found, Next};
 use super::records::ConsumerRecord;
 use super::registry::Life;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::record::Mutation;
+use crate::tree::gate::Access;
 use crate::tree::streams::{HeldItem, StreamItem, write};
 use crate::wal::Conditional;
 
@@ -72,7 +74,8 @@ pub enum Claimed {
     },
     /// There is no item to process.
     Nothing,
-    /// The next item has failed and can be retried at this time, in milliseconds since 1970.
+    /// The next item is not ready before this time, in milliseconds since 1970. It has failed, or a new consumer or
+    /// stream is still waiting for the other sites.
     Later(u64),
     /// The consumer is paused for this reason, until an operator intervenes.
     Paused(String),
@@ -86,12 +89,15 @@ impl Consumer {
     /// reserved for handlers in this process. The lease ends when [`settle`](Self::settle) releases it, or when the
     /// worker has been inactive for [`lease_millis`](super::ConsumerOptions::lease_millis).
     ///
+    /// If the consumer or the item's stream is new, the call first waits up to 30 s until the connected sites have it.
+    ///
     /// # Errors
     /// Returns `Invalid` if `holder` is not allowed, `NotFound` if the consumer does not exist or its tree was deleted,
     /// and `Unavailable` if its home is another site that cannot be reached. If the home's response was lost, the error
     /// has the detail [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown). Otherwise fails like [`Tree::put`](crate::tree::Tree::put).
     pub async fn claim(&self, holder: &str) -> Result<Claimed, Error> {
         check_worker(holder)?;
+        self.tree.admit(Access::Decision).await?;
         let claimed = self.claim_as(holder).await;
         self.tree.checked_update(claimed).await
     }
@@ -103,18 +109,26 @@ impl Consumer {
             tokio::task::coop::consume_budget().await;
             self.tree.check_open_for_writes()?;
             let this = self.current();
-            match this.remote_home() {
-                Some(home) => Box::pin(home.claim(holder)).await,
-                None => this.claim_here(holder).await,
+            loop {
+                if let Some(home) = this.remote_home() {
+                    return Box::pin(home.claim(holder)).await;
+                }
+                match this.claim_here(holder, MEETING_LIMIT).await {
+                    // A rival has won, or the consumer has moved.
+                    Err(error) if error.kind() == ErrorKind::Unavailable && this.remote_home().is_some() => {}
+                    claimed => return claimed,
+                }
             }
         })
     }
 
-    /// Like [`claim_as`](Self::claim_as), but fails if this site is not the home.
-    pub(super) async fn claim_here(&self, holder: &str) -> Result<Claimed, Error> {
+    /// Like [`claim_as`](Self::claim_as), but fails if this site is not the home. It waits up to `patience` for a meeting.
+    pub(super) async fn claim_here(&self, holder: &str, patience: Duration) -> Result<Claimed, Error> {
+        let deadline = Instant::now() + patience;
         loop {
             let (mut record, bytes) = self.own_record()?;
             self.check_accepts_workers(&record)?;
+            self.tree.stream_admin().check_knows_heirs()?;
             if !record.paused.is_empty() {
                 return Ok(Claimed::Paused(record.paused));
             }
@@ -125,16 +139,26 @@ impl Consumer {
                 self.anchor().await?;
                 continue;
             }
+            if !self.has_met_rivals(&record) {
+                match self.wait_for_meeting(deadline).await {
+                    Some(later) => return Ok(later),
+                    None => continue,
+                }
+            }
             self.look_through(&record).await?;
             if record.is_shared {
-                match self.claim_stream(record, bytes, holder).await? {
+                match self.claim_stream(record, bytes, holder, deadline).await? {
                     Some(claimed) => return Ok(claimed),
                     None => continue,
                 }
             }
             self.add_departures(&mut record);
             let Found { path, item, mut checkpoint } = match self.next(&record, None)? {
-                Next::Item(found) => found,
+                Next::Item(found) if self.has_stream_met_rivals(&found) => found,
+                Next::Item(_) => match self.wait_for_meeting(deadline).await {
+                    Some(later) => return Ok(later),
+                    None => continue,
+                },
                 Next::FellOff(lost) if !record.retries_forever => {
                     self.pause_if(&record, &bytes, &lost.reason(), &lost.path).await?;
                     continue;

@@ -231,7 +231,7 @@ impl Consumer {
                         self.add_endless_retries(&there).await?;
                     }
                     if self.is_home(&there) {
-                        self.anchor().await?;
+                        self.anchor_unless_lost().await?;
                     }
                     return Ok(false);
                 }
@@ -258,11 +258,16 @@ impl Consumer {
                 ConsumerRecord::new(home, options.clone(), passed, self.tree.0.clock.shown_millis());
             record.has_all_options = true;
             if self.write_if(vec![(self.key(), None)], self.record_values(&record)).await? {
-                self.anchor().await?;
+                self.anchor_unless_lost().await?;
                 self.stir();
                 return Ok(true);
             }
         }
+    }
+
+    /// Anchors a new consumer. If a rival from another site has just taken its place, that site anchors it instead.
+    async fn anchor_unless_lost(&self) -> Result<(), Error> {
+        self.anchor().await.or_else(|error| self.remote_home().map(drop).ok_or(error))
     }
 
     pub(super) fn key(&self) -> Bytes {

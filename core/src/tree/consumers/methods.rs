@@ -25,7 +25,7 @@ use crate::tree::streams::{Stream, StreamInfo, StreamPosition};
 /// The part of a tree that lets its site run and inspect all its consumers.
 #[derive(Clone, Copy)]
 pub struct ConsumerAdmin<'a> {
-    tree: &'a Tree,
+    pub(super) tree: &'a Tree,
     consumers: &'a Arc<Consumers>,
 }
 
@@ -72,8 +72,8 @@ impl Tree {
     /// same name, only one runs at a time, and another takes over when it stops. With a [shared](Source::shared)
     /// source they run at the same time, on different streams.
     ///
-    /// **If several sites run this code, name one of them with [`Source::home`].** Otherwise each site that has not
-    /// received the consumer yet creates its own, and they process the same items.
+    /// If several connected sites create the consumer at once, one becomes its home. Sites that are disconnected from
+    /// each other would each process the same items, unless [`Source::home`] names the one that creates it.
     ///
     /// If the handler fails or panics, the item is delivered again, and it blocks all later items in all of the
     /// consumer's streams, or only in its own with [`Source::retry_forever`].

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::catalog::{ActiveConsumers, SourceIndex, StoredSources};
 use super::handle::ConsumerOptions;
 use super::handler::RunningHandlers;
+use super::homes::Meetings;
 use super::keys::{self, Part};
 use super::metrics::ConsumerGauges;
 use super::records::Placement;
@@ -58,6 +59,8 @@ pub(super) struct Slot {
     pub(super) last_worker: Mutex<Option<(String, u64)>>,
     /// The key of the consumer's record and its number of moves, as they were last read.
     placement: Mutex<(Bytes, u64)>,
+    /// The creation time of the consumer, once it has met its rivals.
+    pub(super) met_creation_ms: AtomicU64,
     /// Held while this site takes the consumer over.
     pub(super) taking_over: tokio::sync::Mutex<()>,
     /// The stream that was served last, and how often in a row.
@@ -83,6 +86,7 @@ impl Slot {
             leases: Mutex::default(),
             last_worker: Mutex::default(),
             placement: Mutex::default(),
+            met_creation_ms: AtomicU64::new(0),
             taking_over: tokio::sync::Mutex::default(),
             turn: Mutex::new(("".into(), 0)),
             #[cfg(test)]
@@ -158,6 +162,7 @@ pub(in crate::tree) struct Consumers {
     /// Set when the site's HTTP server starts.
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
     pub(super) activity: WorkerActivity,
+    pub(super) meetings: Meetings,
     pub(super) unforwarded: ForwardingFailures,
     /// The consumers whose handlers cannot start.
     pub(super) unprepared: ForwardingFailures,
@@ -186,6 +191,7 @@ impl Consumers {
             active: ActiveConsumers::default(),
             webhooks: Mutex::default(),
             activity: WorkerActivity::default(),
+            meetings: Meetings::default(),
             unforwarded: ForwardingFailures::default(),
             unprepared: ForwardingFailures::default(),
             handlers: RunningHandlers::default(),

@@ -342,8 +342,9 @@ impl Consumer {
         checkpoint: &mut Checkpoint,
         change: &mut Change,
     ) -> Result<Option<Delivery>, Error> {
-        let Next::Item(Found { path, item, checkpoint: mut at }) = self.next(record, Some(done))? else {
-            return Ok(None);
+        let Found { path, item, checkpoint: mut at } = match self.next(record, Some(done))? {
+            Next::Item(found) if self.has_stream_met_rivals(&found) => found,
+            _ => return Ok(None),
         };
         // An item with earlier attempts must go through `claim`, which applies the retry rules.
         if at.attempts > 0 || at.failures > 0 {
@@ -387,6 +388,7 @@ impl Consumer {
         }
         // Concurrent renewals can share a sync of the log.
         join_all(visits).await;
+        self.tree.stream_admin().check_knows_heirs()?;
         let (write, has_changed) = unless_changed(change.seen, change.mutations);
         match self.tree.commit_with(effects, Some(write)).await {
             Ok(_) => Ok(true),

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use super::board::Streams;
 use super::handle::Stream;
+use super::keys::{Part, of_part};
 use super::position::StreamEpoch;
 use crate::contract::stream_keys::{STREAMS, is_stream_data};
 use crate::error::{Error, ErrorKind};
-use crate::id::{ClusterId, Hlc, TreeName};
+use crate::id::{ClusterId, Hlc, TreeName, Version};
 use crate::tree::handle::Tree;
 use crate::tree::read::keys::KeyReader;
 
@@ -87,6 +88,11 @@ fn short_tag(site: &ClusterId) -> u32 {
 }
 
 impl Stream {
+    /// Returns the version of the write that created the stream, if this site has it.
+    pub(in crate::tree) fn creation(&self) -> Option<Version> {
+        self.tree.stored_version(of_part(self.path(), self.beginning().ok()??.epoch, Part::Record))
+    }
+
     /// Returns the sealed sites, for the record of a new stream. A site that is waiting for a seed returns none, because
     /// it may just not have received a stream that the other sites are using.
     pub(super) fn sealed_for_new_stream(&self) -> Vec<u32> {

@@ -22,6 +22,8 @@ use crate::tree::streams::{StreamPosition, read};
 
 /// How long a forwarded call waits for the home's writes to arrive. They are already durable at the home.
 const REPLICATION_WAIT: Duration = Duration::from_secs(5);
+/// How long a forwarded claim waits for a meeting. The reply must be in time for the caller.
+const MEETING_WAIT: Duration = Duration::from_secs(3);
 
 /// Returns the name under which another site knows a worker of `site`. It differs only for handlers in this process.
 pub(super) fn remote_worker(worker: &str, site: &str) -> String {
@@ -75,7 +77,7 @@ impl Consumer {
                 Action::DeadLetter => Outcome::DeadLetter(call.text.clone()),
                 Action::Claim => {
                     check_worker(&call.text)?;
-                    return self.claim_here(&call.text).await.map(Reply::of_claim);
+                    return self.claim_here(&call.text, MEETING_WAIT).await.map(Reply::of_claim);
                 }
                 Action::AcknowledgeUpTo => {
                     let items = call.items.iter().map(|item| Ok((item.stream.clone(), item.position()?)));

@@ -6,6 +6,7 @@
 mod calls;
 mod epochs;
 mod forwarding;
+mod meetings;
 mod moving;
 mod named_home;
 mod rivals;
@@ -16,4 +17,5 @@ mod tests;
 pub(super) use calls::{Action, Call};
 pub(super) use epochs::stored_rank;
 pub(super) use forwarding::{is_handler, serve_call};
+pub(super) use meetings::{MEETING_LIMIT, MEETING_POLL, Meetings};
 pub(in crate::tree) use rivals::find_rival_progress;

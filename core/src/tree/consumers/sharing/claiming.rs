@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use super::leases::StreamLease;
 use crate::error::Error;
@@ -74,12 +75,14 @@ impl Consumer {
         mut record: ConsumerRecord,
         bytes: Bytes,
         worker: &str,
+        deadline: Instant,
     ) -> Result<Option<Claimed>, Error> {
         let (free, was_woken) = (self.free_stream(&record)?, std::mem::take(&mut record.is_woken));
         let mut conditions = vec![(self.key(), Some(bytes.clone()))];
         let mut values = Vec::from_iter(was_woken.then(|| (self.key(), write(&record))));
         let path = match free {
-            FreeStream::Found(found) => found.path,
+            FreeStream::Found(found) if self.has_stream_met_rivals(&found) => found.path,
+            FreeStream::Found(_) => return Ok(self.wait_for_meeting(deadline).await),
             FreeStream::FellOff(lost) => {
                 self.pause_if(&record, &bytes, &lost.reason(), &lost.path).await?;
                 return Ok(None);

@@ -12,6 +12,7 @@ use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::logging::{RetryLog, log_at, redacted};
 use crate::tree::consumers::claims::MAX_FAILURES;
 use crate::tree::consumers::handle::{Consumer, ConsumerStream};
+use crate::tree::consumers::homes::MEETING_POLL;
 use crate::tree::consumers::pending::{IN_A_ROW, Next};
 use crate::tree::consumers::records::ConsumerRecord;
 use crate::tree::consumers::settling::shortened;
@@ -153,6 +154,7 @@ impl WebhookWorker {
         if !record.is_webhook() || !record.paused.is_empty() {
             return Ok(NextStep::Exit);
         }
+        consumer.tree.stream_admin().check_knows_heirs()?;
         if !record.holder.is_empty() && consumer.is_alive(&record) {
             return Ok(NextStep::After(self.lease_left(record.epoch)));
         }
@@ -162,7 +164,13 @@ impl WebhookWorker {
         }
         consumer.look_through(&record).await?;
         let now = consumer.tree.0.clock.shown_millis();
-        if !matches!(consumer.next(&record, None)?, Next::Item(_)) {
+        let next = consumer.next(&record, None)?;
+        if let Next::Item(found) = &next
+            && !(consumer.has_met_rivals(&record) && consumer.has_stream_met_rivals(found))
+        {
+            return Ok(NextStep::After(MEETING_POLL));
+        }
+        if !matches!(next, Next::Item(_)) {
             if record.holder.is_empty() && record.webhook_failures == 0 {
                 return Ok(NextStep::Exit);
             }
@@ -241,7 +249,9 @@ impl WebhookWorker {
         let (consumer, source, mut streams) = (&self.consumer, record.options().source, Vec::new());
         let mut listed: BTreeSet<&str> = source.paths().iter().map(String::as_str).collect();
         for path in consumer.in_turn(&source) {
-            if matches!(consumer.next_in(record, path.clone(), None)?, Next::Item(_)) {
+            if let Next::Item(found) = consumer.next_in(record, path.clone(), None)?
+                && consumer.has_stream_met_rivals(&found)
+            {
                 let progress = consumer.progress(record, &path, listed.remove(&*path))?;
                 streams.push(ConsumerStream { is_pending: true, ..progress });
                 if streams.len() == STREAMS_PER_WAKE {
