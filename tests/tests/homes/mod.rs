@@ -2,6 +2,7 @@
 
 #![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
 
+mod former_workers;
 mod freeing;
 mod heirs;
 mod late_copies;

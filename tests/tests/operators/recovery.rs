@@ -28,8 +28,11 @@ impl Run {
         self.replace().await;
         self.pass(3 * SECOND).await;
         self.ledger.lock().is_open = false;
-        let (began, mut calm_turns) = (Instant::now(), 0);
+        let (mut began, mut calm_turns) = (Instant::now(), 0);
         while calm_turns < 2 {
+            if self.replace_late_victim().await {
+                began = Instant::now();
+            }
             let is_late = began.elapsed() > 60 * SECOND;
             if is_late {
                 self.attend_to_partial_site().await;
@@ -62,6 +65,28 @@ impl Run {
             assert!(is_in_time, "no recovery: {}{}", unfinished.unwrap_or_default(), self.differing_keys());
         }
         self.resend_dropped_keys().await;
+    }
+
+    /// Gives the victim up if its copy is late, and adds an empty site instead. Returns whether it did.
+    async fn replace_late_victim(&mut self) -> bool {
+        let victim = self.round.victim;
+        if self.round.fate != Fate::Returned {
+            return false;
+        }
+        let remedy = format!("stop {}, move trees/", self.id(victim));
+        if !self.cluster(victim).problems().iter().any(|problem| problem.to_string().contains(&remedy)) {
+            return false;
+        }
+        assert!(
+            self.round.has_failover || self.states[victim].was_restored,
+            "a copy is late without a takeover"
+        );
+        self.journal.note("the copy of the victim is late, so it is replaced");
+        self.stop(victim, true).await;
+        self.members.retain(|at| *at != victim);
+        self.round.fate = Fate::Destroyed;
+        self.replace().await;
+        true
     }
 
     /// Follows the advice of health. The checks at the end of the run cover the batches and keys that it names.

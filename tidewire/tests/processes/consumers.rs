@@ -229,5 +229,5 @@ fn a_shared_consumer_works_on_another_site_and_follows_its_streams() {
     assert_eq!(succeeds(&servers[1], &failover).trim(), "b is now the home of billing");
     assert_eq!(consume(&servers[1]), "3");
     let resumed = succeeds(&servers[1], &["peers", "resume", "a"]);
-    assert!(resumed.contains("effects of consumers"), "{resumed}");
+    assert!(resumed.contains("commits of sagas"), "{resumed}");
 }

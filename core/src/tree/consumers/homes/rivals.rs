@@ -1,13 +1,17 @@
 //! Notices that another site has also processed items as the home of a consumer.
 //!
 //! Only a site that took part reports this. On any other site, the writes of successive homes can arrive in any order.
+//! A former home also examines its own copy before it exchanges anything with its heir.
 
 use prost::Message;
 
 use super::epochs::stored_rank;
+use crate::contract::stream_keys::is_ordinary_key;
 use crate::id::Version;
 use crate::tree::consumers::keys::{self, ConsumerKeys, FAILOVERS, Part};
-use crate::tree::consumers::records::{Checkpoint, Placement};
+use crate::tree::consumers::methods::ConsumerAdmin;
+use crate::tree::consumers::records::{Checkpoint, ConsumerRecord, Placement};
+use crate::tree::formats::stream_keys::parse_item;
 use crate::tree::store::State;
 use crate::tree::streams::{StreamEpoch, read};
 use crate::tree::write::loss_causes;
@@ -31,6 +35,30 @@ pub(in crate::tree) fn find_rival_progress(
     };
     if is_rival {
         losses.note(loss_causes::RIVAL_CONSUMER.id, || format!("consumer {name:?} in stream {path:?}"));
+    }
+}
+
+impl ConsumerAdmin<'_> {
+    /// Returns whether this site may have committed effects after `last_write`, for a consumer that an heir has continued
+    /// since. Effects look like any other writes, so it is enough that there are both progress and such writes.
+    pub fn has_effects_that_heir_repeats(
+        self,
+        last_write: Version,
+        is_inherited: &dyn Fn(&str) -> bool,
+    ) -> bool {
+        let state = self.tree.0.applied.read();
+        let is_progress = |key: &[u8]| {
+            let Some((name, epoch, Part::Checkpoint(_))) = keys::parse(key) else { return false };
+            let record = stored::<ConsumerRecord>(&state, &ConsumerKeys::new(name, epoch).record);
+            // A checkpoint or consumer that has been deleted since may have had progress too.
+            is_inherited(name)
+                && record.is_none_or(|record| record.created_ms <= last_write.hlc.millis())
+                && stored::<Checkpoint>(&state, key).is_none_or(|checkpoint| checkpoint.has_progress())
+        };
+        state.keys_written_after(last_write).any(is_progress)
+            && state
+                .keys_written_after(last_write)
+                .any(|key| is_ordinary_key(key) || parse_item(key).is_some())
     }
 }
 

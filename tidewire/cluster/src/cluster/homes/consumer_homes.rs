@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Consumer, ConsumerState, Source, Tree};
 
 #[cfg(feature = "server")]
@@ -33,8 +34,10 @@ impl OwnedWork for ConsumerHomes {
     }
 
     async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
-        if !self.owned_by(cluster, tree, lost)?.is_empty() {
+        let names = tree.consumers_with_home(lost.as_str())?;
+        if !names.is_empty() {
             self.check_heir(cluster, tree, cluster.id())?;
+            cluster.0.homes.record_takeover(cluster, (tree, lost), &[], &names).await?;
         }
         Ok(tree.take_over_consumers(lost.as_str()).await?.len())
     }
@@ -149,6 +152,13 @@ impl Cluster {
 
     async fn inherit_consumers(&self, tree: &Tree, names: &[String]) -> Result<(), Error> {
         self.check_can_be_home(tree, self.id())?;
+        let mut by_home = SmallMap::<ClusterId, Vec<String>>::new();
+        for name in names {
+            by_home.entry(ClusterId::new(home_of(tree, name)?)?).or_default().push(name.clone());
+        }
+        for (former, names) in by_home {
+            self.0.homes.record_takeover(self, (tree, &former), &[], &names).await?;
+        }
         for name in names {
             tree.consumer(name.as_str()).take_over().await?;
         }

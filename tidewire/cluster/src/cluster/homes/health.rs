@@ -18,6 +18,7 @@ const REPORT_AFTER: Duration = Duration::from_secs(10);
 impl HomeKeeper {
     /// Returns `None` if the tree has no home.
     pub(super) fn status(&self, cluster: &Cluster, others: &[OtherSite]) -> Option<HomeStatus> {
+        self.survey(cluster).home(&self.stored())?;
         let (home, waiting) = match self.tree.home() {
             TreeHome::None => return None,
             TreeHome::Here => (cluster.id().clone(), None),

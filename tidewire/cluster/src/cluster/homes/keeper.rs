@@ -80,11 +80,14 @@ impl HomeKeeper {
     pub(super) fn enforce(&self, cluster: &Cluster) {
         let (survey, state) = (self.survey(cluster), self.state.lock());
         let home = survey.home(&state.stored);
-        if home.is_some() || state.stored.starts.record.is_some() {
-            self.tree.reports().home_check().set_offer(state.stored.starts.to_offer());
+        let StoredHome { starts, takeovers, is_late, awaited_heirs, .. } = &state.stored;
+        if home.is_some() || starts.record.is_some() || !takeovers.is_empty() || *is_late {
+            self.tree.reports().home_check().set_offer(starts.to_offer(takeovers));
         }
+        self.await_heirs(awaited_heirs);
         self.tree.set_home(match home {
-            None => TreeHome::None,
+            // A late copy would lose further writes when it rejoins.
+            None => survey.lateness(&state.stored).map_or(TreeHome::None, TreeHome::Waiting),
             Some(home) if home != *cluster.id() => TreeHome::Elsewhere(home),
             Some(_) => match survey
                 .lateness(&state.stored)
@@ -312,7 +315,7 @@ impl HomeKeeper {
             return true;
         }
         // A restored site does not know yet which writes it has made.
-        if cluster.restoration().catching_up().is_some()
+        if cluster.restoration().catching_up_of(&self.tree).is_some()
             || timeout(SETTLING_TIME, self.tree.stability().settle_writes()).await.is_err()
         {
             return false;

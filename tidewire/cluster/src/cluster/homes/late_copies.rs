@@ -18,6 +18,7 @@ use super::messages::{HomeTerm, SiteTime, StoredHome};
 use super::registry::TreeHomes;
 use super::starts::{CopyFacts, HomeStart, HomeStarts};
 use super::survey::HomeSurvey;
+use super::takeovers::Takeovers;
 use super::wait::OtherSite;
 use crate::cluster::handle::{Cluster, Inner};
 
@@ -44,6 +45,14 @@ impl HomeJudge for StartJudge {
             let checking = async move { keeper.check_starts(&cluster, theirs).await };
             survey.tree.tasks().finish("checking the starts of homes", checking).await?;
         }
+        if let Some(theirs) =
+            offer.and_then(Takeovers::from_offer).filter(|theirs| keeper.lacks_any_of(theirs))
+            && survey.writers().contains_key(&peer.tag())
+        {
+            let (keeper, cluster) = (keeper.clone(), cluster.clone());
+            let checking = async move { keeper.check_takeovers(&cluster, theirs).await };
+            survey.tree.tasks().finish("checking the takeovers of heirs", checking).await?;
+        }
         let stored = keeper.stored();
         if let Some(reason) = survey.lateness(&stored) {
             return Err(Error::new(ErrorKind::Conflict, reason));
@@ -55,9 +64,14 @@ impl HomeJudge for StartJudge {
 
 impl HomeKeeper {
     /// Keeps the applier from changing the tree until the result is dropped.
-    async fn pause_applier(&self, cluster: &Cluster) -> Option<impl Sized + use<>> {
+    pub(super) async fn pause_applier(&self, cluster: &Cluster) -> Option<impl Sized + use<>> {
         let applier = cluster.0.links.state.lock().trees.get(&self.tree.identity().tree)?.applier.clone();
         applier.pause().await
+    }
+
+    pub(super) async fn settle_writes(&self) -> Result<(), Error> {
+        let unsettled = |_| Error::new(ErrorKind::Unavailable, "the last writes are not durable yet");
+        timeout(SETTLING_TIME, self.tree.stability().settle_writes()).await.map_err(unsettled)
     }
 
     /// Adopts a greater list, or stores that this copy is late.
@@ -71,8 +85,7 @@ impl HomeKeeper {
         if stored.is_late || !theirs.outranks(&stored.starts) {
             return Ok(());
         }
-        let unsettled = |_| Error::new(ErrorKind::Unavailable, "the last writes are not durable yet");
-        timeout(SETTLING_TIME, tree.stability().settle_writes()).await.map_err(unsettled)?;
+        self.settle_writes().await?;
         let _paused = self.pause_applier(cluster).await;
         if self.is_late(&stored.starts, &theirs) {
             tracing::warn!(tree = %tree.identity().tree, "this copy has diverged from the tree's home; see `tidewire status`");
@@ -155,9 +168,9 @@ impl HomeSurvey<'_> {
                 )
             };
             format!(
-                "the copy of tree {tree} on {me} has changes that the tree's home started without, or has freed memory \
-                 since. Merging it could undo confirmed writes. Save it with `tidewire dump {tree} {tree}-late.jsonl \
-                 --allow-incomplete` on {me}. Then {remedy}"
+                "the copy of tree {tree} on {me} has changes that an heir or the tree's home started without, or has \
+                 freed memory since. Merging it could undo confirmed writes or repeat effects. Save it with `tidewire \
+                 dump {tree} {tree}-late.jsonl --allow-incomplete` on {me}. Then {remedy}"
             )
         })
     }

@@ -5,6 +5,7 @@ use tidewire_core::id::{ClusterId, Hlc};
 use tidewire_core::reports::{SiteReport, attachments};
 
 use super::starts::HomeStarts;
+use super::takeovers::Takeovers;
 
 /// The name under which a [`HomeBulletin`] is attached to a report.
 pub(super) const ATTACHMENT: &str = attachments::HOME.name;
@@ -127,6 +128,11 @@ pub(super) struct StoredHome {
     /// The origin tags of the sites that may write keys for a sink or source without being the home.
     #[prost(fixed64, repeated, tag = "13")]
     pub(super) with_owned_work: Vec<u64>,
+    #[prost(message, required, tag = "14")]
+    pub(super) takeovers: Takeovers,
+    /// The writes of this site's heirs that it needs before it completes or removes items again.
+    #[prost(message, repeated, tag = "15")]
+    pub(super) awaited_heirs: Vec<SiteTime>,
 }
 
 /// What a site says about the home in its report on one tree.

@@ -14,6 +14,7 @@
 //! a *late* copy apart from the others when it returns.
 //!
 //! Streams and consumers have homes of their own, which `stream_homes`, `consumer_homes` and `home_checks` look after.
+//! `takeovers` makes the copy of their former home late in the same way.
 //!
 //! The tree knows only the result. Its `HomeGate` checks that when a write gets its position.
 
@@ -29,6 +30,7 @@ mod registry;
 mod starts;
 mod stream_homes;
 mod survey;
+mod takeovers;
 mod wait;
 
 pub(super) use consumer_homes::ConsumerHomes;

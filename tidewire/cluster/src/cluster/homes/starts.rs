@@ -11,6 +11,7 @@ use tidewire_core::id::{Hlc, OriginTag, Version};
 use tidewire_core::reports::HomeCheck;
 
 use super::messages::{HomeRecord, SiteTime};
+use super::takeovers::Takeovers;
 
 const MAX_STARTS: usize = 256;
 /// The largest encoded list. It must fit into a Hello, which has at most 48 KiB.
@@ -51,18 +52,29 @@ pub(super) struct CopyFacts<'a> {
     pub(super) has_write_after: &'a dyn Fn(Version) -> bool,
 }
 
-fn version(time: &SiteTime) -> Version {
+pub(super) fn version(time: &SiteTime) -> Version {
     Version { hlc: Hlc::new(time.hlc), origin: OriginTag::new(time.origin) }
 }
 
+pub(super) fn offered_bytes(offer: &str) -> Option<Vec<u8>> {
+    STANDARD_NO_PAD
+        .decode(offer.strip_prefix(HomeCheck::PREFIX)?)
+        .ok()
+        .filter(|bytes| bytes.len() <= MAX_BYTES)
+}
+
 impl HomeStarts {
-    pub(super) fn to_offer(&self) -> String {
-        format!("{}{}", HomeCheck::PREFIX, STANDARD_NO_PAD.encode(self.encode_to_vec()))
+    /// Encodes the list, followed by the takeovers if there is room for them.
+    pub(super) fn to_offer(&self, takeovers: &Takeovers) -> String {
+        let mut bytes = self.encode_to_vec();
+        if bytes.len() + takeovers.encoded_len() <= MAX_BYTES {
+            bytes.extend(takeovers.encode_to_vec());
+        }
+        format!("{}{}", HomeCheck::PREFIX, STANDARD_NO_PAD.encode(bytes))
     }
 
     pub(super) fn from_offer(offer: &str) -> Option<Self> {
-        let bytes = STANDARD_NO_PAD.decode(offer.strip_prefix(HomeCheck::PREFIX)?).ok()?;
-        let list = Self::decode(&bytes[..]).ok().filter(|_| bytes.len() <= MAX_BYTES)?;
+        let list = Self::decode(&offered_bytes(offer)?[..]).ok()?;
         list.record.as_ref().map_or(list.starts.is_empty(), HomeRecord::is_valid).then_some(list)
     }
 

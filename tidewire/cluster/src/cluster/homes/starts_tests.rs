@@ -63,7 +63,8 @@ fn a_trimmed_list_fits_a_hello_and_refuses_only_older_data() {
     for hlc in 100..400 {
         list.push(first_record(), start(("b", hlc), ("b", hlc - 1)));
     }
-    assert!(list.starts.len() == MAX_STARTS && list.to_offer().len() < 24 * 1024);
-    assert_eq!(HomeStarts::from_offer(&list.to_offer()).as_ref(), Some(&list));
+    let offer = list.to_offer(&Takeovers::default());
+    assert!(list.starts.len() == MAX_STARTS && offer.len() < 24 * 1024);
+    assert_eq!(HomeStarts::from_offer(&offer).as_ref(), Some(&list));
     assert!(is_late(&list, &of_heir(), &[("a", 10)], 0) && !is_late(&list, &HomeStarts::default(), &[], 0));
 }

@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{StreamInfo, Tree};
 
 #[cfg(feature = "server")]
@@ -89,7 +90,7 @@ impl Cluster {
                 Err(Error::new(ErrorKind::Conflict, said))
             };
             let streams = streams_of(tree, prefixes, is_wanted)?;
-            take_over(tree, streams).await
+            take_over(self, tree, streams).await
         })
     }
 
@@ -178,7 +179,7 @@ impl OwnedWork for StreamHomes {
         if !streams.is_empty() {
             self.check_heir(cluster, tree, cluster.id())?;
         }
-        Ok(take_over(tree, streams).await?.len())
+        Ok(take_over(cluster, tree, streams).await?.len())
     }
 }
 
@@ -203,7 +204,14 @@ pub(in crate::cluster) fn prefixes_to_change<'p>(
 }
 
 /// Takes over those of `streams` that still have the listed home, and returns their paths.
-async fn take_over(tree: &Tree, streams: Vec<StreamInfo>) -> Result<Vec<String>, Error> {
+async fn take_over(cluster: &Cluster, tree: &Tree, streams: Vec<StreamInfo>) -> Result<Vec<String>, Error> {
+    let mut by_home = SmallMap::<ClusterId, Vec<String>>::new();
+    for stream in &streams {
+        by_home.entry(ClusterId::new(&stream.home)?).or_default().push(stream.path.clone());
+    }
+    for (former, paths) in by_home {
+        cluster.0.homes.record_takeover(cluster, (tree, &former), &paths, &[]).await?;
+    }
     let mut taken = Vec::new();
     for some in streams.chunks(STEP) {
         let takeovers: Vec<_> = some.iter().map(|stream| take_one_over(tree, stream)).collect();

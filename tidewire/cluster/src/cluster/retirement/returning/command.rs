@@ -122,8 +122,7 @@ impl<'a> RetirementDriver<'a> {
             ));
         }
         findings.warnings.push(format!(
-            "effects of consumers and commits of sagas that only {site} had are added, although its heir may have \
-             repeated them"
+            "commits of sagas that only {site} had are added, although its heir may have repeated them"
         ));
         findings.warnings.extend(self.cluster.0.homes.readmission_warning(site.as_str()));
         let state = match mode {
