@@ -91,6 +91,14 @@ fn values_are_refused_before_the_system_ends_the_process() {
     assert!((10..128).contains(&taken), "{taken} times 512 KiB fit into 64 MiB");
     assert!(is_full, "the readiness check says that memory is full");
     assert_eq!(api.value("k0").map(|value| value.len()), Some(1 << 19), "reads go on");
+    // If there is room for one more value, a later batch meets the limit.
+    let refusal = (0..200).find_map(|key| {
+        let set = serde_json::json!({"op": "set", "key": format!("kb{key}"), "value": "v".repeat(1 << 19)});
+        let batch = serde_json::json!({"atomic": false, "ops": [{"op": "delete", "key": "k1"}, set]});
+        Some(api.post("/v1/trees/t/batch", &[], &batch.to_string()))
+            .filter(|(_, said)| said.contains("1 of 2"))
+    });
+    assert_eq!(refusal.map(|(status, _)| status), Some(504), "503 would deny that the delete was applied");
     assert!(api.deleted_range("k0", "kz"), "deletes go on");
     eventually("there is room again", 20, || api.wrote("k", "v").then_some(()));
 }
