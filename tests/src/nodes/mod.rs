@@ -6,7 +6,7 @@ mod stores;
 
 use std::time::Duration;
 
-use tidewire_cluster::config::{SiteSettings, TreeConfig};
+use tidewire_cluster::config::{ByteSize, SiteSettings, TreeConfig};
 use tidewire_cluster::site::InitOptions;
 use tidewire_cluster::{ClusterConfig, ClusterId, Peer};
 use tidewire_core::limits::Limits;
@@ -47,6 +47,8 @@ pub struct NodePlan {
     /// Whether the stores may lose data, so that nodes may refuse them and exit. The peer is then part of the
     /// configuration, because a restored site has to wait for it.
     pub store_loses_data: bool,
+    /// The setting `evict_above` of the nodes' trees.
+    pub evict_above: Option<ByteSize>,
 }
 
 impl Default for NodePlan {
@@ -59,6 +61,7 @@ impl Default for NodePlan {
             separate_files: false,
             tiny_checkpoints: false,
             store_loses_data: false,
+            evict_above: None,
         }
     }
 }
@@ -76,7 +79,9 @@ impl NodePlan {
     /// Returns the configuration of a node, or of an ordinary server with the same ID if `node` is `None`.
     pub fn config(&self, node: Option<&str>) -> ClusterConfig {
         let mut config = ClusterConfig::new(NODE_SITE, "/data/node");
-        config.trees = NODE_TREES.map(|name| TreeConfig { partitions: 4, ..TreeConfig::new(name) }).into();
+        config.trees = NODE_TREES
+            .map(|name| TreeConfig { partitions: 4, evict_above: self.evict_above, ..TreeConfig::new(name) })
+            .into();
         // The transport finds the peer by its id, and ignores the URL.
         config.peers.extend(self.store_loses_data.then(|| Peer::new(PEER_SITE, "http://127.0.0.1:7400")));
         config.backup.store = Some(STORES[1].to_owned());

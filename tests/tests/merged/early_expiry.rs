@@ -1,8 +1,10 @@
-//! A value that a full site has freed before its extension arrived is reported by any node that continues with that state.
+//! Any node that continues with the state of a full cache notices a value that was freed before its extension arrived. It
+//! reports the loss if the tree no longer evicts, as it does after an upgrade from a release that freed values in any tree.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_cluster::config::ByteSize;
 use tidewire_cluster::status::problem_kinds::EXPIRED_EARLY;
 use tidewire_cluster::{Cluster, Expiry, MemoryBound, Tree};
 use tidewire_core::id::ClusterId;
@@ -16,6 +18,7 @@ use super::{PATIENCE, SECOND, reseed, started};
 
 const KEY: &str = "extended";
 const TTL_MS: u64 = 30_000;
+const BUDGET: ByteSize = ByteSize::new(1 << 30);
 
 async fn wait_for<T>(what: &str, find: impl Fn() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
@@ -53,8 +56,12 @@ async fn free_extended_value(tree: &Tree, bound: &MemoryBound, peer: &Tree, cut:
 async fn sites_before_the_extension() -> World {
     let (mut world, bound) = (World::with_limits(0, 3, &forgetful()), Arc::new(MemoryBound::default()));
     world.sites[0].limit(|limits| limits.memory = bound.clone());
-    let world = started(world).await;
+    world.sites[0].configure(|tree| tree.evict_above = Some(BUDGET));
+    let mut world = started(world).await;
     free_extended_value(&world.tree(0), &bound, &world.tree(1), || world.isolate(1)).await;
+    world.sites[0].configure(|tree| tree.evict_above = None);
+    world.sites[0].reload().await.expect("reloaded");
+    sleep(3 * SECOND).await;
     world
 }
 
@@ -105,7 +112,8 @@ fn an_early_expiry_is_reported_after_a_takeover() {
         let bound = Arc::new(MemoryBound::default());
         let limits = Limits { memory: bound.clone(), gc_floor: SECOND, ..forgetful() };
         // With `store_loses_data`, the peer is part of each node's configuration.
-        let plan = NodePlan { limits, store_loses_data: true, ..NodePlan::default() };
+        let plan =
+            NodePlan { limits, store_loses_data: true, evict_above: Some(BUDGET), ..NodePlan::default() };
         let mut world = NodeWorld::new(0, 2, plan).await;
         world.peer.limit(|limits| limits.memory = Arc::default());
         world.peer.start().await.expect("the peer starts");
@@ -124,7 +132,9 @@ fn an_early_expiry_is_reported_after_a_takeover() {
         };
         free_extended_value(&tree, &bound, &peer, cut).await;
         world.nodes[first].crash(DiskFate::Wiped).await;
-        let (_, owner) = wait_for("the takeover", || world.owner().filter(|(at, _)| *at != first)).await;
+        let (second, owner) = wait_for("the takeover", || world.owner().filter(|(at, _)| *at != first)).await;
+        let plan = NodePlan { evict_above: None, ..world.plan.clone() };
+        owner.cluster.reload(plan.config(Some(world.nodes[second].name()))).await.expect("reloaded");
         demand_report(&owner.cluster, || world.network.heal_all()).await;
     }));
 }

@@ -4,10 +4,11 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_cluster::config::ByteSize;
 use tidewire_cluster::status::problem_kinds;
 use tidewire_cluster::{Error, Expiry, MemoryBound, Tree};
 use tidewire_core::limits::Limits;
-use tidewire_core::tree::{ApplyTarget, ReapTerms};
+use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemQueries, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -67,6 +68,15 @@ impl Cache {
         MEASURED.set([0, 1].map(|at| world.sites[at].tree()));
         PEAKS.set([0; 2]);
         Self { world, bounds, written: 0 }
+    }
+
+    /// Gives the tree a budget for eviction that it never reaches.
+    async fn allow_eviction(&mut self) {
+        for site in &mut self.world.sites {
+            site.configure(|tree| tree.evict_above = Some(ByteSize::new(1 << 30)));
+            site.reload().await.expect("reloaded");
+        }
+        sleep(2 * SECOND).await;
     }
 
     /// Measures the usage, which a site does by itself only once per MiB of writes.
@@ -254,63 +264,27 @@ fn a_refused_write_from_a_peer_wakes_a_collector_that_has_backed_off() {
 }
 
 #[test]
-fn a_full_site_deletes_a_key_that_has_not_arrived_as_long_as_it_is_far_below_its_ceiling() {
+fn a_full_site_stores_the_delete_of_a_key_that_has_not_arrived_or_refuses_it() {
     for (ceiling, expected) in [(LIMIT, None), (2, Some("old"))] {
         virtual_time(async {
             let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
+            cache.write(0, "expired".to_owned(), Kind::String, TTL).await.expect("written");
             cache.write_lasting(1).await;
             cache.world.isolate(0);
             cache.world.tree(1).put("k", "old").await.expect("written");
-            sleep(5 * SECOND).await;
+            sleep(TTL).await;
             cache.bounds[0].resize(&MemoryBound::new(1, usage::<0>).with_ceiling(ceiling));
             let tree = cache.world.tree(0);
             assert!(tree.put("other", "v").await.expect_err("the site is full").is_memory_full());
-            tree.transact(|transaction| Ok(transaction.invalidate(b"k")?)).await.expect("deletes work");
+            let delete = |key: &'static str| tree.transact(move |it| Ok(it.invalidate(key.as_bytes())?));
+            let refusal = delete("k").await.err();
+            assert_eq!(refusal.map(|error| error.is_memory_full()), expected.map(|_| true));
+            for key in ["lasting 0", "expired"] {
+                assert!(delete(key).await.expect("this frees memory").version.is_some(), "{key}");
+            }
             cache.bounds[0].resize(&MemoryBound::new(LIMIT, usage::<0>));
             cache.world.sites[0].crash().await;
             demand_everywhere(&mut cache.world, "k", expected).await;
-            let cluster = cache.world.cluster(0);
-            if expected.is_some() {
-                cluster.demand_problem(problem_kinds::DELETE_SKIPPED, &["\"k\""]);
-                cache.world.tree(0).delete("k").await.expect("written");
-                cluster.accept_loss(None).await.expect("accepted");
-            }
-            assert!(!cluster.has_problem(problem_kinds::DELETE_SKIPPED));
-        });
-    }
-}
-
-#[test]
-fn a_skipped_delete_is_reported_only_if_an_older_value_arrives() {
-    // The key that the peer writes before the delete, and whether the full site restarts.
-    for (on_its_way, restarts) in [(Some("k"), false), (Some("other"), false), (None, true)] {
-        virtual_time(async {
-            let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
-            let (tree, peer) = (cache.world.tree(0), cache.world.tree(1));
-            peer.put("arrived", "v").await.expect("written");
-            sleep(5 * SECOND).await;
-            cache.world.isolate(0);
-            if let Some(key) = on_its_way {
-                peer.put(key, "old").await.expect("written");
-            }
-            sleep(5 * SECOND).await;
-            cache.bounds[0].resize(&MemoryBound::new(1, usage::<0>).with_ceiling(2));
-            let deleted = tree.transact(|transaction| Ok(transaction.invalidate(b"k")?)).await;
-            assert!(deleted.expect("deletes work").version.is_none(), "there is no room for a tombstone");
-            cache.bounds[0].resize(&MemoryBound::new(LIMIT, usage::<0>));
-            assert!(!cache.world.cluster(0).has_problem(problem_kinds::DELETE_SKIPPED));
-            if restarts {
-                cache.world.sites[0].crash().await;
-            }
-            sleep(10 * SECOND).await;
-            let is_lost = on_its_way == Some("k");
-            if !is_lost {
-                peer.put("k", "new").await.expect("written");
-            }
-            demand_everywhere(&mut cache.world, "k", Some(if is_lost { "old" } else { "new" })).await;
-            cache.world.tree(0).reap(&ReapTerms::default()).await.expect("it runs");
-            let is_reported = cache.world.cluster(0).has_problem(problem_kinds::DELETE_SKIPPED);
-            assert_eq!(is_reported, is_lost, "{on_its_way:?}");
         });
     }
 }
@@ -328,7 +302,9 @@ fn deletes_of_absent_keys_leave_a_full_site_the_room_to_catch_up() {
         for number in 0..1_200 {
             let key = format!("absent {number}");
             let deleted = tree.transact(move |transaction| Ok(transaction.invalidate(key.as_bytes())?));
-            deleted.await.expect("deletes work");
+            if let Err(error) = deleted.await {
+                assert!(error.is_memory_full(), "{error}");
+            }
         }
         let [used, _] = cache.measure();
         assert!(used < LIMIT + LIMIT / 4, "{used} bytes");
@@ -339,37 +315,29 @@ fn deletes_of_absent_keys_leave_a_full_site_the_room_to_catch_up() {
 }
 
 #[test]
-fn a_full_site_reports_a_value_that_it_freed_before_the_first_extension_arrived() {
-    for is_deleted in [false, true] {
+fn a_full_site_keeps_a_value_that_a_silent_peer_may_have_extended_unless_the_tree_evicts() {
+    for (kind, evicts) in ALL_KINDS.into_iter().flat_map(|kind| [(kind, false), (kind, true)]) {
         virtual_time(async {
             let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
-            cache.write_lasting(1).await;
-            for key in ["extended", "expired"] {
-                cache.write(0, key.to_owned(), Kind::String, TTL).await.expect("written");
+            if evicts {
+                cache.allow_eviction().await;
             }
-            sleep(10 * SECOND).await;
-            let (tree, peer, terms) = (cache.world.tree(0), cache.world.tree(1), ReapTerms::default());
+            cache.write(0, "extended".to_owned(), kind, TTL).await.expect("written");
+            cache.write_lasting(8).await;
             cache.world.isolate(0);
-            assert!(peer.expire("extended", HOUR).await.expect("written").value);
-            if is_deleted {
-                tree.delete("extended").await.expect("written");
-            }
-            cache.bounds[0].resize(&MemoryBound::new(1, usage::<0>));
-            sleep(3 * TTL).await;
-            assert_eq!(tree.reap(&terms).await.expect("it runs").left.expired, 0);
-            cache.bounds[0].resize(&MemoryBound::new(LIMIT, usage::<0>));
-            peer.put("last", "v").await.expect("written");
-            cache.world.network.heal_all();
-            wait_until(&cache.world, "the extension arrives", || tree.get("last").is_some()).await;
-            tree.reap(&terms).await.expect("it runs");
+            assert!(cache.world.tree(1).expire("extended", HOUR).await.expect("written").value);
+            cache.fill(&[0], &[Kind::String], TTL).await;
+            sleep(5 * TTL).await;
+            cache.measure();
+            let written = cache.write(0, "later".to_owned(), Kind::String, TTL).await;
+            assert_eq!(written.err().map(|error| error.is_memory_full()), (!evicts).then_some(true));
 
-            let cluster = cache.world.cluster(0);
-            if !is_deleted {
-                cluster.demand_problem(problem_kinds::EXPIRED_EARLY, &["\"extended\""]);
-                cluster.accept_loss(None).await.expect("accepted");
-                tree.reap(&terms).await.expect("it runs");
+            cache.world.network.heal_all();
+            cache.demand_recovery(8 + u64::from(!evicts), &format!("{kind:?}, {evicts}")).await;
+            for at in 0..2 {
+                assert_eq!(text(&cache.world.tree(at), "extended").is_none(), evicts, "{kind:?}");
+                assert!(!cache.world.cluster(at).has_problem(problem_kinds::EXPIRED_EARLY));
             }
-            assert!(!cluster.has_problem(problem_kinds::EXPIRED_EARLY));
         });
     }
 }
@@ -378,6 +346,7 @@ fn a_full_site_reports_a_value_that_it_freed_before_the_first_extension_arrived(
 fn a_returning_peer_takes_a_backlog_of_several_times_its_limit() {
     virtual_time(async {
         let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
+        cache.allow_eviction().await;
         cache.write(0, "counter".to_owned(), Kind::Counter, HOUR).await.expect("written");
         cache.write_lasting(1).await;
         cache.world.isolate(0);
@@ -400,6 +369,7 @@ fn a_returning_peer_takes_a_backlog_of_several_times_its_limit() {
 fn freeing_continues_below_ninety_percent_while_the_peer_is_silent() {
     virtual_time(async {
         let mut cache = Cache::start(0, [LIMIT, LIMIT], Duration::ZERO).await;
+        cache.allow_eviction().await;
         cache.world.isolate(0);
         for number in 0..12 {
             cache.write(0, format!("first {number}"), Kind::String, SECOND).await.expect("written");

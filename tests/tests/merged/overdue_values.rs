@@ -1,9 +1,10 @@
-//! Nearly full sites free expired values without a silent peer. They converge, and lose only that peer's extensions.
+//! In a cache or a tree with a home, nearly full sites free expired values without a silent peer. They converge, and lose
+//! only that peer's extensions.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_cluster::config::ValueStorage;
+use tidewire_cluster::config::{ByteSize, ValueStorage};
 use tidewire_cluster::status::problem_kinds::EXPIRED_EARLY;
 use tidewire_cluster::{MemoryBound, RepairOptions, Tree};
 use tidewire_core::limits::Limits;
@@ -32,11 +33,22 @@ fn use_memory(world: &mut World, at: usize, percent: u64) {
     world.sites[at].limit(|limits| limits.memory = bound);
 }
 
+/// Unless the tree has a home, gives it a budget for eviction that it never reaches.
+fn allow_freeing(world: &mut World) {
+    for site in &mut world.sites {
+        site.configure(|tree| {
+            tree.evict_above = tree.home.is_none().then(|| ByteSize::new(1 << 30));
+            tree.evict_from_sinks = tree.evict_above.map(|_| true);
+        });
+    }
+}
+
 /// Starts sites of which the first is nearly full.
 async fn sites(count: usize, configure: impl FnOnce(&mut World)) -> World {
     let mut world = World::with_limits(0, count, &limits());
     use_memory(&mut world, 0, 95);
     configure(&mut world);
+    allow_freeing(&mut world);
     let mut world = started(world).await;
     sleep(20 * SECOND).await;
     enable_merged_values(&mut world).await;
@@ -122,7 +134,7 @@ fn a_late_extension_is_lost_on_every_site_and_in_its_sinks() {
             sleep(3 * OVERDUE).await;
             demand_everywhere(&mut world, kind, None).await;
             sleep(15 * SECOND).await;
-            assert_eq!(is_reported(&world), KINDS[..3].contains(&kind), "{kind}");
+            assert!(!is_reported(&world), "{kind}");
             let last = sink.destination.changes().into_iter().rfind(|change| change.key == kind);
             assert_eq!(last.map(|change| change.kind), Some(Kind::Delete), "{kind}");
             assert!(world.tree(0).verify("b").await.expect("compared").differences.is_empty());
@@ -181,7 +193,7 @@ fn a_discard_reaches_a_peer_behind_a_mailbox() {
         sleep(OVERDUE).await;
         assert_eq!(expired(&world, 0), 0);
         demand_everywhere(&mut world, "string", None).await;
-        assert!(is_reported(&world));
+        assert!(!is_reported(&world));
     });
 }
 
@@ -238,6 +250,7 @@ fn a_tree_that_does_not_merge_deadlines_converges_after_two_hours() {
         world.sites[0].forget(&absent);
         world.sites[1].oldest_release = Some("0.3");
         use_memory(&mut world, 0, 95);
+        allow_freeing(&mut world);
         world.start(0).await;
         world.start(1).await;
         sleep(10 * SECOND).await;
@@ -249,7 +262,7 @@ fn a_tree_that_does_not_merge_deadlines_converges_after_two_hours() {
         sleep(OVERDUE).await;
         world.network.heal_all();
         sleep(OVERDUE).await;
-        assert!(world.cluster(0).has_problem(EXPIRED_EARLY) && world.tree(1).get("string").is_some());
+        assert!(world.tree(0).get("string").is_none() && world.tree(1).get("string").is_some());
         sleep(Duration::from_hours(2)).await;
         world.cluster(0).gc("t", false).await.expect("it runs");
         sleep(5 * SECOND).await;
@@ -311,6 +324,7 @@ fn merging_sites_converge_and_lose_only_the_extensions_of_a_silent_site() {
                 use_memory(&mut world, at, percent);
                 skew_clock(&world, at);
             }
+            allow_freeing(&mut world);
             let mut world = started(world).await;
             enable_merged_values(&mut world).await;
             for round in 0..2 {

@@ -107,8 +107,6 @@ problem_kinds! {
     SAGA_ENDED_TWICE = "saga_ended_twice", Degraded;
     /// A full site has freed values whose deadlines another site had extended, or a stream expired while in use here.
     EXPIRED_EARLY = "expired_early", Degraded;
-    /// A full site could not store the deletes of absent keys, and older values have arrived since.
-    DELETE_SKIPPED = "delete_skipped", Degraded;
     /// A seed has brought back values that are older than their deletes.
     DELETED_KEY_RETURNED = "deleted_key_returned", Degraded;
     /// Two sites have independently processed items as the home of one consumer.
@@ -271,8 +269,6 @@ problem_kinds! {
     REDIS_HOME_UNAVAILABLE = "redis_home_unavailable", Degraded;
     /// A Redis script has exceeded a limit within the last ten minutes, and wrote nothing.
     REDIS_SCRIPT_STOPPED = "redis_script_stopped", Degraded;
-    /// Redis clients pop or lock in a tree that has peers and no home.
-    HOME_SUGGESTED = "home_suggested", Notice;
     /// Redis clients have subscribed to keyspace events, which are off.
     KEYSPACE_EVENTS_OFF = "keyspace_events_off", Notice;
 

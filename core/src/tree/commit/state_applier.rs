@@ -12,13 +12,12 @@ use crate::clock::HybridClock;
 use crate::id::{Incarnation, Lsn, OriginTag, TreeName};
 use crate::metrics::series::{Counter, Histogram};
 use crate::record::Group;
-use crate::record::merged::visible_key;
 use crate::tree::commit::rival_writes::find_rival_writes;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
 use crate::tree::sagas::find_second_outcomes;
 use crate::tree::snapshot::uncompressed_bytes;
-use crate::tree::store::{GroupOutcome, LossWatch, State};
+use crate::tree::store::{GroupOutcome, State};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
@@ -94,30 +93,10 @@ impl StateApplier {
         find_rival_writes(state, group, &self.losses);
         let known = self.known.get();
         let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
-        let mut watch = self.merging.loss_watch.lock();
-        if let Some(key) = watch.unmerged_deadline.take() {
+        if let Some(key) = self.merging.unmerged_deadline.lock().take() {
             self.losses.note_key(loss_causes::UNMERGED_DEADLINE.id, &key);
         }
-        self.examine_late_writes(state, group, &watch);
         (outcome, state.stream_bytes(), uncompressed_bytes(state))
-    }
-
-    /// Notes a loss if an applied group has a put that a full site should have deleted. By the next collection, it
-    /// may have expired or been replaced.
-    fn examine_late_writes(&self, state: &State, group: &Group, watch: &LossWatch) {
-        if !watch.skipped.is_watching() {
-            return;
-        }
-        let now = self.clock.wall_millis();
-        let blocks = group.blocks().iter().map(|framed| &framed.block);
-        for block in blocks.filter(|block| block.origin() != self.own.0) {
-            for record in block.records().flatten() {
-                let key = visible_key(record.key);
-                if watch.skipped.has_survived(state, &key, now) {
-                    self.losses.note_key(loss_causes::SKIPPED_DELETE.id, &key);
-                }
-            }
-        }
     }
 
     /// Tells observers, streams, consumers and feeds of a group that was applied. The state must not be locked.

@@ -13,7 +13,6 @@ use crate::contract::TreeIdentity;
 use crate::id::{Hlc, OriginTag};
 use crate::limits::{DiskSpace, Limits, MemoryBound};
 use crate::metrics::series::Counter;
-use crate::tree::store::LossWatch;
 
 /// The size limit of a transaction's records, as a multiple of a batch.
 const WRITE_FACTOR: usize = 6;
@@ -43,8 +42,9 @@ pub(in crate::tree) struct MergeContext {
     pub(in crate::tree) instances: InstanceFloors,
     /// The time at which the tree was opened, or a site was last sealed.
     pub(in crate::tree) last_seal: Mutex<Hlc>,
+    /// A key whose deadline was written in a form that does not merge. The next applied group turns it into a note.
     /// Locked after the state.
-    pub(in crate::tree) loss_watch: Mutex<LossWatch>,
+    pub(in crate::tree) unmerged_deadline: Mutex<Option<Vec<u8>>>,
 }
 
 impl MergeContext {
@@ -73,7 +73,7 @@ impl MergeContext {
             watchers: KeyWatchers::default(),
             instances: InstanceFloors::new(opened),
             last_seal: Mutex::new(opened),
-            loss_watch: Mutex::default(),
+            unmerged_deadline: Mutex::default(),
         }
     }
 }

@@ -38,7 +38,7 @@ impl Transaction<'_> {
     /// Lets health report that a concurrent write of another site may be undone, or may remove the deadline.
     fn note_unmerged_deadline(&self, key: &[u8]) {
         if !self.is_single_writer() {
-            self.context.loss_watch.lock().unmerged_deadline.get_or_insert_with(|| key.to_vec());
+            self.context.unmerged_deadline.lock().get_or_insert_with(|| key.to_vec());
         }
     }
 

@@ -75,10 +75,6 @@ impl<'a> RoundDecider<'a> {
             }
             shrunk = Some(removal);
         }
-        if std::mem::take(&mut self.overlay.has_unstored_skip) && decided.is_ok() && !run.may_skip_deletes {
-            self.overlay.roll_back(self.state, start);
-            return Err(Pause::SkipsDelete(hlc));
-        }
         let outcome = match decided {
             Ok(mutations) => self.commit(round, hlc, mutations),
             Err((error, _)) => Ok(Err(error)),

@@ -83,12 +83,11 @@ impl Transaction<'_> {
     }
 
     /// Like [`delete`](Self::delete), but also wins against an earlier put that is still on its way from another site.
-    /// It therefore writes even if the key is absent, unless the tree has a single writer, or memory is full. Such deletes
-    /// may use a small part of the room between the limit and the [ceiling](crate::limits::MemoryBound::with_ceiling).
-    /// Beyond that they write nothing, and health reports `delete_skipped` if such a put arrives.
+    /// It therefore writes even if the key is absent, unless the tree has a single writer. Such deletes may use a small part
+    /// of the room between the memory limit and the [ceiling](crate::limits::MemoryBound::with_ceiling).
     ///
     /// # Errors
-    /// Fails like [`delete`](Self::delete).
+    /// Fails like [`delete`](Self::delete), and like a put if the key is absent and that room is used up.
     pub fn invalidate(&mut self, key: &[u8]) -> Result<bool, OperationError> {
         if self.info(key).is_some() {
             return self.delete(key);
@@ -98,13 +97,14 @@ impl Transaction<'_> {
             return Ok(false);
         }
         let open = self.open(key)?;
-        if self.has_room_for_tombstone(key) {
-            self.atomically(|this| this.replace(key, open, None, None))?;
-        } else {
-            // A refusal would also fail the other deletes of the transaction, which free memory.
-            let mut watch = self.context.loss_watch.lock();
-            watch.skipped.insert(self.state, key, self.version.hlc);
-            self.overlay.has_unstored_skip |= self.version.hlc > watch.skipped.stored_until;
+        // A tombstone in place of an expired value needs no room.
+        let room =
+            if self.parts(open.place).plain.is_some() { Ok(()) } else { self.check_tombstone_memory(key) };
+        match room {
+            Ok(()) => self.atomically(|this| this.replace(key, open, None, None))?,
+            Err(full) if self.context.home.has_rival_writers() => return Err(full.into()),
+            // No put can be on its way.
+            Err(_) => {}
         }
         Ok(false)
     }
@@ -255,19 +255,19 @@ impl Transaction<'_> {
         self.check_entry_memory(bytes)
     }
 
-    /// Returns whether the delete of an absent key can be stored. It needs no room in the value files.
+    /// Checks that the delete of an absent key can be stored. It needs no room in the value files.
     ///
     /// A full site makes the puts of its peers wait, and so is most likely to lack the key. The tombstone may therefore
     /// exceed the limit, but only a little: it is freed after those puts, which need the room below the ceiling.
-    fn has_room_for_tombstone(&self, key: &[u8]) -> bool {
+    fn check_tombstone_memory(&self, key: &[u8]) -> Result<(), Error> {
         // For each byte above the limit, this many stay free below the ceiling.
         const FREE_PER_BYTE: u64 = 16;
-        if self.check_entry_memory(key.len()).is_ok() {
-            return true;
-        }
-        let memory = &self.context.memory;
-        let may_exceed = memory.covers_plain_trees() || self.state.has_merged_values();
-        may_exceed && memory.room_with(memory.room_with(u64::MAX) / FREE_PER_BYTE) > 0
+        self.check_entry_memory(key.len()).or_else(|full| {
+            let memory = &self.context.memory;
+            let may_exceed = memory.covers_plain_trees() || self.state.has_merged_values();
+            let has_room = may_exceed && memory.room_with(memory.room_with(u64::MAX) / FREE_PER_BYTE) > 0;
+            if has_room { Ok(()) } else { Err(full) }
+        })
     }
 
     fn check_entry_memory(&self, bytes: usize) -> Result<(), Error> {

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use futures::future::{try_join, try_join4};
+use futures::future::{try_join, try_join3};
 
 use super::lone_parts::LoneParts;
 use crate::causal::VersionVector;
@@ -205,10 +205,9 @@ impl Partners<'_> {
         self.state.meta.get_or_init(|| meta.clone());
         self.tree.expect_late_extensions();
         // Once these are loaded, they rely on the notes of losses being stored.
-        Box::pin(try_join4(
+        Box::pin(try_join3(
             self.tree.0.recovered_rows.load(meta.clone(), name, self.tree.loss_notes()),
             self.tree.0.streams.missed_visits.load(meta.clone(), self.tree),
-            self.tree.load_skipped_deletes(meta.clone()),
             self.load_lone_parts(),
         ))
         .await?;

@@ -52,7 +52,6 @@ pub(crate) use state::SCANNED;
 pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;
 pub(crate) use state::held::{HeldChanges, HeldEntry, HeldRow};
 pub(crate) use state::image::{EntryImage, RangeImage};
-pub(super) use state::loss_watch::LossWatch;
 pub(crate) use state::prefetch::FETCH_BYTES;
 pub use state::prefetch::{FetchedValues, ValuePrefetch, ValueUse};
 pub(super) use state::{ContributionScan, SampledKey};

@@ -14,7 +14,6 @@ mod group_apply;
 pub(super) mod held;
 pub(super) mod image;
 mod joined_rows;
-pub(super) mod loss_watch;
 mod merging;
 pub(super) mod prefetch;
 #[cfg(feature = "typed")]

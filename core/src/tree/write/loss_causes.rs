@@ -47,21 +47,13 @@ crate::health::causes! {
             this one has reached the limit of {example}",
         remedy: "stop writing batches that combine it with further trees",
     }
-    /// A nearly full site has freed values whose deadlines another site had extended. See
-    /// `docs/operate/peers.md#a-site-that-is-full-of-expired-values`.
+    /// A nearly full site has freed values whose deadlines another site had extended, under release 0.6 or earlier or while the
+    /// tree was a cache. See `docs/operate/peers.md#a-site-that-is-full-of-expired-values`.
     EXPIRED_EARLY = "memory.expired_early", EXPIRED_EARLY {
         ends: OnAccept,
         message: "tree {tree}: while memory was nearly full, a site freed values whose deadlines were \
             extended elsewhere, such as {example}",
-        remedy: "write them again if they are still needed; to prevent this, give the tree a home or the site more memory",
-    }
-    /// A full site could not store a delete, and an older value has arrived since. See
-    /// `docs/operate/peers.md#a-site-that-is-full-of-expired-values`.
-    SKIPPED_DELETE = "memory.skipped_delete", DELETE_SKIPPED {
-        ends: OnAccept,
-        message: "tree {tree}: while memory was full, this site could not store the deletes of keys that it did not have; older \
-            values have arrived since and may have survived them, such as {example}",
-        remedy: "once this site has caught up, repeat the deletes of that time, or clear the tree if it is a cache",
+        remedy: "write them again if they are still needed",
     }
     /// A committed saga was independently ended again.
     SAGA_ENDED_TWICE = "saga.ended_twice", SAGA_ENDED_TWICE {

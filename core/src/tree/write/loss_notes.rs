@@ -23,7 +23,8 @@ static OLD_NAMES: [(&str, CauseId); 17] = [
     ("unlisted", loss_causes::UNLISTED_BATCHES.id),
     ("partners", loss_causes::TOO_MANY_PARTNERS.id),
     ("expired", loss_causes::EXPIRED_EARLY.id),
-    ("skipped", loss_causes::SKIPPED_DELETE.id),
+    // This cause no longer occurs, so it is listed like an unknown one.
+    ("skipped", "memory.skipped_delete"),
     ("saga", loss_causes::SAGA_ENDED_TWICE.id),
     ("reused", loss_causes::REUSED_OFFSETS.id),
     ("unchecked", loss_causes::UNCHECKED_PEER.id),
@@ -276,7 +277,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_loss_that_is_noted_while_others_are_accepted_stays() {
-        for kind in [loss_causes::EXPIRED_EARLY.id, loss_causes::SKIPPED_DELETE.id] {
+        for kind in [loss_causes::EXPIRED_EARLY.id, loss_causes::RETURNED_KEY.id] {
             let meta = FaultyMeta::new(Arc::new(MemMeta::new()));
             let notes = open(&meta).await;
             notes.note(loss_causes::EXPIRED_EARLY.id, || "old".into());
@@ -313,7 +314,7 @@ mod tests {
         meta.commit(vec![MetaChange::put("losses/t", lines.join("\n"))]).await.expect("stored");
         for left in (1..=17).rev() {
             let (seen, notes) = (open(&meta).await.list().remove(0), open(&meta).await);
-            assert_eq!(notes.all().values().filter(|text| *text == "\"a key\"").count(), left);
+            assert_eq!(notes.list().iter().filter(|open| example(open) == "\"a key\"").count(), left);
             assert!(notes.accept(seen, Lsn::new(1)).await.expect("stored"));
         }
         assert!(open(&meta).await.list().is_empty());

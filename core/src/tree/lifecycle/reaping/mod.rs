@@ -9,8 +9,8 @@
 //!   the entries, and needs the tombstones to reject them.
 //!
 //! An expired value also waits until that HLC has passed its deadline, because a member may extend it until then. The
-//! exception is nearly full memory (see `silent_sites`). For the expired values that remain, a full site
-//! applies its peers' writes above the limit (see `allowance`).
+//! exception is nearly full memory in a cache or a tree with a home (see `silent_sites`). For the expired values that remain, a
+//! full site applies its peers' writes above the limit (see `allowance`).
 //!
 //! While memory is short, a tree with a home waits only for the writes of that site, and for no peer's acknowledgement
 //! ([`HomeHorizon`]).
@@ -26,7 +26,6 @@ mod lone_site;
 mod pass;
 mod report;
 mod silent_sites;
-mod skipped_deletes;
 
 #[cfg(test)]
 mod steps_tests;

@@ -141,8 +141,6 @@ pub(in crate::tree) struct Overlay {
     pub(super) is_repetition: bool,
     /// Whether the transactions are parts of batches across trees, which cannot remove anything in steps.
     pub(super) is_across_trees: bool,
-    /// Whether the current transaction has skipped a delete that the metadata does not cover yet.
-    pub(super) has_unstored_skip: bool,
     pub(super) bypassed: BypassedWrites,
 }
 

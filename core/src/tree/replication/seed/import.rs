@@ -94,7 +94,6 @@ impl Seeds<'_> {
         self.keep_joined(&file, &theirs, &rules, &earlier).await?;
         let changed = self.join_in_memory(&file, &theirs, &rules, reservation).await?;
         self.tree.expect_late_extensions();
-        self.tree.find_surviving_values().await;
         self.settle_dropped(&rules).await;
         drop(one);
         self.take_another_snapshot();
