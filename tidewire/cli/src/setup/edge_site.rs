@@ -22,7 +22,7 @@ use super::site_config::SiteTemplate;
 use super::site_folder::{self, APP_TOKEN, READ_TOKEN};
 use super::survey::{SiteReport, Survey};
 use super::{refusal, shell_word};
-use crate::client::{ProfileSite, tree_path};
+use crate::client::ProfileSite;
 
 /// How long an edge site and its hubs may be out of touch. It covers a long weekend or a week's holiday.
 const EXPECT_EVERY: Duration = Duration::from_hours(7 * 24);
@@ -53,7 +53,8 @@ pub(super) fn add(
 
     site_folder::reserve(&mut files.profile, entry)?;
     let peer = invitation.entry_on_hubs();
-    files.sites.entry(name.clone()).or_default().has_folder = true;
+    let own = files.sites.entry(name.clone()).or_default();
+    (own.has_folder, own.members.invited) = (true, true);
     // Retired hubs get the entries too, for the day on which they rejoin.
     for hub in files.hubs_mut() {
         hub.members.trees.add_missing(&invitation.tree);
@@ -187,6 +188,7 @@ fn print_next_steps(files: &MemberFiles, site: &SiteAddress, out: &mut dyn Write
 /// Describes the contents or users that a tree has on a hub, if there are any.
 fn use_of_tree(hub: &SiteReport, name: &str) -> Result<Option<&'static str>, CommandFailure> {
     let status = &hub.detailed.status;
+    // The entries include those of streams and consumers.
     if status.trees.iter().any(|tree| tree.name == name && tree.entries > 0) {
         return Ok(Some("is not empty"));
     }
@@ -196,11 +198,8 @@ fn use_of_tree(hub: &SiteReport, name: &str) -> Result<Option<&'static str>, Com
     if status.sources.iter().any(|source| source.tree == name) {
         return Ok(Some("has a source"));
     }
-    if hub.client.call(&ListReaders {})?.parse()?.readers.iter().any(|reader| reader.tree == name) {
-        return Ok(Some("has a named reader"));
-    }
-    let listing = hub.client.json(&tree_path(name, "streams"), &[])?;
-    Ok(listing["streams"].get(0).map(|_| "has streams"))
+    let readers = hub.client.call(&ListReaders {})?.parse()?.readers;
+    Ok(readers.iter().any(|reader| reader.tree == name).then_some("has a named reader"))
 }
 
 /// Deletes the tree of a cancelled invitation from the hubs, unless one of them uses it.

@@ -92,3 +92,20 @@ fn visit_text(text: &mut String, visit: &mut dyn FnMut(&mut PathBuf)) {
     visit(&mut path);
     *text = path.to_string_lossy().into_owned();
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_with_the_same_file_in_different_folders_have_the_same_settings() {
+        let mut written = ClusterConfig::new("a", "data");
+        written.backup.dir = Some("./backups".into());
+        for folder in ["/one", "/two"] {
+            let mut config = written.clone();
+            resolve(&mut config, Path::new(folder));
+            assert_eq!(config.backup.dir, Some(Path::new(folder).join("backups")));
+            assert_eq!(config.shared_checksum(), written.shared_checksum());
+        }
+    }
+}

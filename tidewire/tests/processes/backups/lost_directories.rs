@@ -1,6 +1,7 @@
 //! A site that has run with peers does not start without its data.
 
 use std::fs;
+use std::process::Stdio;
 
 use super::{assert_fails, pair, serve_with, share, text, tidewire};
 use crate::processes::dumped_streams::run;
@@ -29,8 +30,9 @@ fn a_wiped_site_starts_only_by_rejoining() {
     assert!(!a.data_dir().exists());
 
     // A rejoin that never reached the peer has not brought the data back.
-    let mut rejoin =
-        a.command().args(["serve", "--rejoin", "-c"]).arg(a.config()).spawn().expect("it starts");
+    let mut command = a.command();
+    command.args(["serve", "--rejoin", "-c"]).arg(a.config()).stderr(Stdio::null());
+    let mut rejoin = command.spawn().expect("it starts");
     eventually("the rejoin begins", 60, || a.data_dir().join("VERSION").exists().then_some(()));
     rejoin.kill().and_then(|()| rejoin.wait()).expect("a child of ours");
     assert_refused(&a);

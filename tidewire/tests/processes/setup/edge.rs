@@ -157,7 +157,7 @@ fn a_cancelled_invitation_leaves_a_tree_with_a_stream_or_a_sink() {
         printf 'name = "sales"\ntype = "http"\ntree = "two"\nurl = "http://%s/"\n' $d > sink.toml
         tidewire sinks add sink.toml"#,
     );
-    for (site, reason) in [("one", "has streams"), ("two", "has a sink")] {
+    for (site, reason) in [("one", "is not empty"), ("two", "has a sink")] {
         let output = operator.run(&format!("tidewire invite --cancel {site}"));
         assert!(output.contains(reason), "{output}");
     }
