@@ -29,9 +29,8 @@ pub enum ShipError {
     /// it. Nothing is sent, because the peer would drop the records as duplicates or they would contradict its data.
     #[error(
         "log_went_back: in partition {partition}, {peer} holds {} records, but this site has {}{}. This site is \
-         running on an older copy of its data. Run `tidewire peers reseed PEER` with the peer that has most of this \
-         site's data: that recovers the lost writes and reapplies the writes made here since. Or stop this site and \
-         restore the newest copy of its data directory, which discards the writes made here since. Delete nothing \
+         running on an older copy of its data. It requests the lost writes by itself, and then repeats \
+         the writes made here since. Delete nothing \
          on the peers: they hold writes that this site has lost.",
         held.next, here.next, last_write_gap(held.hlc, here.hlc)
     )]

@@ -60,6 +60,8 @@ pub struct Site {
     accepts_clock: bool,
     /// Whether an operator confirms with the next start that it has lost its files.
     pub rejoins: bool,
+    /// Whether its configuration lists its peers, as a server's does. Otherwise it adds them after it has opened.
+    pub lists_peers: bool,
     /// Its `members.toml`, from the next start.
     pub members_file: Option<MembersFile>,
     /// Its setting `compatibility.oldest_release`, from the next start.
@@ -96,6 +98,7 @@ impl Site {
             routes: Vec::new(),
             accepts_clock: false,
             rejoins: false,
+            lists_peers: false,
             members_file: None,
             oldest_release: None,
             compares_by_default: false,
@@ -250,7 +253,7 @@ impl Site {
             .members_file(self.members_file.clone())
             .open()
             .await?;
-        for peer in &self.peers {
+        for peer in self.peers.iter().filter(|_| !self.lists_peers) {
             cluster.add_peer(peer.clone()).await?;
         }
         let tree = cluster.tree(TREE).await?;
@@ -269,6 +272,9 @@ impl Site {
         config.trees.extend(self.other_trees.iter().cloned());
         for tree in config.trees.iter_mut().filter(|_| !self.compares_by_default) {
             tree.verify_every.get_or_insert(Duration::ZERO.into());
+        }
+        if self.lists_peers {
+            config.peers.clone_from(&self.peers);
         }
         config.backup.dir = Some(backups::BACKUP_DIR.into());
         config

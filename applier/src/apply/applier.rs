@@ -5,8 +5,8 @@
 //! they only acknowledge durable writes.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use tidewire_core::metrics::series::Gauge;
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
@@ -78,6 +78,8 @@ pub(crate) struct Shared {
     pub(crate) has_parts: AtomicBool,
     /// The current run of each peer that has connected, and when it first did.
     pub(crate) boots: Mutex<SmallMap<OriginTag, (BootId, Instant)>>,
+    /// Signalled when a peer has connected.
+    pub(crate) connections: OnceLock<Arc<Latest<()>>>,
 }
 
 /// Applies the writes that peers send to one tree.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use parking_lot::MutexGuard;
 use tidewire_core::id::{ClusterId, OriginTag};
+use tidewire_core::latest::Latest;
 use tidewire_core::tree::Progress;
 use tokio::time::Instant;
 
@@ -79,6 +80,18 @@ impl Applier {
     #[doc(hidden)]
     pub fn set_site_is_new(&self, is_new: bool) {
         self.gaps().set_site_is_new(is_new);
+    }
+
+    /// Sets the signal that announces each new link from a peer. Only the first call counts.
+    #[doc(hidden)]
+    pub fn announce_links_to(&self, signal: Arc<Latest<()>>) {
+        _ = self.0.connections.set(signal);
+    }
+
+    /// Returns whether `peer` has a link that sends the tree here, or had one a moment ago.
+    #[doc(hidden)]
+    pub fn is_linked_with(&self, peer: &ClusterId) -> bool {
+        self.gaps().sources().any(|(id, source)| id == peer && source.is_connected(Instant::now()))
     }
 
     /// Returns how many of the records that `peer` had when it first connected are still missing here, or `None` if it

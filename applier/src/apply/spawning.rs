@@ -89,6 +89,7 @@ impl Applier {
             peers_without_tree: Mutex::default(),
             has_parts: AtomicBool::new(false),
             boots: Mutex::default(),
+            connections: std::sync::OnceLock::new(),
             identity,
         };
         Ok((Self(Arc::new(shared)), messages))

@@ -124,6 +124,7 @@ impl ServerInner {
         let (me, here) = (applier.identity().origin(), applier.target().progress().watermarks);
         let has_received = here.iter().any(|(origin, marks)| origin != me && marks.covered() > 0);
         applier.gaps().connected(&caller.peer, terms, has_received);
+        applier.0.connections.get().inspect(|signal| signal.set(()));
     }
 }
 

@@ -6,8 +6,8 @@
 //!
 //! # Floors
 //!
-//! The folders are ordered, and each imports only from those before it: `formats`, `store`, `merged`, `write`, `read`,
-//! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`, `typed`. From `merged` on, they
+//! The folders are ordered, and each imports only from those before it: `formats`, `store`, `gate`, `merged`, `write`, `read`,
+//! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`, `typed`. From `gate` on, they
 //! may name [`Tree`]. `tests/tidy` checks the order.
 //!
 //! # Parts
@@ -38,6 +38,7 @@ mod consumers;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod formats;
+mod gate;
 mod handle;
 mod lifecycle;
 mod merged;
@@ -132,6 +133,7 @@ pub use {
     consumers::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake},
     formats::exported::ExportedRecord,
     formats::field_list::FieldList,
+    gate::{Access, GateReason},
     lifecycle::backup::{TreeBackup, discard_snapshots_past, settle_restored},
     lifecycle::closing::{CloseCause, watch_runtime},
     lifecycle::eviction::EvictionTerms,

@@ -134,11 +134,13 @@ fn deleting_a_tree_that_cannot_rejoin_unblocks_the_site() {
         world.sites[0].faults.fail_all(DiskOperation::Rename);
         rejoin(&world).await.expect_err("the log cannot be created");
         sleep(3 * SECOND).await;
-        let refused = world.tree(0).put("k", "v").await.expect_err("the site waits");
-        assert!(refused.to_string().contains("trees delete carts"), "{refused}");
+        world.tree(0).put("k", "v").await.expect("the other trees do not wait");
+        let reasons = world.cluster(0).readiness().expect_err("the site waits").join("; ");
+        assert!(reasons.contains("trees delete carts"), "{reasons}");
         delete(&world).await;
         world.sites[0].faults.heal();
-        write_when_allowed(&world, "t", "k").await;
+        let is_ready = || world.cluster(0).readiness().is_ok();
+        world.eventually(30 * SECOND, SECOND / 10, "the site is ready", is_ready).await;
         assert!(world.cluster(0).find_tree(LOST).is_none());
     });
 }

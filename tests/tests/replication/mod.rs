@@ -9,6 +9,7 @@ mod dead_letters;
 mod edge_sites;
 mod flow;
 mod full_buffers;
+mod gates;
 mod interest;
 mod interest_changes;
 mod left_out;

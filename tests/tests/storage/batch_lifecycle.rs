@@ -58,7 +58,10 @@ fn a_batch_that_cannot_be_written_names_the_tree_and_writes_nothing() {
             repeated.kind() == ErrorKind::Invalid && repeated.to_string().contains("tree u"),
             "{repeated}"
         );
-        world.tree_named(0, "u").refuse_writes(Some(Error::new(ErrorKind::Unavailable, "it is read-only")));
+        world.tree_named(0, "u").set_gate(
+            tidewire_core::tree::GateReason::Isolated,
+            Some(Error::new(ErrorKind::Unavailable, "it is read-only")),
+        );
         let read_only = refusal(&["t", "u"]).await.to_string();
         assert!(read_only.contains("tree u") && read_only.contains("read-only"), "{read_only}");
         assert_eq!([read(&cluster, "t").await, read(&cluster, "u").await], ["", ""]);

@@ -69,6 +69,7 @@ const TREE: Building = Building {
     floors: &[
         "formats",
         "store",
+        "gate",
         "merged",
         "write",
         "read",

@@ -143,6 +143,11 @@ impl Client {
         }
     }
 
+    /// Asks the server to answer reads even from a tree that it knows to be incomplete. The client must not write.
+    pub(crate) fn allow_gaps(&mut self) {
+        self.gaps.are_allowed = true;
+    }
+
     /// Makes requests fail if the server marks their result as incomplete, with a reason of at least this level.
     pub(crate) fn refuse_gaps(&mut self, level: GapLevel) {
         self.gaps.refused = Some(level);
@@ -364,7 +369,10 @@ impl Client {
         format!("{}{path}?{}", self.base, query.join("&")).trim_end_matches('?').to_owned()
     }
 
-    fn authorized<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
+    fn authorized<B>(&self, mut request: RequestBuilder<B>) -> RequestBuilder<B> {
+        if self.gaps.are_allowed {
+            request = request.header("Tidewire-Allow-Incomplete", "true");
+        }
         let request =
             self.replicas.headers().fold(request, |request, (name, value)| request.header(name, value));
         match &self.authorization {

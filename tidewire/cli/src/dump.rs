@@ -72,6 +72,8 @@ pub fn dump(
 
 fn dump_from(mut client: Client, args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let is_printed = args.file.as_os_str() == "-" || is_standard_output(&args.file);
+    // The server marks an incomplete result, so the refusal below can name the option.
+    client.allow_gaps();
     if !args.allow_incomplete {
         // A doubtful dump is better than none, but must not replace one that may be good.
         let replaces = !is_printed && has_contents(&args.file);

@@ -15,7 +15,7 @@ use tidewire_cluster::frontend::access::{AccessToken, Caller};
 use tidewire_cluster::frontend::site::Site;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{Access, Tree};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -27,7 +27,7 @@ use super::compression::PACKED_AT_ONCE;
 use super::config::HttpConfig;
 use super::cors;
 use super::failure::{RequestFailure, allowed, invalid};
-use super::incomplete::INCOMPLETE;
+use super::incomplete::{INCOMPLETE, allows_incomplete};
 use super::metrics::metrics_response;
 use super::openapi::description;
 use super::path::Resource;
@@ -228,6 +228,11 @@ impl Api {
             | Resource::Stream(tree, _) = &resource
         {
             self.await_token(&self.tree(tree)?, special).await?;
+        }
+        if let Resource::Export(tree) | Resource::Streams(tree) | Resource::Stream(tree, _) = &resource
+            && !allows_incomplete(special, &parts.method)
+        {
+            self.tree(tree)?.admit(Access::Read).await?;
         }
         // HEAD is handled like GET, and the connection omits the body.
         Ok(match (resource, &parts.method) {

@@ -86,6 +86,9 @@ key_families! {
     /// Empty. Stored before release 0.6 or a later one creates the tree's log. The first use of a feature then
     /// [does not wait](../operate/upgrades.md#new-features-and-older-releases) for silent peers.
     CREATED = "created/{tree}", Tree, AfterLog, Opaque;
+    /// Empty. Present while the tree is in its first catch-up and knows that it lacks data, so that it stays closed
+    /// after a restart without its peers.
+    INCOMPLETE = "incomplete/{tree}", Tree, AfterLog, Opaque;
     /// The [home of the tree](#home-of-a-tree), if it has one.
     HOME = "home/{tree}", Tree, AfterLog, Refuse;
     /// Empty. Present from a reseed, the return of a sealed site or the loss of the metadata, until all peers agree.
@@ -131,7 +134,7 @@ key_families! {
     /// streams, consumers, sinks and sources that the site owned (`estates`).
     RETIREMENT = "retirement/{site}", Never, AfterLog, Refuse;
     /// Present while a peer refuses the tree's log. Text: the log's incarnation in hexadecimal, the peer, and `recreated`,
-    /// `went_back`, `went_back_without_seed` or `two_copies`, separated by spaces.
+    /// `went_back`, `went_back_without_seed`, `unconfirmed` or `two_copies`, separated by spaces.
     REFUSED_LOG = "refused/{tree}", Never, AfterLog, Report;
     /// Present while the log has been retained for 20 seconds for a site that confirms no writes of that origin. Two
     /// decimal numbers: the HLC up to which the site had them, and when the wait began, in milliseconds since the Unix

@@ -206,13 +206,16 @@ async fn a_source_disconnects_and_waits_while_the_site_refuses_writes() {
     let (mut rig, upstream) = (SourceRig::new().await, MemoryUpstream::new());
     rig.start(upstream.clone()).await;
     wait_for_state(&rig, SourceState::Running).await;
-    rig.tree().refuse_writes(Some(Error::new(ErrorKind::Unavailable, "restored")));
+    rig.tree().set_gate(
+        tidewire_core::tree::GateReason::Restored,
+        Some(Error::new(ErrorKind::Unavailable, "restored")),
+    );
     produce(&upstream, 3);
     rig.wait_until("the run ends", |rig| rig.report().lag.entries.is_none()).await;
     assert_eq!(
         (rig.report().state, rig.report().reason),
         (SourceState::Waiting, Some("restored".to_owned()))
     );
-    rig.tree().refuse_writes(None);
+    rig.tree().set_gate(tidewire_core::tree::GateReason::Restored, None);
     assert_each_once(&rig, &upstream).await;
 }

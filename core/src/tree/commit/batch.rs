@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Version;
+use crate::tree::gate::Access;
 use crate::tree::handle::Tree;
 use crate::tree::merged::MergeAnswer;
 use crate::tree::merged::refusals::batch_too_large;
@@ -100,6 +101,7 @@ impl Tree {
         mut batch: Batch,
         with: Option<Conditional>,
     ) -> Result<Committed, Error> {
+        self.admit(Access::Decision).await?;
         let appends = std::mem::take(&mut batch.appends);
         let has_keys = !batch.is_empty() || !batch.conditions.is_empty();
         let keys = has_keys.then(|| KeyChanges::of(self, batch).map(Arc::new)).transpose()?;

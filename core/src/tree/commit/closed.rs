@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::error::{Error, ErrorKind};
 use crate::id::Lsn;
+use crate::tree::gate::Access;
 use crate::tree::handle::Tree;
 use crate::tree::merged::PartDecider;
 use crate::tree::write::applied_state::AppliedState;
@@ -51,6 +52,8 @@ impl Tree {
             let message = "each tree of a batch needs at least one operation or condition";
             return Err(Error::new(ErrorKind::Invalid, message));
         }
+        let is_blind = batch.conditions.is_empty() && batch.merges.is_empty();
+        self.admit(if is_blind { Access::Write } else { Access::Decision }).await?;
         let keys = KeyChanges::of(self, batch)?;
         keys.prefetch(self).fetch().await;
         let bytes = keys.write_bytes + keys.condition_bytes;

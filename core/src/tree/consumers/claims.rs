@@ -128,7 +128,8 @@ impl Consumer {
         loop {
             let (mut record, bytes) = self.own_record()?;
             self.check_accepts_workers(&record)?;
-            self.tree.stream_admin().check_knows_heirs()?;
+            let note = |error: &Error| self.tree.0.consumers.unforwarded.note(&self.name, Some(error));
+            self.tree.stream_admin().check_knows_heirs().inspect_err(note)?;
             if !record.paused.is_empty() {
                 return Ok(Claimed::Paused(record.paused));
             }
@@ -153,17 +154,19 @@ impl Consumer {
                 }
             }
             self.add_departures(&mut record);
-            let Found { path, item, mut checkpoint } = match self.next(&record, None)? {
-                Next::Item(found) if self.has_stream_met_rivals(&found) => found,
-                Next::Item(_) => match self.wait_for_meeting(deadline).await {
-                    Some(later) => return Ok(later),
-                    None => continue,
-                },
+            let found = match self.next(&record, None)? {
+                Next::Item(found) => self.item_without_rivals(&record, found, None)?,
                 Next::FellOff(lost) if !record.retries_forever => {
                     self.pause_if(&record, &bytes, &lost.reason(), &lost.path).await?;
                     continue;
                 }
                 _ => return self.without_item(record, bytes, Claimed::Nothing).await,
+            };
+            let Some(Found { path, item, mut checkpoint }) = found else {
+                match self.wait_for_meeting(deadline).await {
+                    Some(later) => return Ok(later),
+                    None => continue,
+                }
             };
             if checkpoint.retry_ms > self.tree.0.clock.shown_millis() {
                 return self.without_item(record, bytes, Claimed::Later(checkpoint.retry_ms)).await;

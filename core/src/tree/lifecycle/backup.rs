@@ -15,6 +15,7 @@ use crate::disk::{Disk, OpenMode};
 use crate::error::{Error, ErrorKind, StorageError};
 use crate::id::{Hlc, Incarnation, Lsn};
 use crate::record::Mutation;
+use crate::tree::gate::Access;
 use crate::tree::handle::Tree;
 use crate::tree::replication::seed::SeedRecord;
 use crate::tree::replication::verify::Era;
@@ -231,13 +232,6 @@ impl Tree {
         Ok(Some(files))
     }
 
-    /// Rejects local writes with the error `why`, or accepts them again if `why` is `None`. Writes from peers are
-    /// still applied.
-    #[doc(hidden)]
-    pub fn refuse_writes(&self, why: Option<Error>) {
-        self.0.seeds.refuse_writes(why);
-    }
-
     /// Sets whether this site was restored and may still lack some of its own writes. While it does, it closes no new
     /// timestamps, because the missing writes are older than its clock.
     #[doc(hidden)]
@@ -268,12 +262,14 @@ impl Tree {
 
     /// Appends the mutations of streams and consumers to the log, unless writes are being rejected.
     pub(in crate::tree) async fn append(&self, mutations: &[Mutation]) -> Result<Hlc, Error> {
+        self.admit(Access::Write).await?;
         self.check_writable()?;
         self.0.writer.append(mutations).await
     }
 
     /// Like [`append`](Self::append), but only if the conditions of the write hold.
     pub(in crate::tree) async fn append_if(&self, write: &Conditional) -> Result<Hlc, Error> {
+        self.admit(Access::Write).await?;
         self.check_writable()?;
         let written = self.append_between_merges(write).await;
         self.checked_write(written).await

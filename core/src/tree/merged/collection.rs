@@ -97,7 +97,7 @@ impl Transaction<'_> {
     /// Returns the elements of a key, which must be a collection of the given type or not exist.
     ///
     /// # Errors
-    /// Returns `WrongType` if the key holds another type.
+    /// Returns `WrongType` if the key holds another type, and `Rejected` if this site does not store the key.
     pub fn collection<'t>(
         &'t self,
         key: &'t [u8],
@@ -105,6 +105,9 @@ impl Transaction<'_> {
     ) -> Result<Collection<'t>, OperationError> {
         let place = self.locate(key);
         let info = self.typed_info(place, &self.parts(place), value_type)?;
+        if info.is_none() {
+            self.check_covers(key)?;
+        }
         let (part, len) = info.map_or((value_type.part(), 0), |info| (info.part(), info.count));
         Ok(Collection { transaction: self, key, place, part, len })
     }

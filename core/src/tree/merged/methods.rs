@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::id::Hlc;
 use crate::record::merged::{HiddenKey, NEVER, Number, Part, SortName, Sum, contributions, sort_key};
 use crate::tree::Tree;
+use crate::tree::gate::Access;
 use crate::tree::store::{
     ContributionCounts, HeldEntry, HeldValue, Value, ValuePrefetch, ValueType, ValueUse,
 };
@@ -61,6 +62,7 @@ impl Tree {
     }
 
     async fn merge_one(&self, key: Bytes, operation: MergeOperation) -> Result<Decided<MergeAnswer>, Error> {
+        self.admit(Access::Decision).await?;
         let bytes = key.len() + operation.bytes();
         if operation.sets_deadline() {
             self.prefetch([(&key[..], ValueUse::SetDeadline)]).fetch().await;
@@ -279,6 +281,8 @@ impl Tree {
     /// Fails like [`fetch`](Self::fetch).
     pub async fn fetch_typed(&self, key: impl AsRef<[u8]>) -> Result<Option<(Value, ValueType)>, Error> {
         let key = key.as_ref();
+        self.admit(Access::Read).await?;
+        self.check_covers(key)?;
         let find = || {
             let state = self.0.applied.read();
             match state.visible(key, || self.0.clock.shown_millis()) {
@@ -332,6 +336,7 @@ impl Tree {
         name: impl AsRef<[u8]>,
     ) -> Result<Option<Element>, Error> {
         let (key, name) = (key.as_ref(), name.as_ref());
+        self.admit(Access::Read).await?;
         let find = || {
             self.view_as_shown(|view| {
                 Ok(view.collection(key, view.collection_type(key))?.get(name).map(ElementRef::to_element))
@@ -367,6 +372,7 @@ impl Tree {
         limit: usize,
     ) -> Result<Vec<Element>, Error> {
         let key = key.as_ref();
+        self.admit(Access::Read).await?;
         let read = || {
             let (tree, key, after) = (self.clone(), key.to_vec(), after.map(<[u8]>::to_vec));
             let page = move || {
@@ -384,6 +390,8 @@ impl Tree {
     /// Fails like [`fetch`](Self::fetch).
     pub async fn site_totals(&self, key: impl AsRef<[u8]>) -> Result<Vec<(String, Number)>, Error> {
         let key = key.as_ref();
+        self.admit(Access::Read).await?;
+        self.check_covers(key)?;
         let find = || self.0.applied.read().parts(key).own.to_vec();
         let own = self.read_between_merges(|| ready(Ok(find()))).await?;
         let totals = || contributions(&own).live().filter(|live| live.kind.is_total());

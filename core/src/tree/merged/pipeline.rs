@@ -1,7 +1,6 @@
 //! [`Pipeline`]: transactions that are submitted together and decided in order, and the ways to run them.
 
 use std::any::Any;
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,6 +13,7 @@ use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::{Hlc, Version};
 use crate::latest::Latest;
 use crate::tree::Tree;
+use crate::tree::gate::Access;
 use crate::wal::{Job, SubmittedJob};
 
 /// How often in a row a pipeline is submitted again because the clock has reached its ceiling.
@@ -35,6 +35,12 @@ pub trait Pipeline: Any + Send {
     /// Returns whether the pipeline may wait for others on a slow disk, so that they share a sync. This raises the
     /// throughput of many remote clients. The wait is shorter than a sync, and at most 10 ms.
     fn may_wait(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the writes and answers of all steps are independent of the stored data.
+    #[doc(hidden)]
+    fn is_blind(&self) -> bool {
         false
     }
 
@@ -105,8 +111,6 @@ pub(super) enum Pause {
     Full,
     /// The next step is the tree's first use of a feature.
     NeedsFeature(Feature),
-    /// The next step has no memory for the delete of an absent key at this time, which must be stored first.
-    SkipsDelete(Hlc),
     /// An earlier pipeline of the lane was paused.
     NotDue,
     /// The round has removed a part of a collection that is too large for the next step.
@@ -123,8 +127,6 @@ pub(super) struct Run {
     pub(super) pause: Option<Pause>,
     pub(super) turn: Option<Turn>,
     pub(super) removal: RemovalProgress,
-    /// Whether the stored time of skipped deletes is later than the submission of this run.
-    pub(super) may_skip_deletes: bool,
     may_wait: bool,
 }
 
@@ -146,15 +148,26 @@ impl KeysRead {
 #[must_use = "a pipeline that is paused continues only while `finish` is awaited"]
 pub struct Submitted<P> {
     tree: Tree,
-    job: SubmittedJob,
-    pipeline: PhantomData<fn() -> P>,
+    /// The job, or the outcome of a pipeline that the gate has stopped.
+    job: Result<SubmittedJob, Finished<P>>,
 }
 
 impl<P: Pipeline> Submitted<P> {
     /// Waits for the outcome of all steps. Finish the pipelines of a lane in the order in which they were submitted.
     pub async fn finish(self) -> Finished<P> {
-        self.tree.finish_run(self.job, &KeysRead::ANY).await.into_finished()
+        match self.job {
+            Ok(job) => self.tree.finish_run(job, &KeysRead::ANY).await.into_finished(),
+            Err(refused) => refused,
+        }
     }
+}
+
+fn access_of(pipeline: &impl Pipeline) -> Access {
+    if pipeline.is_blind() { Access::Write } else { Access::Decision }
+}
+
+fn refused<P: Pipeline>(pipeline: P, error: Error) -> Finished<P> {
+    Finished { outcomes: vec![Err(error); pipeline.steps()], pipeline }
 }
 
 impl Run {
@@ -166,7 +179,6 @@ impl Run {
             pause: None,
             turn,
             removal: RemovalProgress::default(),
-            may_skip_deletes: false,
             may_wait,
         })
     }
@@ -264,10 +276,20 @@ impl Tree {
         F: FnMut(&mut Transaction<'_>) -> Result<T, Error> + Send + 'static,
         T: Send + 'static,
     {
+        self.admit(Access::Decision).await?;
+        self.transact_for_upkeep(decide).await
+    }
+
+    /// Like [`transact`](Self::transact), for the tree's own work, which does not wait at the gate.
+    pub(in crate::tree) async fn transact_for_upkeep<T, F>(&self, decide: F) -> Result<Decided<T>, Error>
+    where
+        F: FnMut(&mut Transaction<'_>) -> Result<T, Error> + Send + 'static,
+        T: Send + 'static,
+    {
         self.transact_with(size_of::<F>(), &KeysRead::ANY, decide).await
     }
 
-    /// Like [`transact`](Self::transact), for a transaction that holds about `bytes` and reads `keys`.
+    /// Runs a transaction that holds about `bytes` and reads `keys`. The caller has passed the gate.
     pub(in crate::tree) async fn transact_with<T, F>(
         &self,
         bytes: usize,
@@ -286,6 +308,16 @@ impl Tree {
 
     /// Runs a pipeline, and waits for the outcome of all its steps.
     pub async fn run<P: Pipeline>(&self, pipeline: P) -> Finished<P> {
+        if !self.admits(Access::Decision)
+            && let Err(error) = self.admit(access_of(&pipeline)).await
+        {
+            return refused(pipeline, error);
+        }
+        self.run_boxed(Box::new(pipeline), &KeysRead::ANY).await.into_finished()
+    }
+
+    /// Like [`run`](Self::run), for the tree's own work, which does not wait at the gate.
+    pub(in crate::tree) async fn run_for_upkeep<P: Pipeline>(&self, pipeline: P) -> Finished<P> {
         self.run_boxed(Box::new(pipeline), &KeysRead::ANY).await.into_finished()
     }
 
@@ -293,11 +325,14 @@ impl Tree {
     ///
     /// If the caller has nothing else to do, [`run`](Self::run) is faster on an event loop, which may commit it.
     pub async fn submit<P: Pipeline>(&self, lane: &mut Lane, pipeline: P) -> Submitted<P> {
+        if let Err(error) = self.admit(access_of(&pipeline)).await {
+            return Submitted { tree: self.clone(), job: Err(refused(pipeline, error)) };
+        }
         let turn = Turn { number: lane.submitted, decided: lane.decided.clone() };
         lane.submitted += 1;
         let job = Run::new(Box::new(pipeline), Some(turn)).into_job(&KeysRead::ANY, false);
         let job = self.0.writer.submit(job).await;
-        Submitted { tree: self.clone(), job, pipeline: PhantomData }
+        Submitted { tree: self.clone(), job: Ok(job) }
     }
 
     /// Runs a pipeline that reads only `keys`, and leaves its commit to a committer.
@@ -345,10 +380,6 @@ impl Tree {
                 (Ok(()), Some(Pause::NeedsFeature(feature))) => {
                     run.outcomes.extend(self.upgrades().enable_feature(feature).await.err().map(Err))
                 }
-                (Ok(()), Some(Pause::SkipsDelete(hlc))) => match self.allow_skipped_deletes(hlc).await {
-                    Ok(()) => run.may_skip_deletes = true,
-                    Err(error) => run.outcomes.push(Err(error)),
-                },
                 (Ok(()), Some(Pause::NotDue)) => {
                     if let Some((number, mut decided)) =
                         run.turn.as_ref().map(|turn| (turn.number, turn.decided.follow()))

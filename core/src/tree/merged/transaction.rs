@@ -184,7 +184,38 @@ impl Transaction<'_> {
     fn text(&self, key: &[u8]) -> Result<Option<ValueText<'_>>, OperationError> {
         let place = self.locate(key);
         let parts = self.parts(place);
-        Ok(self.typed_info(place, &parts, ValueType::Plain)?.map(|info| parts.text(&info, self.now_ms)))
+        match self.typed_info(place, &parts, ValueType::Plain)? {
+            Some(info) => Ok(Some(parts.text(&info, self.now_ms))),
+            None => Ok(self.check_covers(key).map(|()| None)?),
+        }
+    }
+
+    /// Returns whether this site has the data of every key.
+    #[doc(hidden)]
+    #[inline]
+    pub fn covers_all_keys(&self) -> bool {
+        self.context.seeds.gate.coverage.get().is_none()
+    }
+
+    /// Checks that this site has a key's data, so that a missing key really does not exist.
+    ///
+    /// # Errors
+    /// Returns `Invalid` for a key outside the interest, and `Unavailable` for one that was added to it and has not arrived.
+    #[doc(hidden)]
+    #[inline]
+    pub fn check_covers(&self, key: &[u8]) -> Result<(), Error> {
+        let coverage = self.context.seeds.gate.coverage.get();
+        coverage.map_or(Ok(()), |coverage| coverage.check_key(&self.context.identity, key))
+    }
+
+    /// Like [`check_covers`](Self::check_covers), for the keys with a prefix. The site may store only some of them.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if it stores none, and `Unavailable` if some have not arrived.
+    #[doc(hidden)]
+    pub fn check_covers_prefix(&self, prefix: &[u8]) -> Result<(), Error> {
+        let coverage = self.context.seeds.gate.coverage.get();
+        coverage.map_or(Ok(()), |coverage| coverage.check_prefix(&self.context.identity, prefix))
     }
 
     /// Returns a key as [`Tree::fetch`](crate::tree::Tree::fetch) shows it, for conditions. Reads no file, so a key whose

@@ -7,17 +7,21 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::error::Error;
 use crate::id::Version;
 use crate::tree::formats::read_position::ReadPosition;
+use crate::tree::gate::Access;
 use crate::tree::handle::Tree;
 use crate::tree::store::{HeldEntry, HeldRow, HeldValue, Row, Value, ValueType, value_digest};
 use crate::tree::write::applied_state::AppliedState;
 
 /// A page of live keys, all read at the same point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Page {
     /// The rows, in key order.
     pub rows: Vec<Row>,
     /// Whether more rows follow the last one.
     pub more: bool,
+    /// Whether the prefix also covers keys outside this site's interest, which the rows lack.
+    pub is_partial: bool,
     /// The position of the first change that the rows do not reflect. Pass it to [`Tree::changes_from`] to follow later
     /// changes.
     pub position: ReadPosition,
@@ -45,6 +49,7 @@ pub struct KeyVersion {
 pub(in crate::tree) struct HeldPage {
     pub(in crate::tree) rows: Vec<HeldRow>,
     pub(in crate::tree) more: bool,
+    is_partial: bool,
     types: Vec<ValueType>,
     position: ReadPosition,
 }
@@ -52,7 +57,7 @@ pub(in crate::tree) struct HeldPage {
 impl HeldPage {
     pub(super) fn read(self) -> Result<(Page, Vec<ValueType>), Error> {
         let rows = self.rows.into_iter().map(HeldRow::read).collect::<Result<_, _>>()?;
-        Ok((Page { rows, more: self.more, position: self.position }, self.types))
+        Ok((Page { rows, more: self.more, is_partial: self.is_partial, position: self.position }, self.types))
     }
 }
 
@@ -110,9 +115,11 @@ impl Tree {
     /// show them in the same way. Use [`fetch_typed`](Self::fetch_typed) to distinguish them from plain values.
     ///
     /// # Errors
-    /// Returns `Conflict` if a newer version of Tidewire wrote a part of a merged value, and `Unavailable` if another
-    /// node may have taken this site over or the merge of a seed takes too long. For a value on disk, returns
-    /// `Corrupt` if it is damaged and `Unavailable` if the disk fails.
+    /// - `Unavailable` after a wait of a few seconds if the tree is known to be incomplete, as during its first catch-up.
+    ///   Also if another node may have taken this site over, or the merge of a seed takes too long.
+    /// - `Invalid` if the key is outside this site's interest.
+    /// - `Conflict` if a newer version of Tidewire wrote a part of a merged value.
+    /// - For a value on disk, `Corrupt` if it is damaged and `Unavailable` if the disk fails.
     ///
     /// # Examples
     /// ```
@@ -143,9 +150,8 @@ impl Tree {
     /// previous one, which can be slow.
     ///
     /// # Errors
-    /// Returns `Unavailable` if the read cannot run because the process is stopping, if another node may have
-    /// taken this site over, or if the merge of a seed takes too long. Fails like [`fetch`](Self::fetch) if a value of
-    /// the page is on disk and cannot be read.
+    /// Fails like [`fetch`](Self::fetch). Returns `Invalid` only if this site stores no key with the prefix, and otherwise
+    /// sets [`is_partial`](Page::is_partial). Returns `Unavailable` if the process is stopping.
     ///
     /// # Examples
     /// ```
@@ -190,6 +196,22 @@ impl Tree {
         after: Option<&[u8]>,
         limits: (usize, usize),
     ) -> Result<(Page, Vec<ValueType>), Error> {
+        self.admit(Access::Read).await?;
+        self.check_covers_prefix(prefix)?;
+        self.salvage_page(prefix, after, limits).await
+    }
+
+    /// Like [`fetch_typed_page`](Self::fetch_typed_page), but also reads a tree that is known to be incomplete.
+    ///
+    /// # Errors
+    /// Fails like [`fetch_page`](Self::fetch_page) otherwise.
+    #[doc(hidden)]
+    pub async fn salvage_page(
+        &self,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        limits: (usize, usize),
+    ) -> Result<(Page, Vec<ValueType>), Error> {
         let read = || {
             let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
             self.0.tasks.blocking(move || tree.held_page(&prefix, after.as_deref(), limits).read())
@@ -218,6 +240,7 @@ impl Tree {
         after: Option<&[u8]>,
         limits: (usize, usize),
     ) -> Result<KeyPage, Error> {
+        self.admit(Access::Read).await?;
         let read = || {
             let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
             self.0.tasks.blocking(move || tree.key_page(&prefix, after.as_deref(), limits))
@@ -271,6 +294,7 @@ impl Tree {
             |row: &HeldRow| state.has_merged_values().then(|| state.parts(&row.key).info(now)).flatten();
         let types =
             rows.iter().map(|row| info(row).map_or(ValueType::Plain, |info| info.value_type)).collect();
-        HeldPage { rows, more, types, position: self.position_at(state.next_lsn()) }
+        let is_partial = !state.interest().contains(prefix);
+        HeldPage { rows, more, is_partial, types, position: self.position_at(state.next_lsn()) }
     }
 }

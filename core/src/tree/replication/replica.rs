@@ -406,7 +406,7 @@ impl AdmittedGroups {
     pub(crate) async fn finish(self) -> Applied {
         if let Some((tree, removals)) = self.late {
             // Boxed, so that the future of every other group stays small. If it fails, the next pass tries again.
-            Box::pin(tree.run(removals)).await;
+            Box::pin(tree.run_for_upkeep(removals)).await;
         }
         Applied { records: self.records }
     }

@@ -10,6 +10,7 @@ use super::record::{SagaInfo, SagaRecord, SagaState};
 use crate::error::{Error, ErrorKind};
 use crate::id::TreeName;
 use crate::record::Mutation;
+use crate::tree::gate::Access;
 use crate::tree::merged::KeysRead;
 use crate::tree::write::key_changes::KeyChanges;
 use crate::tree::{Transaction, Tree};
@@ -124,6 +125,7 @@ impl Saga {
         updates: Vec<TreeUpdate>,
     ) -> Result<SagaInfo, Error> {
         for update in &updates {
+            update.tree.admit(Access::Decision).await?;
             for (_, step) in &update.steps {
                 step.prefetch(&update.tree).fetch().await;
             }

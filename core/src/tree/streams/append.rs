@@ -19,6 +19,7 @@ use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
+use crate::tree::gate::Access;
 
 const MAX_CONTENT_TYPE_BYTES: usize = 256;
 pub(super) const MAX_SEQUENCE_BYTES: usize = 256;
@@ -224,6 +225,7 @@ impl Stream {
 
     async fn send(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
         let wanted = Arc::new(Wanted { append: self.checked(append, &creates)?, creates });
+        self.tree.admit(Access::Decision).await?;
         // Copies of rolled-back items are appended under the lock, so that each append sees all earlier copies.
         if Copies::originals_in(&wanted.append).is_none()
             && let Some(done) = self.attempt(&wanted, false).await?

@@ -109,7 +109,7 @@ async fn a_tree_that_may_not_write_trims_and_deletes_nothing_by_itself() {
     let options = StreamOptions { ttl_seconds: Some(30), ..StreamOptions::default() };
     let first = Append { items: vec!["x".into()], ..Append::default() };
     tree.stream("short").create(options, first).await.expect("created");
-    tree.refuse_writes(Some(Error::new(ErrorKind::Unavailable, "restored")));
+    tree.set_gate(crate::tree::GateReason::Restored, Some(Error::new(ErrorKind::Unavailable, "restored")));
     let before = tree.scan(&STREAMS, None, 99);
     tokio::time::sleep(Duration::from_secs(300)).await;
     let stream = tree.stream("log/a");
@@ -122,7 +122,7 @@ async fn a_tree_that_may_not_write_trims_and_deletes_nothing_by_itself() {
     assert!(refused.iter().all(|said| kind_of(said) == Some(ErrorKind::Unavailable)), "{refused:?}");
     assert_eq!(tree.scan(&STREAMS, None, 99), before);
 
-    tree.refuse_writes(None);
+    tree.set_gate(crate::tree::GateReason::Restored, None);
     tokio::time::sleep(Duration::from_secs(130)).await;
     assert_eq!(numbers(&tree, "log/a"), [0_u64; 0]);
     assert_eq!(tree.stream("short").info().expect("readable"), None);

@@ -9,6 +9,7 @@ use super::methods::Transfers;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::record::{Kind, Mutation};
+use crate::tree::gate::Access;
 use crate::tree::merged::KeysRead;
 use crate::tree::{Operation, Transaction, ValueType};
 
@@ -33,6 +34,7 @@ impl<'a> Transfers<'a> {
             let mutations = self
                 .tree
                 .mutations(writes.into_iter().map(|(operation, deadline_ms, _)| (operation, deadline_ms)))?;
+            self.tree.admit(Access::Decision).await?;
             self.tree.check_write(&mutations)?;
             let bytes = mutations.iter().map(Mutation::record_bytes).sum();
             let read = KeysRead { known: Vec::new(), any: true };

@@ -11,7 +11,6 @@ use super::operation::Operation;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::limits::MAX_BATCH_OPERATIONS;
-use crate::record::Mutation;
 use crate::tree::handle::Tree;
 use crate::tree::{ReadPosition, Transaction, ValueType};
 
@@ -123,7 +122,7 @@ impl Tree {
         }
         for (key, _) in conditions {
             Self::check_key(key)?;
-            self.check_interest(&Mutation::delete(key.clone()))?;
+            self.check_covers(key)?;
         }
         let asked: usize = conditions.iter().map(|(key, condition)| key.len() + condition.bytes()).sum();
         let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);

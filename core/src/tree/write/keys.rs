@@ -10,6 +10,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
+use crate::tree::gate::Access;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::merged::KeysRead;
 
@@ -122,6 +123,7 @@ impl Tree {
         &self,
         mutations: impl AsRef<[Mutation]> + Into<Vec<Mutation>>,
     ) -> Result<Version, Error> {
+        self.admit(Access::Write).await?;
         self.check_write(mutations.as_ref())?;
         // Away from the home, the round refuses the write.
         let TreeInner { applied, merging, writer, .. } = &**self.0;

@@ -52,6 +52,8 @@ fn explain(reason: &str) -> (GapLevel, String) {
 pub(super) struct Gaps {
     /// The level from which a response is refused instead of being used with a warning.
     pub(super) refused: Option<GapLevel>,
+    /// Whether the server is asked to answer from an incomplete tree.
+    pub(super) are_allowed: bool,
     reported: Mutex<BTreeSet<String>>,
 }
 

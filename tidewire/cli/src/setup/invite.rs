@@ -260,6 +260,7 @@ fn prepare_folder(
     let own = files.sites.entry(site.name.clone()).or_default();
     let listed = if is_new { &template.trees } else { &own.listed.trees };
     trees.retain(|tree| listed.named(&tree.name).is_none());
+    own.members.invited = true;
     (own.members.trees, own.members.retired, own.has_folder) = (trees, Vec::from_iter(retired), true);
     files.save()?;
     if is_new { site_folder::write(&files.profile, site, &config) } else { Ok(()) }

@@ -221,6 +221,9 @@ pub(super) fn members_file(profile: &Profile, site: &str) -> PathBuf {
 
 pub(super) fn write(profile: &Profile, site: &str, members: &Members) -> Result<(), CommandFailure> {
     let mut text = format!("{HEADER}retired = {}\n", toml::Value::from(members.retired.clone()));
+    if members.invited {
+        text += "invited = true\n";
+    }
     if !members.missed_deletions.is_empty() {
         text += &format!("missed_deletions = {}\n", toml::Value::from(members.missed_deletions.clone()));
     }

@@ -64,7 +64,6 @@ impl SiteTemplate {
             );
         }
         if self.is_secured && self.is_edge {
-            // A write to a shared tree would be accepted, and would never leave the site.
             text += &format!(
                 "trees = [\"{name}\"]\n\n[[tokens]]\nname = \"read\"\nfile = \"{READ_TOKEN}\"\nrole = \"read\"\n"
             );

@@ -215,6 +215,7 @@ impl Cluster {
             }
             let members = self.restoration().rejoin().await?;
             self.restoration().adopt_named_trees().await?;
+            self.recall_new_trees(self.restoration().is_invited()).await?;
             self.recover_sinks(&members).await?;
             self.restoration().find_lost_trees().await?;
             self.0.links.end_early_offers().await;
@@ -249,12 +250,14 @@ impl Cluster {
             }
             self.0.links.complete_roll();
             self.0.links.connect(&self.0.random).await?;
+            self.watch_new_trees();
             for tree in self.trees() {
                 self.0.homes.start(self, &tree).await;
             }
             self.remove_former_sinks(&members).await?;
             self.restoration().catch_up();
             self.watch_refused_logs();
+            self.restoration().recover_older_logs();
             self.watch_unread_mail();
             self.watch_first_catch_up();
             self.watch_directory();
@@ -274,6 +277,7 @@ impl Cluster {
     pub(super) async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
         let Inner { links, limits, random, partners, .. } = &**self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
+        self.note_new_tree(tree);
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
         self.0.apply_tree_settings(tree);
         if !self.0.is_isolated {
@@ -283,6 +287,7 @@ impl Cluster {
         self.accept_destinations(tree);
         self.repairs().let_compare(tree);
         self.guard_creation(tree);
+        self.update_new_trees();
         self.restoration().hold_writes(tree);
         self.start_webhooks(tree);
         Ok(())

@@ -11,7 +11,7 @@
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::tree::{LogView, Tree, TreeHome};
+use tidewire_core::tree::{GateReason, LogView, Tree, TreeHome};
 
 use super::handle::Cluster;
 use super::peers::registry::PeerRegistry;
@@ -100,7 +100,10 @@ fn serve_locally(tree: &Tree, is_restored: bool, is_alone: bool) {
     };
     if let Some(obstacle) = obstacle {
         let message = format!("tree {name} is read-only on this isolated site, because {obstacle}");
-        tree.refuse_writes(Some(Error::new(ErrorKind::Unavailable, message).needing_operator()));
+        tree.set_gate(
+            GateReason::Isolated,
+            Some(Error::new(ErrorKind::Unavailable, message).needing_operator()),
+        );
     }
     if !tree.home().accepts_writes() {
         // The Redis port would otherwise pass its clients on, even for reads. This is not stored.

@@ -15,6 +15,8 @@ use super::{ClusterConfig, ConfigError, Peer, Problem, SinkConfig, TreeConfig};
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Members {
+    /// Whether the site was added to sites that were already running, so that its first start must fetch their data.
+    pub invited: bool,
     /// The sites that were retired.
     pub retired: Vec<String>,
     /// The trees that were deleted on all other sites while this one was retired. Only commands use it.

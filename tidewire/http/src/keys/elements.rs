@@ -192,7 +192,10 @@ impl Api {
         let request = ElementsRequest::parse(key, query)?;
         self.await_token(&tree, headers).await?;
         let _turn = self.paging.acquire().await.expect("it is never closed");
-        let info = tree.fetch_view(|view| view.info(&request.key)).await?.ok_or_else(no_such_key)?;
+        let info = tree
+            .fetch_view(|view| view.check_covers(&request.key).map(|()| view.info(&request.key)))
+            .await??
+            .ok_or_else(no_such_key)?;
         request.check(&info)?;
         let mut named = Vec::new();
         if matches!(info.value_type, ValueType::Set | ValueType::Map) && request.element.is_none() {

@@ -36,8 +36,17 @@ impl Api {
         let limit = take_limit(&mut query)?;
         self.await_token(&tree, headers).await?;
         let asked = headers.clone();
+        let salvages = crate::incomplete::allows_incomplete(headers, &axum::http::Method::GET);
+        if !salvages {
+            // A scan that waits must not hold up those of other trees.
+            tree.admit(tidewire_core::tree::Access::Read).await?;
+        }
         let _turn = self.paging.acquire().await.expect("it is never closed");
-        let (page, types) = tree.fetch_typed_page(&prefix, after.as_deref(), (limit, PAGE_BYTES)).await?;
+        let (after, limits) = (after.as_deref(), (limit, PAGE_BYTES));
+        let (page, types) = match salvages {
+            true => tree.salvage_page(&prefix, after, limits).await?,
+            false => tree.fetch_typed_page(&prefix, after, limits).await?,
+        };
         let encode = move || {
             let tag = tag_of_page(&page, &types);
             let is_known = is_known(&asked, &tag);

@@ -7,7 +7,7 @@
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 
-use tidewire_core::tree::{FetchedValues, Tree};
+use tidewire_core::tree::{Access, FetchedValues, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::multi::{self, Execution, QueuedCommands};
@@ -270,13 +270,14 @@ impl Executor {
         Ok(true)
     }
 
-    /// Runs a command that reads keys. Returns `None` if it has to wait because a seed is being merged.
+    /// Runs a command that reads keys. Returns `None` if it has to wait for the gate or for the merge of a seed.
     fn read(&mut self, command: &Command, args: Args<'_>) -> Result<Option<()>, CommandError> {
         let Handler::Data(run) = command.handler else { return Err(commands::unknown(args)) };
         data::check_keys(command, args)?;
         let (client, reply) = (self.session.client()?, &mut self.reply);
         let viewed = client.tree.try_view(|transaction| {
             transaction.use_fetched(std::mem::take(&mut self.fetched));
+            data::check_interest(transaction, command, args)?;
             data::measured(run, &mut Keyspace { client, transaction }, command, args, reply)
         });
         let Ok(answered) = viewed else { return Ok(None) };
@@ -284,7 +285,7 @@ impl Executor {
         self.check_reply_memory(command).map(Some)
     }
 
-    /// Completes a read that has to wait for the merge of a seed, or for the lease.
+    /// Completes a read that has to wait for the gate, for the merge of a seed, or for the lease.
     async fn finish_read(
         &mut self,
         command: &Command,
@@ -296,6 +297,7 @@ impl Executor {
                 return if self.has_lease() { answered } else { self.check_lease().await.and(answered) };
             }
             let tree = self.session.client()?.tree.clone();
+            tree.admit(Access::Read).await?;
             tree.await_merge().await?;
             answered = self.read(command, args).transpose();
         }

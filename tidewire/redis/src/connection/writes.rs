@@ -250,6 +250,13 @@ impl Pipeline for SubmittedWrites {
         true
     }
 
+    fn is_blind(&self) -> bool {
+        let commands = &self.batch.commands;
+        (0..commands.len())
+            .map(|index| commands.get(index))
+            .all(|(command, args)| data::is_blind_write(command, args))
+    }
+
     fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
         if step >= self.count || self.unfinished.is_some() {
             return Ok(());

@@ -226,6 +226,7 @@ impl BlockedPop {
         give_up: &CancellationToken,
     ) -> Result<Option<ReplyWriter>, CommandError> {
         let (tree, request) = (&self.client.tree, self.request());
+        tree.admit(tidewire_core::tree::Access::Decision).await?;
         let watch = tree.watch_keys(keys);
         let mut is_new = true;
         loop {

@@ -42,7 +42,7 @@ pub(crate) use self::scans::CursorTag;
 pub(crate) use self::streams::check_read_in_script;
 pub(crate) use self::value_uses::value_uses;
 pub(crate) use self::watches::{WatchRegistry, Watches};
-use super::commands::flags::{FAST, READONLY, WRITE};
+use super::commands::flags::{FAST, READONLY};
 use super::commands::{Command, Handler};
 use super::error::CommandError;
 use super::protocol::{Args, ReplyWriter};
@@ -190,22 +190,32 @@ pub(crate) fn check_keys(command: &Command, args: Args<'_>) -> Replied {
     Ok(command.keys.check_each(args, Tree::check_key)?)
 }
 
-/// Refuses a write command if any of its keys is outside the site's interest. Such a key would look empty, so that
-/// `SINTERSTORE` would delete its destination, and a removal would succeed although other sites keep the key.
-pub(crate) fn check_interest(view: &Transaction<'_>, command: &Command, args: Args<'_>) -> Replied {
-    if !command.has(WRITE) {
-        return Ok(());
-    }
-    Ok(command.keys.check_each(args, |key| view.check_interest(key))?)
+/// Whether a command sets keys without reading them, so that it needs none of the tree's data.
+pub(crate) fn is_blind_write(command: &Command, args: Args<'_>) -> bool {
+    let reads = |index| ["nx", "xx", "get", "keepttl"].into_iter().any(|option| args.is(index, option));
+    matches!(command.name, "setex" | "psetex" | "mset")
+        || command.name == "set" && !(3..args.len()).any(reads)
 }
 
-/// Whether a read-only command names or searches for a key outside the site's interest.
+/// Refuses a command if the site lacks the data of any of its keys. Such a key would look empty, so that `GET` would
+/// answer nil, and `SINTERSTORE` would delete its destination.
+#[inline]
+pub(crate) fn check_interest(view: &Transaction<'_>, command: &Command, args: Args<'_>) -> Replied {
+    if view.covers_all_keys() {
+        return Ok(());
+    }
+    if let Some(prefix) = scans::searched_prefix(command, args) {
+        return Ok(view.check_covers_prefix(prefix)?);
+    }
+    let is_blind = is_blind_write(command, args);
+    let check = |key: &[u8]| if is_blind { view.check_interest(key) } else { view.check_covers(key) };
+    Ok(command.keys.check_each(args, check)?)
+}
+
+/// Whether a command searches a range of keys that reaches beyond the site's interest.
 #[cfg(feature = "lua")]
 pub(crate) fn reads_unstored_key(view: &Transaction<'_>, command: &Command, args: Args<'_>) -> bool {
-    if let Some(prefix) = scans::searched_prefix(command, args) {
-        return view.check_interest(prefix).is_err();
-    }
-    command.has(READONLY) && command.keys.check_each(args, |key| view.check_interest(key)).is_err()
+    scans::searched_prefix(command, args).is_some_and(|prefix| view.check_interest(prefix).is_err())
 }
 
 /// Whether an error refuses a key outside the site's interest. Only its text survives the way through a script.

@@ -112,7 +112,6 @@ impl KeyList {
 }
 
 /// Returns the prefix of all keys that a command examines, if it searches the database.
-#[cfg(feature = "lua")]
 pub(super) fn searched_prefix<'a>(command: &Command, args: Args<'a>) -> Option<&'a [u8]> {
     let pattern = match command.name {
         "keys" => args.get(1)?,

@@ -33,7 +33,7 @@ async fn a_refusal_writes_nothing_and_its_code_says_whether_to_retry() {
     exchange(&mut client, "RPUSH l x|", ":1|").await;
     let refusal = Error::new(ErrorKind::Unavailable, "why");
     for (error, code) in [(refusal.clone(), "LOADING"), (refusal.needing_operator(), "ERR")] {
-        tree.refuse_writes(Some(error));
+        tree.set_gate(tidewire_core::tree::GateReason::Isolated, Some(error));
         for (request, earlier) in WRITES {
             exchange(&mut client, &format!("{request}LLEN l|"), &format!("{earlier}-{code} why|:1|")).await;
         }
@@ -47,7 +47,11 @@ async fn a_shutdown_or_an_unknown_outcome_closes_the_connection_after_the_earlie
     let other = site.cluster.tree("other").await.expect("created");
     exchange(&mut site.connect().await, "RPUSH l x|", ":1|").await;
     for error in [Error::shutting_down(), Error::outcome_unknown("no answer")] {
-        site.cluster.tree("t").await.expect("open").refuse_writes(Some(error));
+        site.cluster
+            .tree("t")
+            .await
+            .expect("open")
+            .set_gate(tidewire_core::tree::GateReason::Isolated, Some(error));
         for (request, earlier) in WRITES {
             let mut client = site.connect().await;
             exchange(&mut client, &format!("{request}LLEN l|SELECT 1|SET late v|"), earlier).await;
@@ -77,7 +81,9 @@ async fn a_removal_that_is_refused_halfway_does_not_get_loading() {
         for part in 1..=25 {
             exchange(&mut client, &format!("RPUSH l{}|", " x".repeat(1_000)), &format!(":{part}000|")).await;
         }
-        let refuse = move || tree.refuse_writes(Some(Error::home_waiting("not ready")));
+        let refuse = move || {
+            tree.set_gate(tidewire_core::tree::GateReason::Isolated, Some(Error::home_waiting("not ready")))
+        };
         faults.before_nth(DiskOperation::Sync, 1, refuse);
         exchange(&mut client, request, "").await;
         expect_close(&mut client).await;

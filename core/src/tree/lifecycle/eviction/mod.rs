@@ -149,7 +149,7 @@ async fn evict(tree: &Tree, terms: &EvictionTerms, position: &mut u64) -> Result
     }
     let victims = Victims::choose(tree, excess + terms.budget / HEADROOM_DIVISOR, position).await;
     let victims = victims.ok_or(NO_ROOM)?;
-    let outcomes = tree.run(victims).await.outcomes;
+    let outcomes = tree.run_for_upkeep(victims).await.outcomes;
     let evicted = outcomes.iter().filter(|outcome| matches!(outcome, Ok(Some(_)))).count();
     tree.gc_metrics().evicted.inc_by(evicted as u64);
     let failure = outcomes.iter().find_map(|outcome| outcome.as_ref().err()).filter(|_| evicted == 0);

@@ -13,7 +13,6 @@ use super::home_horizon::HomeHorizon;
 use super::horizon::Horizon;
 use super::report::{ReapHold, ReapReport};
 use super::silent_sites::SilenceWatch;
-use super::skipped_deletes::SkippedDeleteStore;
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag, SeedNumber};
 use crate::logging::redacted;
@@ -63,7 +62,6 @@ pub(crate) struct Reaper {
     pub(super) home: Mutex<HomeHorizon>,
     pub(super) allowance: MemoryAllowance,
     pub(super) silence: SilenceWatch,
-    pub(super) skipped: SkippedDeleteStore,
 }
 
 /// The inputs of the last full scan. Another scan would find nothing unless one of them has changed.
@@ -284,7 +282,6 @@ impl Tree {
     }
 
     async fn take_out_dead(&self, filled: Option<SeedNumber>, expired_by: u64) -> Result<Graves, Error> {
-        self.find_surviving_values().await;
         let mut gone = Graves::default();
         let now = self.0.clock.wall_millis();
         let last = *self.0.reaper.scanned.lock();
@@ -411,7 +408,8 @@ impl Tree {
             return Ok(outcome);
         }
         for keys in scan.to_repeat.chunks(KEYS_PER_ROUND) {
-            let finished = self.run(LateRemovals { rule: scan.rule.clone(), keys: keys.to_vec() }).await;
+            let finished =
+                self.run_for_upkeep(LateRemovals { rule: scan.rule.clone(), keys: keys.to_vec() }).await;
             if let Some(error) = finished.outcomes.iter().find_map(|result| result.as_ref().err()) {
                 self.log_failed_cleanup(error);
                 break;
@@ -421,7 +419,7 @@ impl Tree {
         let members = if self.home() == TreeHome::None { members } else { BTreeSet::new() };
         self.clean_up(members, overdue, &mut outcome).await;
         if let Some(key) = scan.unconfirmed {
-            let confirmed = self.transact(move |transaction| {
+            let confirmed = self.transact_for_upkeep(move |transaction| {
                 transaction.confirm_removals(&key);
                 Ok(())
             });
@@ -488,7 +486,7 @@ impl Tree {
             if keys.is_empty() {
                 return;
             }
-            let finished = self.run(Cleanup { rules: rules.clone(), keys }).await;
+            let finished = self.run_for_upkeep(Cleanup { rules: rules.clone(), keys }).await;
             let steps = finished.pipeline.keys.iter().zip(&finished.outcomes);
             let gone =
                 steps.filter(|((_, part), result)| *part == Some(Outdated::Value) && result.is_ok()).count();

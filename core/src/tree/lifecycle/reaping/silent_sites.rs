@@ -1,5 +1,8 @@
 //! Frees expired values without waiting for silent sites while memory is nearly full.
 //!
+//! That loses nothing in a tree with a home, where no other site extends deadlines, and a cache may lose any key. Every
+//! other tree keeps waiting, and refuses writes once memory is full.
+//!
 //! A plain value becomes a local tombstone of its own version, which still defeats older writes. If a silent site has
 //! extended its deadline, whichever site finds that extension without its value discards the value everywhere.
 
@@ -88,13 +91,19 @@ impl Tree {
             TreeHome::Elsewhere(home) => home.tag() != *site,
             TreeHome::Waiting(_) => false,
         };
-        let is_awaited = |site: &OriginTag| !(silent.contains(site) && (is_stuck || may_skip(site)));
+        let keeps_extensions = home == TreeHome::None && !self.is_cache();
+        let is_awaited =
+            |site: &OriginTag| keeps_extensions || !(silent.contains(site) && (is_stuck || may_skip(site)));
         let aged = Hlc::from_millis(self.0.clock.wall_millis().saturating_sub(PATIENCE_MS));
         let (own, state) = (self.0.identity.origin(), self.0.applied.read());
         let applied = |site| if site == own { closed } else { state.progress().frontier.get(site) };
         let awaited = members.into_keys().filter(is_awaited).map(applied);
         // A dead letter may be an extension too.
         awaited.chain(state.parked().lowest_hlc()).fold(aged, Hlc::min)
+    }
+
+    fn is_cache(&self) -> bool {
+        !self.eviction().evicting_sites().is_empty()
     }
 
     /// Frees the plain values that had expired at `expired_by`. Returns their number.
@@ -115,7 +124,9 @@ impl Tree {
         self.0.reaper.silence.freed_by.load(Ordering::SeqCst) > 0 && !self.silent_sites().is_empty()
     }
 
-    /// Reports the extensions whose values are gone, and discards those values on the sites that still have them.
+    /// Finds the extensions whose values are gone, and discards those values on the sites that still have them.
+    ///
+    /// Outside a cache, that is reported as a loss. Release 0.6 and earlier freed such values in any tree.
     pub(super) async fn discard_freed_values(&self, may_write: bool) -> Result<(), Error> {
         let (watch, seeds) = (&self.0.reaper.silence.freed_by, &self.0.seeds);
         let (freed_by, reaped) = (watch.load(Ordering::SeqCst), self.0.applied.read().progress().reaped);
@@ -124,6 +135,7 @@ impl Tree {
         }
         let dropped = self.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
         let (limit, mut is_done) = (self.0.applied.read().merged_id_limit(), reaped.millis() >= freed_by);
+        let is_cache = self.is_cache();
         for first in (0..limit).step_by(KEYS_PER_ROUND) {
             let mut keys = Vec::new();
             {
@@ -133,7 +145,7 @@ impl Tree {
                     let (key, lost) = (merged.key(), state.lost_extension(merged.key()));
                     if let Some((named, at_ms)) = lost.filter(|(named, _)| !dropped.contains(*named, key)) {
                         keys.push((Bytes::copy_from_slice(key), named));
-                        if at_ms > now {
+                        if at_ms > now && !is_cache {
                             self.loss_notes().note_key(loss_causes::EXPIRED_EARLY.id, key);
                         }
                     }
@@ -143,7 +155,11 @@ impl Tree {
             if may_write && !keys.is_empty() && self.home().accepts_writes() {
                 // The write removes the evidence.
                 self.loss_notes().store().await?;
-                self.run(Discards(keys)).await.outcomes.into_iter().try_for_each(|done| done.map(drop))?;
+                self.run_for_upkeep(Discards(keys))
+                    .await
+                    .outcomes
+                    .into_iter()
+                    .try_for_each(|done| done.map(drop))?;
             }
             tokio::task::yield_now().await;
         }

@@ -11,6 +11,7 @@ use super::SeedStatus;
 use crate::error::{Error, ErrorKind};
 use crate::id::Hlc;
 use crate::tree::Tree;
+use crate::tree::gate::Access;
 use crate::tree::merged::Transaction;
 use crate::wal::{Conditional, Decide};
 
@@ -36,9 +37,10 @@ impl Tree {
     /// The view judges expiry by the same clock as transactions do. The call waits like [`fetch`](Self::fetch).
     ///
     /// # Errors
-    /// Returns `Unavailable` if the merge of a seed takes too long, or if another node may have taken this site over.
+    /// Returns `Unavailable` if the tree is incomplete, if the merge of a seed takes too long, or if another node may have taken this site over.
     pub async fn fetch_view<T>(&self, mut read: impl FnMut(&mut Transaction<'_>) -> T) -> Result<T, Error> {
         loop {
+            self.admit(Access::Read).await?;
             self.await_merge().await?;
             if let Ok(answer) = self.try_view(&mut read) {
                 return self.checked_read(Ok(answer)).await;
@@ -46,12 +48,13 @@ impl Tree {
         }
     }
 
-    /// Like [`local_view`](Self::local_view), unless a seed is being merged.
+    /// Like [`local_view`](Self::local_view), unless the gate is closed or a seed is being merged.
     ///
     /// # Errors
-    /// Returns `Unavailable` during a merge, without calling `read`.
+    /// Returns `Unavailable` in those cases, without calling `read`.
     #[doc(hidden)]
     pub fn try_view<T>(&self, read: impl FnOnce(&mut Transaction<'_>) -> T) -> Result<T, Error> {
+        self.try_admit(Access::Read)?;
         self.local_view(|view| self.0.merging.seeds.check_not_merging().map(|()| read(view)))
     }
 
@@ -91,7 +94,7 @@ impl Tree {
         }
     }
 
-    /// Runs a fallible read. Repeats it if it has overlapped a merge, and then checks the lease.
+    /// Runs a read, whether or not the gate is open. Repeats it if it has overlapped a merge, and then checks the lease.
     pub(in crate::tree) async fn read_between_merges<T, F>(&self, read: impl Fn() -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::error::{Error, ErrorKind};
 use crate::id::SeedNumber;
 use crate::latest::Latest;
-use crate::rarely_set::RarelySet;
+use crate::tree::gate::Gate;
 
 /// Which seed the state in memory holds, and whether a seed or a restore keeps callers from writing.
 pub(in crate::tree) struct SeedStatus {
@@ -18,21 +18,20 @@ pub(in crate::tree) struct SeedStatus {
     pub(super) merge_ended: Latest<()>,
     /// The last seed or replayed dead letter that the state in memory holds.
     joined: AtomicU64,
-    /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
-    refusing: RarelySet<Error>,
+    pub(in crate::tree) gate: Gate,
     /// Set while range deletes or recovered writes are repeated. They would undo a concurrent write, so local writes
     /// are rejected.
     pub(in crate::tree) repeating_writes: AtomicBool,
 }
 
 impl SeedStatus {
-    pub(in crate::tree) fn new(joined: SeedNumber) -> Self {
+    pub(in crate::tree) fn new(joined: SeedNumber, gate: Gate) -> Self {
         Self {
             joining: AtomicBool::new(false),
             merges: AtomicU64::new(0),
             merge_ended: Latest::new(()),
             joined: AtomicU64::new(joined.get()),
-            refusing: RarelySet::new(None),
+            gate,
             repeating_writes: AtomicBool::new(false),
         }
     }
@@ -72,17 +71,12 @@ impl SeedStatus {
         merges.is_multiple_of(2).then_some(merges)
     }
 
-    /// Rejects local writes with the error `why`, or accepts them again if `why` is `None`.
-    pub(in crate::tree) fn refuse_writes(&self, why: Option<Error>) {
-        self.refusing.set(why);
-    }
-
     /// Checks that callers may write.
     pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
         if self.repeating_writes.load(Ordering::SeqCst) {
             let message = "a reseed is repeating this site's earlier writes; retry in a moment";
             return Err(Error::new(ErrorKind::Unavailable, message));
         }
-        self.refusing.get().map_or(Ok(()), Err)
+        self.gate.check_writable()
     }
 }

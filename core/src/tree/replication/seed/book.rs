@@ -21,6 +21,7 @@ use crate::disk::Disk;
 use crate::error::{Error, StorageError};
 use crate::id::{Offset, OriginTag, PartitionId, SeedNumber};
 use crate::record::Interest;
+use crate::tree::gate::{Coverage, Gate};
 use crate::tree::merged::SeedStatus;
 use crate::tree::replication::patched_keys::PatchedKeys;
 
@@ -70,6 +71,10 @@ pub(crate) struct SeedBook {
     pub(super) spools: Spools,
 }
 
+fn coverage_of(record: &SeedRecord) -> Option<Coverage> {
+    Coverage::new(record.held.clone(), record.whole())
+}
+
 impl SeedBook {
     /// Creates the book, and loads an interrupted seed. Blocks.
     pub(in crate::tree) fn new(file: SeedFile, record: SeedRecord) -> Self {
@@ -84,7 +89,7 @@ impl SeedBook {
             has_leftovers,
             pins: SeedPins::default(),
             file,
-            status: Arc::new(SeedStatus::new(record.number())),
+            status: Arc::new(SeedStatus::new(record.number(), Gate::new(coverage_of(&record)))),
             imported: AtomicU64::new(record.imported().get()),
             patched: Mutex::default(),
             memory_wait: Mutex::default(),
@@ -177,18 +182,23 @@ impl SeedBook {
             let _one = book.mirroring.lock().await;
             if let Some(after) = book.changed(change) {
                 book.file.store(&after).await?;
-                *book.record.write() = after;
+                book.replace(after);
             }
             Ok(())
         };
         tasks.finish(format!("seed record of {}", self.file.tree), mirrored).await
     }
 
+    fn replace(&self, record: SeedRecord) {
+        self.status.gate.coverage.set(coverage_of(&record));
+        *self.record.write() = record;
+    }
+
     fn change_locally(&self, change: impl FnOnce(&mut SeedRecord)) -> Result<(), StorageError> {
         let _one = self.storing.lock();
         if let Some(after) = self.changed(change) {
             after.store(self.disk(), self.dir(), self.file.incarnation)?;
-            *self.record.write() = after;
+            self.replace(after);
         }
         Ok(())
     }
@@ -352,11 +362,6 @@ impl SeedBook {
     /// The tree's own directory.
     pub(in crate::tree) fn dir(&self) -> &Path {
         &self.file.dir
-    }
-
-    /// Rejects local writes with the error `why`, or accepts them again if `why` is `None`.
-    pub(in crate::tree) fn refuse_writes(&self, why: Option<Error>) {
-        self.status.refuse_writes(why);
     }
 
     /// Checks that callers may write.

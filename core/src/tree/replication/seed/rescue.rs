@@ -166,7 +166,8 @@ impl Seeds<'_> {
                 self.write_again(entry).await
             }
             write => {
-                let decided = self.tree.transact(move |transaction| write.decide(transaction)).await?;
+                let decided =
+                    self.tree.transact_for_upkeep(move |transaction| write.decide(transaction)).await?;
                 Ok(decided.version.is_some())
             }
         }

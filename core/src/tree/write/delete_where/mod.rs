@@ -16,6 +16,7 @@ use super::keys::check_range;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::record::{Mutation, RecordView};
+use crate::tree::gate::Access;
 use crate::tree::handle::Tree;
 use crate::tree::merged::KeysRead;
 use crate::tree::merged::refusals::outside_interest;
@@ -147,6 +148,7 @@ impl Tree {
     /// Scans the selected keys. Beyond the limits it only counts the matches, for the error message.
     async fn find_matches(&self, keys: KeySelection, filter: &ValueFilter) -> Result<Vec<Candidate>, Error> {
         let (first, end) = self.bounds_of(keys)?;
+        self.admit(Access::Decision).await?;
         let limits = &self.0.limits;
         let (max_keys, max_bytes) =
             (limits.range_delete_keys(), limits.pending_bytes.max(limits.max_record_bytes));

@@ -1,44 +1,33 @@
-//! Blocks writes after a restore until the site has caught up with its peers.
+//! Closes the gate of each restored tree until it has caught up with its peers.
 //!
 //! Peers may hold writes that this site made after the backup was taken, and a new write would reuse the
-//! position of one that was already acknowledged. Writes therefore stay blocked until every peer that this
-//! site sends to has responded or been sealed, and none is ahead. If a peer is ahead, this module requests a
-//! seed from it. Until then, the site also closes no new timestamps, so that no peer takes the missing writes for
-//! deleted or impossible.
+//! position of one that was already acknowledged. A tree therefore refuses writes until every peer that it is
+//! sent to has responded or been sealed, and none is ahead. If a peer is ahead, the tree also refuses reads, and requests a
+//! seed. Until then, it closes no new timestamps, so that no peer takes the missing writes for deleted or impossible.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_core::cursors::Consumer;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, TreeName};
 use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::small_map::SmallMap;
-use tidewire_core::transport::refusal::RefusalKind;
-use tidewire_core::tree::{LogView, SeedWish, Tree};
-use tidewire_shipper::{ShipError, ShipperState};
-use tokio::time::Instant;
+use tidewire_core::tree::{GateReason, Tree};
 
+use super::later_writes::WriteRequests;
 use super::lost_trees::LostTrees;
 use super::old_seals::{OldSeals, UncheckedSeals};
-use super::seed_retries::SeedRetries;
 use crate::cluster::handle::Cluster;
 use crate::cluster::meta_store::Meta;
-use crate::cluster::peers::links::{Links, PEER};
+use crate::cluster::peers::links::Links;
 use crate::status::causes::site as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
-/// The trees that were seeded, with the time at which their peers were contacted again.
-type SeededTrees = SmallMap<TreeName, Option<Instant>>;
-
 /// The first word of [`keys::RESTORED`] once the site has started. Every restore writes another one.
 const STARTED: &str = "started";
-/// How long a reachable peer may take to respond.
-const ANSWER: Duration = Duration::from_secs(3);
 /// The interval between checks of which peers have responded.
-const LOOK: Duration = Duration::from_millis(500);
+pub(super) const LOOK: Duration = Duration::from_millis(500);
 
 /// The state of a site that is catching up after a restore.
 #[derive(Debug, Default)]
@@ -54,52 +43,6 @@ pub(in crate::cluster) struct RestoreState {
     end: Mutex<Hlc>,
     /// Never locked before `reason`.
     pub(super) lost: Mutex<LostTrees>,
-}
-
-/// The peers that a tree waits for.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct AwaitedPeers {
-    /// Peers that have not responded yet.
-    unheard: BTreeSet<ClusterId>,
-    /// One of them that cannot respond, because its link is paused on either side.
-    paused: Option<ClusterId>,
-    /// Peers that have writes from this site that the backup lacks.
-    ahead: BTreeSet<ClusterId>,
-    /// The answer of a peer that is busy, for example with writes from this site that it has not applied yet.
-    busy: Option<String>,
-}
-
-impl AwaitedPeers {
-    /// Says what the tree `name` of the site `here` waits for while it requests no seed, or returns `None` if it has
-    /// caught up. `giver` is a peer whose seed has not helped, and `dead_end` explains why no peer can send one.
-    fn describe(
-        &self,
-        name: &TreeName,
-        here: &ClusterId,
-        giver: Option<&ClusterId>,
-        dead_end: Option<String>,
-    ) -> Option<String> {
-        Some(if let Some(busy) = &self.busy {
-            format!("tree {name} is waiting because {busy}")
-        } else if let Some(paused) = &self.paused {
-            format!(
-                "tree {name} has not heard from {paused}, because the link is paused; run `tidewire peers resume \
-                 {paused}` here, or `tidewire peers resume {here}` on {paused} if it was paused there"
-            )
-        } else if let Some(unheard) = self.unheard.first() {
-            format!("tree {name} has not heard from {unheard}: start that site, or seal it if it is gone")
-        } else if let Some(giver) = giver {
-            format!(
-                "tree {name} lacks later writes that {giver} has received but leaves out of its snapshots, as it does \
-                 with dead letters; run `tidewire dead-letters list {name}` on {giver}, replay or drop those from this \
-                 site, and then run `tidewire peers reseed {giver} --tree {name}` here"
-            )
-        } else {
-            let ahead = self.ahead.first()?;
-            // The peer may have become able to send a seed just now.
-            dead_end.unwrap_or_else(|| format!("tree {name} lacks writes that {ahead} has"))
-        })
-    }
 }
 
 /// The part of a site that recovers its own writes from its peers after a restore or a rejoin.
@@ -150,18 +93,30 @@ impl<'a> Restoration<'a> {
         Ok(())
     }
 
-    /// Blocks writes to `tree` while the site is retired or is catching up after a restore, or while its writes could
-    /// never reach a peer. Allows them otherwise.
+    /// Sets the slots of a tree's gate for a retirement, a restore and a refused log.
     pub(in crate::cluster) fn hold_writes(self, tree: &Tree) {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
         let restored = self.state.reason.lock();
+        let restored = restored.as_deref().filter(|_| self.may_lack_writes(tree));
         tree.stream_admin().set_restore_end(*self.state.end.lock());
-        tree.set_catching_up(restored.is_some() && self.may_lack_writes(tree));
+        tree.set_catching_up(restored.is_some());
         let retired = self.cluster.retirement().own_retirement().map(|problem| problem.to_string());
         let temporary = |message: String| Error::new(ErrorKind::Unavailable, message);
-        let lasting = |message: String| temporary(message).needing_operator();
-        let reason = retired.map(lasting).or_else(|| restored.as_deref().map(refusal).map(temporary));
-        tree.refuse_writes(reason.or_else(|| self.cluster.refusal_of_log(tree).map(lasting)));
+        tree.set_gate(GateReason::Retired, retired.map(|message| temporary(message).needing_operator()));
+        let restored = restored.map(refusal).map(temporary);
+        let is_behind = self.state.lost.lock().behind.contains(&tree.identity().tree);
+        tree.set_gate(GateReason::RestoredBehind, restored.clone().filter(|_| is_behind));
+        let refused = self.cluster.refusal_of_log(tree);
+        // The new reason comes first, so that no write passes in between.
+        if let Some((reason, error)) = &refused {
+            tree.set_gate(*reason, Some(error.clone()));
+        }
+        for slot in [GateReason::LogBehind, GateReason::LogRefused] {
+            if refused.as_ref().is_none_or(|(reason, _)| *reason != slot) {
+                tree.set_gate(slot, None);
+            }
+        }
+        tree.set_gate(GateReason::Restored, restored);
     }
 
     fn may_lack_writes(self, tree: &Tree) -> bool {
@@ -173,7 +128,7 @@ impl<'a> Restoration<'a> {
         self.cluster.trees().into_iter().filter(|tree| self.may_lack_writes(tree)).collect()
     }
 
-    /// Blocks writes to all trees, or updates the reason for that.
+    /// Blocks writes to the recovering trees, or updates the reason for that.
     pub(super) fn block_writes(self, reason: String, dead_ends: Vec<HealthProblem>) {
         *self.state.reason.lock() = Some(reason);
         *self.state.dead_ends.lock() = dead_ends;
@@ -188,6 +143,16 @@ impl<'a> Restoration<'a> {
     /// Returns the health reason while a restored site blocks writes.
     pub(in crate::cluster) fn catching_up(self) -> Option<String> {
         self.state.reason.lock().as_deref().map(refusal)
+    }
+
+    /// Like [`catching_up`](Self::catching_up), unless this tree has all its writes.
+    pub(in crate::cluster) fn catching_up_of(self, tree: &Tree) -> Option<String> {
+        self.catching_up().filter(|_| self.may_lack_writes(tree))
+    }
+
+    /// Returns whether a tree has lost its files, and gets its earlier log back from its peers.
+    pub(in crate::cluster) fn is_rejoining(self, tree: &TreeName) -> bool {
+        self.state.lost.lock().incarnations.contains_key(tree.as_str())
     }
 
     /// Returns the health problems of a restored site that blocks writes.
@@ -226,10 +191,11 @@ impl<'a> Restoration<'a> {
             (std::sync::Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(LOOK));
         let mut seals = OldSeals::of(self.cluster);
         self.cluster.0.tasks.spawn("catch up after a restore", async move {
-            let (mut seeded, mut retries) = (SeededTrees::default(), SeedRetries::default());
+            let mut requests = WriteRequests::default();
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                match cluster.restoration().look_who_is_missing(&mut seeded, &mut retries, &mut seals).await {
+                let answers = cluster.0.links.changes.follow();
+                match cluster.restoration().look_who_is_missing(&mut requests, &mut seals).await {
                     Ok(true) => return,
                     Ok(false) => rounds.succeeded(),
                     Err(error) => {
@@ -237,8 +203,10 @@ impl<'a> Restoration<'a> {
                     }
                 }
                 drop(cluster);
-                if !rounds.next_round().await {
-                    return;
+                // A peer that is ahead closes the gate at once.
+                tokio::select! { biased;
+                    goes_on = rounds.next_round() => if !goes_on { return },
+                    () = answers.changed() => {}
                 }
             }
         });
@@ -252,90 +220,67 @@ impl<'a> Restoration<'a> {
         Ok(())
     }
 
-    /// Requests missing writes from peers. Returns `true` once nothing is missing.
+    /// Requests missing writes from peers, and opens the trees that lack none. Returns `true` once all are open.
     async fn look_who_is_missing(
         self,
-        seeded: &mut SeededTrees,
-        retries: &mut SeedRetries,
+        requests: &mut WriteRequests,
         seals: &mut OldSeals,
     ) -> Result<bool, Error> {
         // The seals are read first. A site that is resumed in between is then awaited twice, instead of not at all.
         let (mut waits, mut dead_ends) = (seals.waits(self.cluster), Vec::new());
-        let additions = self.state.lost.lock().additions;
+        let (has_doubts, additions) = (!waits.is_empty(), self.state.lost.lock().additions);
         waits.extend(self.open_lost_trees().await?);
+        let (mut complete, mut behind) = (Vec::new(), BTreeSet::new());
         for tree in self.recovering_trees() {
-            let name = tree.identity().tree.clone();
-            let missing = self.links.missing_of(&name);
-            let writes = tree.tails().covered();
-            // Peers take turns, because the writes that are dead letters on one of them may be applied on another.
-            let givers = missing.ahead.iter().filter(|peer| self.links.seed_obstacle(&name, peer).is_none());
-            let giver = givers.min_by_key(|peer| retries.asked_in_vain(&name, peer, writes));
-            let promising = giver.filter(|peer| retries.asked_in_vain(&name, peer, writes).is_none());
-            // It may have become fit since its last Hello, unless this site's own settings are in the way.
-            let unfit_giver = missing.ahead.iter().find(|peer| !self.links.is_edge_reader(&name, peer));
-            let dead_end = self.links.explain_dead_end(&name, &missing);
-            if let Some(wish) = tree.seed_wish() {
-                let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
-                waits.push(format!("tree {name} is waiting for a snapshot from {from}"));
-                waits.extend(dead_end.as_ref().map(ToString::to_string));
-                dead_ends.extend(dead_end);
-                seeded.insert(name, None);
-            } else if let Some(greeted) = seeded
-                .get_mut(&name)
-                .filter(|at| at.is_none_or(|at| at.elapsed() < self.links.timeout_for_all(ANSWER)))
-            {
-                // The peers' earlier responses predate the snapshot, so ask again.
-                if greeted.is_none() {
-                    *greeted = Some(Instant::now());
-                    self.links.greet_again(&name);
-                }
-                waits.push(format!("tree {name} is checking with its peers again"));
-            } else if let Some(ahead) =
-                promising.or_else(|| giver.or(unfit_giver).filter(|_| retries.try_attempt(&name)))
-            {
-                tracing::info!(tree = %name, peer = %ahead,
-                    "a peer has writes from this site that are newer than the backup; requesting them");
-                tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
-                retries.note_request(&name, ahead, writes);
-                self.links.restart_links(&name);
-                waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
-            } else {
-                waits.extend(missing.describe(
-                    &name,
-                    self.cluster.id(),
-                    giver,
-                    dead_end.as_ref().map(ToString::to_string),
-                ));
-                dead_ends.extend(dead_end);
-            }
+            let recovery = requests.request(self.cluster, &tree).await?;
+            behind.extend(recovery.is_behind.then(|| tree.identity().tree.clone()));
+            complete.extend(recovery.waits.is_empty().then_some(tree));
+            waits.extend(recovery.waits);
+            dead_ends.extend(recovery.dead_end);
         }
-        let checks_seals = seals.is_check_due(!waits.is_empty());
+        self.state.lost.lock().behind = behind;
+        // Only its partners can tell a tree whether they have the rest of its batches.
+        complete.retain(|tree| !has_doubts && (waits.is_empty() || tree.partners().trees().is_empty()));
+        let checks_seals = seals.is_check_due(!waits.is_empty() && complete.is_empty());
         if checks_seals {
             waits.push("checking whether the seals in the backup still apply".to_owned());
         }
-        if !waits.is_empty() {
-            self.block_writes(waits.join("; "), dead_ends);
-            if checks_seals {
-                let stop = self.cluster.stop_token();
-                tokio::select! { biased;
-                    () = stop.cancelled() => {}
-                    () = seals.check(self.cluster) => {}
-                }
-            }
-            return Ok(false);
+        if waits.is_empty() {
+            return self.end_catching_up(seals, additions).await;
         }
-        self.end_catching_up(seals, additions).await
+        self.block_writes(waits.join("; "), dead_ends);
+        if checks_seals {
+            self.cluster.stop_token().run_until_cancelled(seals.check(self.cluster)).await;
+        } else if !complete.is_empty() {
+            self.open_complete_trees(&complete, seals).await?;
+        }
+        Ok(false)
+    }
+
+    /// Lets trees accept writes while others still wait. After a restart, they ask their peers again.
+    async fn open_complete_trees(self, trees: &[Tree], seals: &OldSeals) -> Result<(), Error> {
+        let _closed = self.cluster.0.opening.lock().await;
+        seals.store_unasked(self.cluster).await?;
+        self.record_restore_end().await?;
+        for tree in trees {
+            self.state.lost.lock().recovered.insert(tree.identity().tree.clone());
+            self.hold_writes(tree);
+            tracing::info!(tree = %tree.identity().tree, "a restored tree has caught up and accepts writes");
+        }
+        Ok(())
     }
 
     /// Accepts writes again and returns `true`, unless another tree has begun to rejoin since `additions` was read.
     async fn end_catching_up(self, seals: &OldSeals, additions: u64) -> Result<bool, Error> {
         let _closed = self.cluster.0.opening.lock().await;
-        if self.state.lost.lock().additions != additions {
+        let lost = self.state.lost.lock().clone();
+        if lost.additions != additions {
             return Ok(false);
         }
         seals.store_unasked(self.cluster).await?;
-        let trees = self.recovering_trees();
-        for tree in &trees {
+        let mut trees = self.cluster.trees();
+        trees.retain(|tree| self.may_lack_writes(tree) || lost.recovered.contains(&tree.identity().tree));
+        for tree in self.recovering_trees() {
             tree.partners().settle_own_parts(&trees).await?;
         }
         self.record_restore_end().await?;
@@ -348,116 +293,8 @@ impl<'a> Restoration<'a> {
     }
 }
 
-/// Returns whether a shipper's failure shows that the peer is running and has no writes from this log, because it has a
-/// different tree of this name or none. A peer that has received writes before may still have them in files that are
-/// not open.
-fn has_another_tree(failure: &ShipError, has_taken_writes: bool) -> bool {
-    match failure.refusal_kind() {
-        Some(RefusalKind::UnknownTree) => !has_taken_writes && failure.is_tree_missing(),
-        // A late copy sends nothing until it is replaced.
-        Some(RefusalKind::Incarnation | RefusalKind::LateCopy) => true,
-        _ => matches!(failure, ShipError::IncarnationChanged { .. }),
-    }
-}
-
 fn refusal(waits: &str) -> String {
     format!(
         "restored: this site is catching up after a restore or a rejoin, and accepts no writes yet; {waits}"
     )
-}
-
-impl Links {
-    /// Makes every shipper of a tree repeat its handshake.
-    pub(in crate::cluster) fn greet_again(&self, tree: &TreeName) {
-        let state = self.state.lock();
-        let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
-        of_tree.for_each(|(_, shipper)| shipper.restart());
-    }
-
-    fn is_edge_reader(&self, tree: &TreeName, peer: &ClusterId) -> bool {
-        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.is_edge_reader(tree))
-    }
-
-    fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
-        if self.is_edge_reader(tree, peer) {
-            let reason = "it may only read that tree; give it the right to write the tree and accept_forwarded = true here, \
-                and remove read = false for the tree there, until this site has caught up";
-            return Some(reason.to_owned());
-        }
-        self.server()?.seed_obstacle(tree, peer)
-    }
-
-    /// Returns advice if every peer has answered, and none of those that have later writes can send them back.
-    fn explain_dead_end(&self, tree: &TreeName, missing: &AwaitedPeers) -> Option<HealthProblem> {
-        let have_all_answered = missing.unheard.is_empty() && missing.busy.is_none();
-        let peer = missing.ahead.first().filter(|_| have_all_answered)?;
-        let obstacles: Option<Vec<String>> =
-            missing.ahead.iter().map(|peer| self.seed_obstacle(tree, peer)).collect();
-        let subject = ProblemSubject::of_tree(tree).peer(peer);
-        Some(causes::RESTORE_BLOCKED.problem(subject, &[("reason", obstacles?.first()?)]))
-    }
-
-    fn missing_of(&self, tree: &TreeName) -> AwaitedPeers {
-        let (state, mut missing) = (self.state.lock(), AwaitedPeers::default());
-        // An embedding program may add its peers after the start. Until then, the log's consumers identify them.
-        let held = state.trees.get(tree).map(|enrolled| enrolled.cursors.consumers()).unwrap_or_default();
-        let peer_of = |consumer: &Consumer| ClusterId::new(consumer.name.strip_prefix(PEER)?).ok();
-        let takers: BTreeSet<ClusterId> =
-            held.iter().filter(|consumer| consumer.stored.is_some()).filter_map(peer_of).collect();
-        let held = held.iter().filter_map(peer_of);
-        for peer in state.roll.receivers(tree).into_iter().chain(held).collect::<BTreeSet<_>>() {
-            if state.roll.peer(&peer).is_ok_and(|peer| peer.is_never_heard()) {
-                continue;
-            }
-            let shipper = state.shippers.get(&(peer.clone(), tree.clone()));
-            match (shipper.and_then(|shipper| shipper.failure()), shipper.map(|shipper| shipper.status())) {
-                (Some(ShipError::LogWentBack { .. }), _) => _ = missing.ahead.insert(peer),
-                (Some(ShipError::Refused { kind, detail, .. }), _)
-                    if RefusalKind::from_name(&kind) == Some(RefusalKind::Busy) =>
-                {
-                    missing.busy = Some(format!("{peer} is busy: {detail}"));
-                }
-                (Some(failure), _) if has_another_tree(&failure, takers.contains(&peer)) => {}
-                (_, Some(status))
-                    if status.sessions > 0
-                        && !matches!(status.state, ShipperState::Paused | ShipperState::Connecting) =>
-                {
-                    if shipper.is_some_and(|shipper| shipper.peer_holds_lost_writes()) {
-                        missing.busy = Some(format!(
-                            "{peer} has received writes from this site that are newer than the backup, and has not \
-                             applied them yet; `tidewire status` on {peer} shows what they are waiting for"
-                        ));
-                    }
-                }
-                (_, status) => {
-                    if status.is_some_and(|status| status.state == ShipperState::Paused) {
-                        missing.paused = Some(peer.clone());
-                    }
-                    missing.unheard.insert(peer);
-                }
-            }
-        }
-        missing
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_peer_without_the_tree_holds_nothing_unless_it_took_some_of_it() {
-        let b = ClusterId::new("b").expect("a name");
-        let holds_nothing = |kind: &str, detail: &str, took: bool| {
-            let (kind, detail) = (kind.to_owned(), detail.to_owned());
-            has_another_tree(&ShipError::Refused { peer: b.clone(), kind, detail, retry: false }, took)
-        };
-        let missing = "b has no tree t: create it there";
-        assert!(
-            holds_nothing("unknown_tree", missing, false) && !holds_nothing("unknown_tree", missing, true)
-        );
-        assert!(!holds_nothing("unknown_tree", "a may not ship tree t to b", false));
-        assert!(holds_nothing("incarnation", "another log", true) && !holds_nothing("paused", "", false));
-        assert!(!has_another_tree(&ShipError::LookAgain { peer: b.clone() }, false));
-    }
 }

@@ -35,6 +35,10 @@ pub(super) struct LostTrees {
     failed: SmallMap<String, TreeConfig>,
     /// Whether the other trees are known to have all of this site's writes, so that they wait for no peer.
     pub(super) are_others_intact: bool,
+    /// The trees that have caught up while others still wait.
+    pub(super) recovered: BTreeSet<TreeName>,
+    /// The trees that lack writes which a peer has.
+    pub(super) behind: BTreeSet<TreeName>,
     /// The number of trees that have been added.
     pub(super) additions: u64,
 }
@@ -59,7 +63,8 @@ impl LostTrees {
 
     /// Returns whether a tree of a site that is catching up may lack some of that site's writes.
     pub(super) fn may_lack_writes(&self, tree: &TreeName) -> bool {
-        !self.are_others_intact || self.incarnations.contains_key(tree.as_str())
+        (!self.are_others_intact || self.incarnations.contains_key(tree.as_str()))
+            && !self.recovered.contains(tree)
     }
 }
 
@@ -167,8 +172,8 @@ impl Restoration<'_> {
         Ok(answers.pop_first().flatten())
     }
 
-    /// Fails unless each peer would accept the tree's link, or lacks the tree. The whole site would otherwise refuse
-    /// writes until that is fixed.
+    /// Fails unless each peer would accept the tree's link, or lacks the tree. The site would otherwise be unready
+    /// until that is fixed.
     async fn check_peers_accept(
         self,
         settings: &TreeConfig,
@@ -273,6 +278,7 @@ impl Restoration<'_> {
     pub(in crate::cluster) fn forget_tree(self, tree: &str) {
         let mut lost = self.state.lost.lock();
         lost.incarnations.remove(tree);
+        lost.recovered.retain(|name| name.as_str() != tree);
         lost.failed.remove(tree);
     }
 

@@ -78,6 +78,12 @@ impl Restoration<'_> {
         Ok(Members { sinks: file.sinks, former_sinks: file.former_sinks, ..missing })
     }
 
+    /// Returns whether `tidewire invite` has written the site's folder. A file that cannot be read is reported elsewhere.
+    pub(in crate::cluster) fn is_invited(self) -> bool {
+        let file = self.cluster.0.rejoin.file.as_ref();
+        file.is_some_and(|file| Members::read(&file.path).is_ok_and(|members| members.invited))
+    }
+
     /// Returns whether the site runs from a folder that has the file.
     #[cfg(feature = "server")]
     pub(in crate::cluster) fn has_members_file(self) -> bool {

@@ -5,7 +5,7 @@
 //! `writer` creates a backup, `trees` chooses the moment at which each tree is captured, and `restore` reads a backup.
 //! `rotation` names and removes the backups that were requested without a name.
 //! They work on a directory (`directory_backup`) or on a store (`store_backup`), through the traits in `storage`.
-//! `catch_up` blocks writes on a restored site until it has recovered its later writes from its peers, and `old_seals`
+//! `catch_up` closes the trees of a restored site until `later_writes` has recovered their writes from the peers, and `old_seals`
 //! checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers alone,
 //! and `lost_trees` does that for a single tree. `members_file` supplies the peers and trees that such a site has forgotten.
 
@@ -20,6 +20,7 @@ mod failures;
 mod history;
 #[cfg(feature = "server")]
 mod jobs;
+mod later_writes;
 #[cfg(feature = "server")]
 mod list;
 mod lost_trees;

@@ -132,6 +132,7 @@ impl Cluster {
         // Without the tree, the backup could replace the last good copy of it, and would restore it as an empty tree.
         self.damage().check_all_intact("back up the site")?;
         for tree in self.trees() {
+            tree.admit(tidewire_core::tree::Access::Read).await?;
             if self.0.logs.provider_of(tree.identity().tree.as_str()).is_some() {
                 tree.check_log_is_in_files().await?;
             }

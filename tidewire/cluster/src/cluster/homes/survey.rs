@@ -68,7 +68,7 @@ impl HomeSurvey<'_> {
             .retirement()
             .own_retirement()
             .map(|problem| problem.to_string())
-            .or_else(|| self.cluster.restoration().catching_up())
+            .or_else(|| self.cluster.restoration().catching_up_of(self.tree))
     }
 
     /// Returns a reason if this site lacks some of the tree's keys.

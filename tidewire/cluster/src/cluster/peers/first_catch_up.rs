@@ -1,8 +1,8 @@
 //! Keeps a new site unready until it has caught up with its peers for the first time.
 //!
 //! A new data directory gets a marker in its metadata. The site is ready once it has what each peer had when that peer
-//! connected. It stops waiting for a peer that stays unreachable. The marker then lists that peer, and health reports it
-//! until the site has caught up with it.
+//! connected. It stops waiting for a peer that stays unreachable, unless a tree refuses reads for lack of its data. The
+//! marker then lists that peer, and health reports it until the site has caught up with it.
 //!
 //! While a new site lacks data, it creates no streams or consumers, because they could compete with existing ones.
 
@@ -20,6 +20,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
+use super::completeness::Standing;
 use super::links::Links;
 use crate::cluster::handle::Cluster;
 use crate::config::Dial;
@@ -50,11 +51,11 @@ struct LinkTimers {
 }
 
 /// A tree that this site receives from a peer.
-struct IncomingTree {
-    peer: ClusterId,
+pub(super) struct IncomingTree {
+    pub(super) peer: ClusterId,
     tree: TreeName,
     local: Tree,
-    applier: Applier,
+    pub(super) applier: Applier,
     /// Whether this site has an address for the peer. If not, the peer's writes may come through a relay only.
     is_dialled: bool,
     is_paused_here: bool,
@@ -74,7 +75,17 @@ impl Cluster {
         Ok(())
     }
 
-    fn is_new(&self) -> bool {
+    pub(super) fn is_in_first_catch_up(&self) -> bool {
+        self.0.first_catch_up.0.lock().is_some()
+    }
+
+    /// Returns whether the site may never have caught up with a peer.
+    pub(super) fn may_await(&self, peer: &ClusterId) -> bool {
+        let state = self.0.first_catch_up.0.lock();
+        state.as_ref().is_some_and(|state| state.given_up.is_empty() || state.given_up.contains(peer))
+    }
+
+    pub(super) fn is_new(&self) -> bool {
         self.0.first_catch_up.0.lock().as_ref().is_some_and(|state| state.given_up.is_empty())
     }
 
@@ -101,7 +112,7 @@ impl Cluster {
                 .as_ref()
                 .is_some_and(|state| state.timers.get(&key).is_some_and(|it| it.caught_up_at.is_some()))
         };
-        let incoming = self.0.links.incoming_trees().into_iter().filter(|link| link.tree == *tree);
+        let incoming = self.0.links.incoming_trees_where(|name| name == tree).into_iter();
         let (done, open): (Vec<IncomingTree>, Vec<IncomingTree>) =
             incoming.partition(|link| was_caught_up(link) || link.is_caught_up());
         open.iter().any(|link| done.is_empty() || link.has_heard_from_peer())
@@ -111,7 +122,10 @@ impl Cluster {
     /// may, because the peer has not answered. That is also the state of the first site to start.
     #[cfg(feature = "server")]
     pub(in crate::cluster) fn first_catch_up_gap(&self, tree: &Tree) -> Option<&'static str> {
-        if self.0.first_catch_up.0.lock().is_none() {
+        if self.is_tree_catching_up(&tree.identity().tree) {
+            return Some("catching_up");
+        }
+        if !self.is_in_first_catch_up() {
             return None;
         }
         let is_awaited = |link: &IncomingTree| {
@@ -121,8 +135,7 @@ impl Cluster {
                     && timers.get(&key).is_none_or(|timers| timers.caught_up_at.is_none())
             })
         };
-        let incoming =
-            self.0.links.incoming_trees().into_iter().filter(|link| link.tree == tree.identity().tree);
+        let incoming = self.0.links.incoming_trees_where(|name| *name == tree.identity().tree).into_iter();
         let (open, done): (Vec<IncomingTree>, Vec<IncomingTree>) =
             incoming.partition(|link| is_awaited(link) && !link.is_caught_up());
         if open.is_empty() {
@@ -218,6 +231,8 @@ impl Cluster {
             .iter()
             .map(|link| ((link.id.as_str(), link.tree.as_str(), link.direction == Direction::Send), link))
             .collect();
+        let closed: BTreeSet<&TreeName> =
+            incoming.iter().map(|link| &link.tree).filter(|name| self.is_tree_catching_up(name)).collect();
         let mut state = self.0.first_catch_up.0.lock();
         let Some(CatchUpState { given_up, timers }) = state.as_mut() else { return awaited };
         for tree in incoming.iter().filter(|tree| given_up.is_empty() || given_up.contains(&tree.peer)) {
@@ -228,7 +243,7 @@ impl Cluster {
                 .or_insert(LinkTimers { connected_at: now, caught_up_at: None });
             timers.update(tree, receiving, now);
             let found = if given_up.is_empty() {
-                tree.delay(timers, receiving, link(true))
+                tree.delay(timers, receiving, link(true), closed.contains(&tree.tree))
             } else {
                 timers.caught_up_at.is_none().then(|| tree.never_caught_up())
             };
@@ -261,6 +276,22 @@ impl IncomingTree {
         has_everything || self.applier.has_caught_up_through_relay(&self.peer, !self.is_dialled)
     }
 
+    /// A report can be older than the peer's last writes, so it can only show that the tree is behind.
+    pub(super) fn standing(&self) -> Standing {
+        let backlog = self.applier.initial_backlog(&self.peer);
+        let is_seeding = || self.applier.seed().is_some_and(|(sender, _)| sender == self.peer);
+        if backlog == Some(0) || self.applier.has_caught_up_through_relay(&self.peer, !self.is_dialled) {
+            Standing::CaughtUp
+        } else if backlog.is_some()
+            || is_seeding()
+            || self.has_heard_from_peer() && !self.has_reported_writes()
+        {
+            Standing::Behind
+        } else {
+            Standing::Unknown
+        }
+    }
+
     /// Whether the peer has said which writes it has, on either of the two links.
     fn has_heard_from_peer(&self) -> bool {
         self.applier.initial_backlog(&self.peer).is_some()
@@ -281,6 +312,7 @@ impl IncomingTree {
         timers: &LinkTimers,
         receiving: &PeerStatus,
         sending: Option<&PeerStatus>,
+        is_closed: bool,
     ) -> Option<HealthProblem> {
         let Self { peer, tree, .. } = self;
         let is_refused = |link: &&PeerStatus| {
@@ -300,7 +332,7 @@ impl IncomingTree {
                 return None;
             }
             format!("is waiting for {peer} to accept its writes to tree {tree}")
-        } else if timers.connected_at.elapsed() >= self.unreachable_after {
+        } else if !is_closed && timers.connected_at.elapsed() >= self.unreachable_after {
             return Some(self.never_caught_up());
         } else if let Some(records) = self.applier.initial_backlog(peer) {
             let noun = if records == 1 { "record" } else { "records" };
@@ -326,9 +358,14 @@ impl Links {
 
     /// Returns every pair of a tree and a peer that sends it here. A peer that does not have the tree is left out.
     fn incoming_trees(&self) -> Vec<IncomingTree> {
+        self.incoming_trees_where(|_| true)
+    }
+
+    pub(super) fn incoming_trees_where(&self, is_wanted: impl Fn(&TreeName) -> bool) -> Vec<IncomingTree> {
         let (state, mut incoming) = (self.state.lock(), Vec::new());
+        let trees: Vec<_> = state.trees.iter().filter(|(name, _)| is_wanted(name)).collect();
         for (id, peer, is_paused_here) in state.roll.active() {
-            for (name, enrolled) in state.trees.iter().filter(|(name, _)| peer.brings(name)) {
+            for &(name, enrolled) in trees.iter().filter(|(name, _)| peer.brings(name)) {
                 let shipper = state.shippers.get(&(id.clone(), name.clone()));
                 if shipper
                     .and_then(|shipper| shipper.failure())

@@ -20,15 +20,17 @@ use tidewire_core::sink::RetrySignal;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Transport};
-use tidewire_core::tree::{LogView, Tree};
+use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
 use super::flow_control::FlowControl;
 use super::mailboxes::Mailboxes;
+use super::new_trees::NewTrees;
 use super::offers::Offers;
 use super::refused_logs::RefusedLogs;
 use super::registry::PeerRegistry;
 use super::reports;
+use super::rights::read_only_refusal;
 use super::transports::Transports;
 use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
 use crate::config::{Dial, Peer};
@@ -96,6 +98,7 @@ impl LinksState {
             enrolled.tree.declare_alone(self.complete && !has_peers);
             let has_writers = policy.peers.values().any(|role| role.writes);
             enrolled.tree.declare_only_writer(self.complete && !has_writers);
+            enrolled.tree.set_gate(GateReason::ReadOnly, read_only_refusal(&self.roll, name));
             reports::declare_audience(&self.roll, &enrolled.tree);
             enrolled.tree.reports().declare(policy);
         }
@@ -128,6 +131,7 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) mailboxes: Mailboxes,
     pub(super) offers: Offers,
     pub(super) refused_logs: RefusedLogs,
+    pub(super) new_trees: NewTrees,
     pub(in crate::cluster) wall: Arc<dyn WallClock>,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
@@ -163,6 +167,7 @@ impl Links {
             mailboxes: Mailboxes::default(),
             offers: Offers::default(),
             refused_logs: RefusedLogs::default(),
+            new_trees: NewTrees::default(),
             wall,
             shipper_metrics: ShipperMetrics::new(metrics),
             applier_metrics: ApplierMetrics::new(metrics),

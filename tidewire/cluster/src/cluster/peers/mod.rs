@@ -7,6 +7,7 @@ mod client_links;
 pub(super) mod clock_skew;
 #[cfg(feature = "server")]
 mod commands;
+mod completeness;
 pub(super) mod first_catch_up;
 pub(super) mod flow_control;
 mod joined_listener;
@@ -14,6 +15,7 @@ pub(super) mod link_status;
 pub(super) mod links;
 pub(super) mod mailboxes;
 mod named_transport;
+mod new_trees;
 mod offers;
 mod other_urls;
 mod refused_logs;

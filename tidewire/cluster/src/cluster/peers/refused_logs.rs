@@ -1,9 +1,9 @@
-//! Keeps a tree from acknowledging writes once it knows that they can never reach a peer.
+//! Closes the gate of a tree whose log a peer refuses.
 //!
-//! A peer refuses the tree's log for one of three reasons. If the log was *recreated*, nothing can ever deliver its writes,
-//! so the tree accepts none. If the log *went back* to an older copy, a reseed delivers them, so the tree is only unready,
-//! unless no peer can send it a seed. If *two copies* of the site are running, only one can continue, and neither knows
-//! which, so both accept no writes.
+//! A peer does so for one of three reasons. If the log was *recreated*, the tree lacks the site's earlier writes, and
+//! nothing can ever deliver new ones. If the log *went back* to an older copy, the tree lacks writes until a seed has
+//! returned them, and then still waits for the peers that have not answered, as after a restore. If *two copies* of the site
+//! are running, only one can continue, and neither knows which, so both accept no writes.
 //!
 //! The refusal is stored, because the peer may be down after a restart. It ends when that peer accepts the log or is no
 //! longer sent the tree.
@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::{LogView, Tree};
+use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
 
@@ -44,13 +44,16 @@ enum RefusalCause {
     Recreated,
     WentBack,
     WentBackWithoutSeed,
+    /// The log went back, and this peer has not said whether it has later writes.
+    Unconfirmed,
     TwoCopies,
 }
 
-const CAUSES: [(RefusalCause, &str); 4] = [
+const CAUSES: [(RefusalCause, &str); 5] = [
     (RefusalCause::Recreated, "recreated"),
     (RefusalCause::WentBack, "went_back"),
     (RefusalCause::WentBackWithoutSeed, "went_back_without_seed"),
+    (RefusalCause::Unconfirmed, "unconfirmed"),
     (RefusalCause::TwoCopies, "two_copies"),
 ];
 
@@ -72,12 +75,15 @@ struct LogStanding {
     /// The peers that the tree is sent to.
     answers: SmallMap<ClusterId, PeerAnswer>,
     can_be_seeded: bool,
+    /// The peers that may have later writes of this site, and have not answered since its start.
+    unheard: Vec<ClusterId>,
 }
 
 impl LogStanding {
     fn refusal(mut self, before: Option<&RefusedLog>) -> Option<RefusedLog> {
+        let before = before.filter(|before| before.incarnation == self.incarnation);
         // The last refusal stands for a peer that has not answered since.
-        if let Some(before) = before.filter(|before| before.incarnation == self.incarnation)
+        if let Some(before) = before
             && let Some(answer @ (PeerAnswer::Unknown | PeerAnswer::AcceptedEarlier)) =
                 self.answers.get_mut(&before.peer)
         {
@@ -85,6 +91,7 @@ impl LogStanding {
                 RefusalCause::Recreated => PeerAnswer::Recreated,
                 RefusalCause::TwoCopies => PeerAnswer::TwoCopies,
                 RefusalCause::WentBack | RefusalCause::WentBackWithoutSeed => PeerAnswer::WentBack,
+                RefusalCause::Unconfirmed => *answer,
             };
         }
         let peer_with =
@@ -96,11 +103,14 @@ impl LogStanding {
         // Both copies have the positions that peers acknowledged earlier, so only an open link counts.
         let duplicate =
             peer_with(PeerAnswer::TwoCopies).filter(|_| peer_with(PeerAnswer::Accepted).is_none());
-        let (peer, cause) = match (recreated, duplicate) {
-            (Some(peer), _) => (peer, RefusalCause::Recreated),
-            (_, Some(peer)) => (peer, RefusalCause::TwoCopies),
-            _ if self.can_be_seeded => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBack),
-            _ => (peer_with(PeerAnswer::WentBack)?, RefusalCause::WentBackWithoutSeed),
+        let went_back = before
+            .is_some_and(|before| !matches!(before.cause, RefusalCause::Recreated | RefusalCause::TwoCopies));
+        let (peer, cause) = match (recreated, duplicate, peer_with(PeerAnswer::WentBack)) {
+            (Some(peer), ..) => (peer, RefusalCause::Recreated),
+            (_, Some(peer), _) => (peer, RefusalCause::TwoCopies),
+            (.., Some(peer)) if self.can_be_seeded => (peer, RefusalCause::WentBack),
+            (.., Some(peer)) => (peer, RefusalCause::WentBackWithoutSeed),
+            _ => (self.unheard.first().filter(|_| went_back)?, RefusalCause::Unconfirmed),
         };
         Some(RefusedLog { incarnation: self.incarnation, peer: peer.clone(), cause })
     }
@@ -126,6 +136,7 @@ impl RefusedLog {
             RefusalCause::Recreated => &causes::LOG_RECREATED_WITH_WRITES,
             RefusalCause::WentBack => &causes::LOG_WENT_BACK,
             RefusalCause::WentBackWithoutSeed => &causes::LOG_WENT_BACK_WITHOUT_SEED,
+            RefusalCause::Unconfirmed => &causes::LOG_UNCONFIRMED,
             RefusalCause::TwoCopies => &causes::SITE_DUPLICATE,
         };
         let subject = ProblemSubject::of_tree(&tree.identity().tree).peer(&self.peer);
@@ -198,13 +209,22 @@ impl Links {
         let holders = enrolled.cursors.consumers().into_iter();
         let mut peers = state.roll.receivers(name);
         peers.extend(holders.filter_map(|holder| ClusterId::new(holder.name.strip_prefix(PEER)?).ok()));
+        let is_unheard = |id: &&ClusterId| {
+            let shipper = state.shippers.get(&((*id).clone(), name.clone()));
+            state.roll.peer(id).is_ok_and(|peer| peer.mailbox.is_none() && !peer.is_edge_reader(name))
+                && shipper.is_some_and(|shipper| {
+                    shipper.status().sessions == 0
+                        && !shipper.failure().is_some_and(|it| it.is_tree_missing())
+                })
+        };
+        let unheard = peers.iter().filter(is_unheard).cloned().collect();
         let answers = peers.into_iter().map(answer).collect();
         let givers: Vec<ClusterId> =
             state.roll.active().filter(|(_, peer, _)| peer.brings(name)).map(|(id, ..)| id.clone()).collect();
         drop(state);
         let can_be_seeded =
             server.is_some_and(|server| givers.iter().any(|peer| server.seed_obstacle(name, peer).is_none()));
-        LogStanding { incarnation: enrolled.tree.identity().incarnation, answers, can_be_seeded }
+        LogStanding { incarnation: enrolled.tree.identity().incarnation, answers, can_be_seeded, unheard }
     }
 
     fn answer(&self, state: &LinksState, enrolled: &ReplicatedTree, peer: &ClusterId) -> PeerAnswer {
@@ -243,18 +263,30 @@ impl Links {
 }
 
 impl Cluster {
-    /// Returns why a tree must reject writes, if they could never reach a peer.
-    pub(in crate::cluster) fn refusal_of_log(&self, tree: &Tree) -> Option<String> {
-        let refused =
-            self.0.links.refused_log(tree).filter(|refused| refused.cause != RefusalCause::WentBack)?;
+    /// Returns the reason for which a tree's gate is closed, if a peer refuses its log.
+    pub(in crate::cluster) fn refusal_of_log(&self, tree: &Tree) -> Option<(GateReason, Error)> {
+        let refused = self.0.links.refused_log(tree)?;
         let problem = refused.problem(tree);
+        let temporary = |message: String| Error::new(ErrorKind::Unavailable, message);
+        let lasting = |message: String| temporary(message).needing_operator();
         Some(match refused.cause {
             // The remedy depends on the other links and trees.
-            RefusalCause::Recreated => {
-                format!("{}; `tidewire problems` shows the remedy", problem.description)
-            }
-            _ => problem.to_string(),
+            RefusalCause::Recreated => (
+                GateReason::LogBehind,
+                lasting(format!("{}; `tidewire problems` shows the remedy", problem.description)),
+            ),
+            RefusalCause::WentBack => (GateReason::LogBehind, temporary(problem.to_string())),
+            RefusalCause::WentBackWithoutSeed => (GateReason::LogBehind, lasting(problem.to_string())),
+            RefusalCause::Unconfirmed => (GateReason::LogRefused, temporary(problem.to_string())),
+            RefusalCause::TwoCopies => (GateReason::LogRefused, lasting(problem.to_string())),
         })
+    }
+
+    /// Returns the trees whose logs went back, and that a peer can seed.
+    pub(in crate::cluster) fn older_logs(&self) -> Vec<Tree> {
+        let refused = self.0.links.refused_logs.0.lock().clone();
+        let older = refused.iter().filter(|(_, refused)| refused.cause == RefusalCause::WentBack);
+        older.filter_map(|(name, _)| self.find_tree(name.as_str())).collect()
     }
 
     pub(in crate::cluster) fn refused_log_problems(&self) -> Vec<HealthProblem> {
@@ -289,12 +321,11 @@ impl Cluster {
 
     /// Applies the current answers, and adds the changes to `unstored`. Returns whether any log is refused.
     fn update_refused_logs(&self, unstored: &mut SmallMap<TreeName, MetaChange>) -> bool {
-        let (links, is_restoring, mut is_refused) =
-            (&self.0.links, self.restoration().catching_up().is_some(), false);
+        let (links, mut is_refused) = (&self.0.links, false);
         for enrolled in links.enrolled() {
             let (tree, name) = (&enrolled.tree, &enrolled.tree.identity().tree);
             let before = links.refused_logs.0.lock().get(name).cloned();
-            let now = links.standing(&enrolled, is_restoring).refusal(before.as_ref());
+            let now = links.standing(&enrolled, LogView::is_catching_up(tree)).refusal(before.as_ref());
             is_refused |= now.is_some();
             if now == before {
                 continue;
@@ -315,6 +346,7 @@ impl Cluster {
                 links.refused_logs.0.lock().remove(name);
             }
             self.restoration().hold_writes(tree);
+            links.changes.set(());
         }
         is_refused
     }
@@ -332,7 +364,8 @@ mod tests {
     ) -> Option<RefusedLog> {
         let peers = ["b", "c"].map(|name| ClusterId::new(name).unwrap());
         let answers = peers.into_iter().zip(answers.iter().copied()).collect();
-        LogStanding { incarnation: Incarnation::new(7), answers, can_be_seeded }.refusal(before)
+        LogStanding { incarnation: Incarnation::new(7), answers, can_be_seeded, unheard: Vec::new() }
+            .refusal(before)
     }
 
     #[test]
@@ -354,6 +387,22 @@ mod tests {
         assert_eq!(RefusedLog::decode(&refused.encode()).as_ref(), Some(&refused));
         assert_eq!(refusal(&[AcceptedEarlier, WentBack], true, Some(&refused)).as_ref(), Some(&refused));
         assert_eq!(refusal(&[TwoCopies, Accepted], true, Some(&refused)), None);
+    }
+
+    #[test]
+    fn a_log_that_went_back_waits_for_the_peers_that_have_not_answered() {
+        let went_back = refusal(&[WentBack, AcceptedEarlier], true, None).unwrap();
+        let [b, c] = ["b", "c"].map(|name| ClusterId::new(name).unwrap());
+        let after = |before: Option<&RefusedLog>| {
+            let answers = [(b.clone(), Accepted), (c.clone(), AcceptedEarlier)].into_iter().collect();
+            let (incarnation, unheard) = (Incarnation::new(7), vec![c.clone()]);
+            LogStanding { incarnation, answers, can_be_seeded: true, unheard }.refusal(before)
+        };
+        let waiting = after(Some(&went_back)).unwrap();
+        assert_eq!((&waiting.peer, waiting.cause), (&c, RefusalCause::Unconfirmed));
+        assert_eq!(after(Some(&waiting)).as_ref(), Some(&waiting));
+        assert_eq!(after(None), None);
+        assert_eq!(refusal(&[Accepted, Accepted], true, Some(&waiting)), None);
     }
 
     #[test]

@@ -7,7 +7,8 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 
 use super::links::Links;
-use crate::config::Peer;
+use super::registry::PeerRegistry;
+use crate::config::{Dial, Peer};
 
 impl Links {
     /// Tells the receiving side which writes each peer may send. Must run before any of them is admitted, because one
@@ -53,4 +54,15 @@ impl Links {
     pub(in crate::cluster) fn brings(&self, id: &ClusterId, tree: &TreeName) -> Result<bool, Error> {
         Ok(self.state.lock().roll.peer(id)?.brings(tree))
     }
+}
+
+/// Returns the error for writes to an edge site's copy of a tree that it may only read. They would never leave the site.
+pub(super) fn read_only_refusal(roll: &PeerRegistry, tree: &TreeName) -> Option<Error> {
+    let is_hub = |peer: &Peer| peer.dial == Dial::Out && peer.brings(tree) && !peer.may_read(tree);
+    let (hub, ..) = roll.active().find(|(_, peer, _)| is_hub(peer))?;
+    roll.active().all(|(_, peer, _)| !peer.gets(tree)).then(|| {
+        let message =
+            format!("this site may only read tree {tree}, which it gets from {hub}; write to it there");
+        Error::new(ErrorKind::Refused, message)
+    })
 }

@@ -107,6 +107,7 @@ impl TreeCatalog<'_> {
         let was_damaged = self.cluster.0.is_damaged(name);
         self.cluster.0.tree_roll.lock().forget(name);
         self.cluster.restoration().forget_tree(name);
+        self.cluster.forget_new_tree(name);
         if was_damaged {
             self.cluster.damage().announce_damage();
             if self.cluster.restoration().catching_up().is_none() {

@@ -207,18 +207,24 @@ causes! {
     LOG_WENT_BACK = "log.went_back", LOG_WENT_BACK {
         protects_backup: true,
         explains: &[kinds::COMPARISONS_FAILING],
-        message: "tree {tree} is running on an older copy of its data: {peer} has writes of this site that it lacks, and takes \
-            no new ones",
-        remedy: "run `tidewire peers reseed {peer} --tree {tree}`, which recovers the lost writes and delivers those that were \
-            made on this copy; `tidewire peers resume {site} --complete` does that for all trees",
+        message: "tree {tree} is running on an older copy of its data: {peer} has writes of this site that it lacks. It serves \
+            no requests until it has fetched them",
+        remedy: "keep {peer} running, and use other sites until then",
+    }
+    /// The site ran on an older copy, and a peer has not answered since. See `docs/operate/runbook.md#a-site-was-copied-or-wiped`.
+    LOG_UNCONFIRMED = "log.unconfirmed", LOG_WENT_BACK {
+        protects_backup: true,
+        message: "tree {tree} was running on an older copy of its data, and accepts no writes until it knows whether {peer} has \
+            later ones",
+        remedy: "start {peer}, or run `tidewire peers retire {peer}` if it is lost",
     }
     /// The site runs on an older copy, and no peer can seed it. See `docs/operate/runbook.md#a-site-was-copied-or-wiped`.
     LOG_WENT_BACK_WITHOUT_SEED = "log.went_back_without_seed", LOG_WENT_BACK {
         protects_backup: true,
         explains: &[kinds::COMPARISONS_FAILING],
         message: "tree {tree} is running on an older copy of its data: {peer} has writes of this site that it lacks, and takes \
-            no new ones. No peer can send it a snapshot, so it accepts no writes",
-        remedy: "let a peer that holds all of its keys send the tree here, and run `tidewire peers reseed PEER` with that peer; \
+            no new ones. No peer can send it a snapshot, so it serves no requests",
+        remedy: "let a peer that holds all of its keys send the tree here; \
             or save the writes of this copy with `tidewire watch {tree} --from beginning`, and restore a newer copy",
     }
     /// A copy of the site is running in addition to the original. See `docs/operate/runbook.md#a-site-was-copied-or-wiped`.

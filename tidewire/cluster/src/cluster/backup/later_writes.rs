@@ -1,0 +1,276 @@
+//! [`WriteRequests`]: fetches the writes of this site that only its peers have, after a restore or a log that went back.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::cursors::Consumer;
+use tidewire_core::error::Error;
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalKind;
+use tidewire_core::tree::{LogView, SeedWish, Tree};
+use tidewire_shipper::{ShipError, ShipperState};
+use tokio::time::{Instant, sleep};
+
+use super::catch_up::{LOOK, Restoration};
+use super::seed_retries::SeedRetries;
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::{Links, PEER};
+use crate::status::causes::site as causes;
+use crate::status::{HealthProblem, ProblemSubject};
+
+/// How long a reachable peer may take to respond.
+const ANSWER: Duration = Duration::from_secs(3);
+
+/// The seeds that the trees of a site have requested in order to recover their later writes.
+#[derive(Default)]
+pub(super) struct WriteRequests {
+    /// The trees that were seeded, with the time at which their peers were contacted again.
+    seeded: SmallMap<TreeName, Option<Instant>>,
+    retries: SeedRetries,
+}
+
+/// How far one tree is with recovering its later writes.
+pub(super) struct TreeRecovery {
+    /// Describes its remaining steps. It is empty once the tree has all its writes.
+    pub(super) waits: Vec<String>,
+    pub(super) dead_end: Option<HealthProblem>,
+    /// Whether a peer is known to have writes that the tree lacks.
+    pub(super) is_behind: bool,
+}
+
+impl WriteRequests {
+    /// Takes the next step for one tree.
+    pub(super) async fn request(&mut self, cluster: &Cluster, tree: &Tree) -> Result<TreeRecovery, Error> {
+        let (Self { seeded, retries }, links) = (self, &cluster.0.links);
+        let (name, mut waits) = (&tree.identity().tree, Vec::new());
+        let (missing, writes, wish) = (links.missing_of(name), tree.tails().covered(), tree.seed_wish());
+        let is_behind = !missing.ahead.is_empty() || wish.as_ref().is_some_and(|wish| wish.from.is_some());
+        // Peers take turns, because the writes that are dead letters on one of them may be applied on another.
+        let givers = missing.ahead.iter().filter(|peer| links.seed_obstacle(name, peer).is_none());
+        let giver = givers.min_by_key(|peer| retries.asked_in_vain(name, peer, writes));
+        let promising = giver.filter(|peer| retries.asked_in_vain(name, peer, writes).is_none());
+        // It may have become fit since its last Hello, unless this site's own settings are in the way.
+        let unfit_giver = missing.ahead.iter().find(|peer| !links.is_edge_reader(name, peer));
+        let mut dead_end = links.explain_dead_end(name, &missing);
+        if let Some(wish) = wish {
+            let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
+            waits.push(format!("tree {name} is waiting for a snapshot from {from}"));
+            waits.extend(dead_end.as_ref().map(ToString::to_string));
+            seeded.insert(name.clone(), None);
+        } else if let Some(greeted) =
+            seeded.get_mut(name).filter(|at| at.is_none_or(|at| at.elapsed() < links.timeout_for_all(ANSWER)))
+        {
+            // The peers' earlier responses predate the snapshot, so ask again.
+            if greeted.is_none() {
+                *greeted = Some(Instant::now());
+                links.greet_again(name);
+            }
+            waits.push(format!("tree {name} is checking with its peers again"));
+            dead_end = None;
+        } else if let Some(ahead) =
+            promising.or_else(|| giver.or(unfit_giver).filter(|_| retries.try_attempt(name)))
+        {
+            tracing::info!(tree = %name, peer = %ahead, "a peer has later writes of this site; requesting them");
+            tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
+            retries.note_request(name, ahead, writes);
+            seeded.insert(name.clone(), None);
+            links.restart_links(name);
+            waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
+            dead_end = None;
+        } else {
+            let obstacle = dead_end.as_ref().map(ToString::to_string);
+            waits.extend(missing.describe(name, cluster.id(), giver, obstacle));
+        }
+        Ok(TreeRecovery { waits, dead_end, is_behind })
+    }
+}
+
+impl Restoration<'_> {
+    /// Starts the task that fetches the later writes of the trees whose logs went back without a restore.
+    pub(in crate::cluster) fn recover_older_logs(self) {
+        let inner = Arc::downgrade(&self.cluster.0);
+        let rounds = async move {
+            let mut requests = WriteRequests::default();
+            while let Some(cluster) = inner.upgrade().map(Cluster) {
+                let (changes, trees) = (cluster.0.links.changes.follow(), cluster.older_logs());
+                for tree in trees.iter().filter(|tree| !LogView::is_catching_up(*tree)) {
+                    // Writes that were made on the older copy are repeated, so a comparison checks the result.
+                    let recovery = async {
+                        if !requests.seeded.contains_key(&tree.identity().tree) {
+                            cluster.repairs().request_comparisons(std::slice::from_ref(tree)).await?;
+                        }
+                        requests.request(&cluster, tree).await
+                    };
+                    if let Err(error) = recovery.await {
+                        tracing::debug!(tree = %tree.identity().tree, %error, "cannot request later writes; retrying");
+                    }
+                }
+                let is_recovering = !trees.is_empty();
+                drop((cluster, trees));
+                if is_recovering {
+                    sleep(LOOK).await;
+                } else {
+                    requests = WriteRequests::default();
+                    changes.changed().await;
+                }
+            }
+        };
+        self.cluster.0.tasks.spawn_until_stopped("older logs", rounds);
+    }
+}
+
+/// The peers that a tree waits for.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct AwaitedPeers {
+    /// Peers that have not responded yet.
+    unheard: BTreeSet<ClusterId>,
+    /// One of them that cannot respond, because its link is paused on either side.
+    paused: Option<ClusterId>,
+    /// Peers that have writes from this site that the backup lacks.
+    ahead: BTreeSet<ClusterId>,
+    /// The answer of a peer that is busy, for example with writes from this site that it has not applied yet.
+    busy: Option<String>,
+}
+
+impl AwaitedPeers {
+    /// Says what the tree `name` of the site `here` waits for while it requests no seed, or returns `None` if it has
+    /// caught up. `giver` is a peer whose seed has not helped, and `dead_end` explains why no peer can send one.
+    fn describe(
+        &self,
+        name: &TreeName,
+        here: &ClusterId,
+        giver: Option<&ClusterId>,
+        dead_end: Option<String>,
+    ) -> Option<String> {
+        Some(if let Some(busy) = &self.busy {
+            format!("tree {name} is waiting because {busy}")
+        } else if let Some(paused) = &self.paused {
+            format!(
+                "tree {name} has not heard from {paused}, because the link is paused; run `tidewire peers resume \
+                 {paused}` here, or `tidewire peers resume {here}` on {paused} if it was paused there"
+            )
+        } else if let Some(unheard) = self.unheard.first() {
+            format!("tree {name} has not heard from {unheard}: start that site, or seal it if it is gone")
+        } else if let Some(giver) = giver {
+            format!(
+                "tree {name} lacks later writes that {giver} has received but leaves out of its snapshots, as it does \
+                 with dead letters; run `tidewire dead-letters list {name}` on {giver}, replay or drop those from this \
+                 site, and then run `tidewire peers reseed {giver} --tree {name}` here"
+            )
+        } else {
+            let ahead = self.ahead.first()?;
+            // The peer may have become able to send a seed just now.
+            dead_end.unwrap_or_else(|| format!("tree {name} lacks writes that {ahead} has"))
+        })
+    }
+}
+
+/// Returns whether a shipper's failure shows that the peer is running and has no writes from this log, because it has a
+/// different tree of this name or none. A peer that has received writes before may still have them in files that are
+/// not open.
+fn has_another_tree(failure: &ShipError, has_taken_writes: bool) -> bool {
+    match failure.refusal_kind() {
+        Some(RefusalKind::UnknownTree) => !has_taken_writes && failure.is_tree_missing(),
+        // A late copy sends nothing until it is replaced.
+        Some(RefusalKind::Incarnation | RefusalKind::LateCopy) => true,
+        _ => matches!(failure, ShipError::IncarnationChanged { .. }),
+    }
+}
+
+impl Links {
+    /// Makes every shipper of a tree repeat its handshake.
+    pub(in crate::cluster) fn greet_again(&self, tree: &TreeName) {
+        let state = self.state.lock();
+        let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
+        of_tree.for_each(|(_, shipper)| shipper.restart());
+    }
+
+    fn is_edge_reader(&self, tree: &TreeName, peer: &ClusterId) -> bool {
+        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.is_edge_reader(tree))
+    }
+
+    fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
+        if self.is_edge_reader(tree, peer) {
+            let reason = "it may only read that tree; give it the right to write the tree and accept_forwarded = true here, \
+                and remove read = false for the tree there, until this site has caught up";
+            return Some(reason.to_owned());
+        }
+        self.server()?.seed_obstacle(tree, peer)
+    }
+
+    /// Returns advice if every peer has answered, and none of those that have later writes can send them back.
+    fn explain_dead_end(&self, tree: &TreeName, missing: &AwaitedPeers) -> Option<HealthProblem> {
+        let have_all_answered = missing.unheard.is_empty() && missing.busy.is_none();
+        let peer = missing.ahead.first().filter(|_| have_all_answered)?;
+        let obstacles: Option<Vec<String>> =
+            missing.ahead.iter().map(|peer| self.seed_obstacle(tree, peer)).collect();
+        let subject = ProblemSubject::of_tree(tree).peer(peer);
+        Some(causes::RESTORE_BLOCKED.problem(subject, &[("reason", obstacles?.first()?)]))
+    }
+
+    fn missing_of(&self, tree: &TreeName) -> AwaitedPeers {
+        let (state, mut missing) = (self.state.lock(), AwaitedPeers::default());
+        // An embedding program may add its peers after the start. Until then, the log's consumers identify them.
+        let held = state.trees.get(tree).map(|enrolled| enrolled.cursors.consumers()).unwrap_or_default();
+        let peer_of = |consumer: &Consumer| ClusterId::new(consumer.name.strip_prefix(PEER)?).ok();
+        let takers: BTreeSet<ClusterId> =
+            held.iter().filter(|consumer| consumer.stored.is_some()).filter_map(peer_of).collect();
+        let held = held.iter().filter_map(peer_of);
+        for peer in state.roll.receivers(tree).into_iter().chain(held).collect::<BTreeSet<_>>() {
+            if state.roll.peer(&peer).is_ok_and(|peer| peer.is_never_heard()) {
+                continue;
+            }
+            let shipper = state.shippers.get(&(peer.clone(), tree.clone()));
+            match (shipper.and_then(|shipper| shipper.failure()), shipper.map(|shipper| shipper.status())) {
+                (Some(ShipError::LogWentBack { .. }), _) => _ = missing.ahead.insert(peer),
+                (Some(ShipError::Refused { kind, detail, .. }), _)
+                    if RefusalKind::from_name(&kind) == Some(RefusalKind::Busy) =>
+                {
+                    missing.busy = Some(format!("{peer} is busy: {detail}"));
+                }
+                (Some(failure), _) if has_another_tree(&failure, takers.contains(&peer)) => {}
+                (_, Some(status))
+                    if status.sessions > 0
+                        && !matches!(status.state, ShipperState::Paused | ShipperState::Connecting) =>
+                {
+                    if shipper.is_some_and(|shipper| shipper.peer_holds_lost_writes()) {
+                        missing.busy = Some(format!(
+                            "{peer} has received writes from this site that are newer than the backup, and has not \
+                             applied them yet; `tidewire status` on {peer} shows what they are waiting for"
+                        ));
+                    }
+                }
+                (_, status) => {
+                    if status.is_some_and(|status| status.state == ShipperState::Paused) {
+                        missing.paused = Some(peer.clone());
+                    }
+                    missing.unheard.insert(peer);
+                }
+            }
+        }
+        missing
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_without_the_tree_holds_nothing_unless_it_took_some_of_it() {
+        let b = ClusterId::new("b").expect("a name");
+        let holds_nothing = |kind: &str, detail: &str, took: bool| {
+            let (kind, detail) = (kind.to_owned(), detail.to_owned());
+            has_another_tree(&ShipError::Refused { peer: b.clone(), kind, detail, retry: false }, took)
+        };
+        let missing = "b has no tree t: create it there";
+        assert!(
+            holds_nothing("unknown_tree", missing, false) && !holds_nothing("unknown_tree", missing, true)
+        );
+        assert!(!holds_nothing("unknown_tree", "a may not ship tree t to b", false));
+        assert!(holds_nothing("incarnation", "another log", true) && !holds_nothing("paused", "", false));
+        assert!(!has_another_tree(&ShipError::LookAgain { peer: b.clone() }, false));
+    }
+}
