@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::response::IntoResponse;
 use futures::StreamExt;
 use serde_json::{Value, json};
+use tidewire_cluster::frontend::access::Caller;
 use tidewire_core::error::ErrorKind;
 use tidewire_core::tasks::Threads;
 use tokio::time::Instant;
@@ -266,7 +267,8 @@ async fn streams_end_in_order_when_the_server_stops() {
 #[tokio::test(start_paused = true)]
 async fn an_idle_stream_sends_an_empty_line_every_15_seconds() {
     let parts = Parts::new(Threads::Inline).await;
-    let response = parts.api().changes(&parts.tree, Some("from=now")).await.expect("a stream");
+    let response =
+        parts.api().changes(&parts.tree, Caller::Unrestricted, Some("from=now")).await.expect("a stream");
     let mut lines = response.into_body().into_data_stream();
     let began = Instant::now();
     for round in 1..=3 {
@@ -281,7 +283,7 @@ async fn an_idle_stream_sends_an_empty_line_every_15_seconds() {
 async fn streams_over_their_number_are_429_until_one_ends() {
     let parts = Parts::new(Threads::Inline).await;
     let api = parts.api();
-    let open = || api.changes(&parts.tree, None);
+    let open = || api.changes(&parts.tree, Caller::Unrestricted, None);
     let mut streams = Vec::new();
     for _ in 0..512 {
         streams.push(open().await.expect("there is a place"));
