@@ -14,9 +14,9 @@ pub(in crate::processes) fn write_largest(server: &Server, port: u16) -> (String
     for _ in 0..24 {
         assert!(client.call(&push()).starts_with(':'));
     }
-    client.check(&[("COPY list copy", ":1")]);
+    client.check(&[("COPY list copy REPLACE", ":1")]);
     assert_eq!(client.call(&push()), ":25001");
-    client.check(&[("COPY list more", "-ERR the write is over the limit of 25165824 bytes")]);
+    client.check(&[("COPY list more REPLACE", "-ERR the write is over the limit of 25165824 bytes")]);
     server.api().digest().expect("a digest")
 }
 
