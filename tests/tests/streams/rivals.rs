@@ -180,3 +180,20 @@ fn the_items_of_streams_that_were_created_apart_are_joined_once_despite_crashes(
         });
     }
 }
+
+#[test]
+fn a_new_stream_that_waits_for_another_site_holds_up_no_other_stream() {
+    for source in [Source::pattern("paid/*"), Source::pattern("paid/*").shared()] {
+        virtual_time(async {
+            let world = distant_sites(0).await;
+            let (tree, consumer) = (world.tree(0), world.tree(0).consumer("billing"));
+            consumer.create(ConsumerOptions::new(source)).await.expect("created");
+            tree.stream("paid/old").append("item").await.expect("appended");
+            sleep(5 * SECOND).await;
+            world.network.set_delay(world.sites[0].id(), world.sites[1].id(), SECOND, SECOND);
+            tree.stream("paid/new").append("item").await.expect("appended");
+            let Ok(Claimed::Leased(lease)) = consumer.claim("worker").await else { panic!("no lease") };
+            assert_eq!(lease.next.stream, "paid/old");
+        });
+    }
+}

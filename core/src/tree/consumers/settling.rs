@@ -342,9 +342,11 @@ impl Consumer {
         checkpoint: &mut Checkpoint,
         change: &mut Change,
     ) -> Result<Option<Delivery>, Error> {
-        let Found { path, item, checkpoint: mut at } = match self.next(record, Some(done))? {
-            Next::Item(found) if self.has_stream_met_rivals(&found) => found,
-            _ => return Ok(None),
+        let Next::Item(found) = self.next(record, Some(done))? else { return Ok(None) };
+        let Some(Found { path, item, checkpoint: mut at }) =
+            self.item_without_rivals(record, found, Some(done))?
+        else {
+            return Ok(None);
         };
         // An item with earlier attempts must go through `claim`, which applies the retry rules.
         if at.attempts > 0 || at.failures > 0 {

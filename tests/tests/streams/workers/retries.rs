@@ -66,7 +66,7 @@ fn a_bad_item_and_a_lost_position_hold_up_only_their_own_streams() {
             assert!(!remote.create(as_before).await.expect("workers need no change"));
             sleep(100 * SECOND).await;
             tree.stream("of/c").append("good").await.expect("appended");
-            sleep(SECOND).await;
+            sleep(3 * SECOND).await;
             let done = || ["good", "after bad", "after trimmed"].map(|key| tree.get(key).is_some());
             assert_eq!(done(), [true, false, false]);
             site.demand_problem(CONSUMER_ITEM_FAILING, &["of/a", "cannot parse"]);

@@ -15,19 +15,23 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::causal::VersionVector;
+use crate::error::Error;
 use crate::id::{ClusterId, Version};
 use crate::reports::{SiteReport, SiteView};
 use crate::small_map::SmallMap;
 use crate::tree::consumers::claims::Claimed;
 use crate::tree::consumers::handle::Consumer;
-use crate::tree::consumers::pending::Found;
+use crate::tree::consumers::pending::{Found, Next};
 use crate::tree::consumers::records::ConsumerRecord;
 use crate::tree::handle::Tree;
+use crate::tree::streams::StreamPosition;
 
 /// How long a creation counts as new. A site that has not confirmed it by then is treated as disconnected.
 pub(in crate::tree::consumers) const MEETING_LIMIT: Duration = Duration::from_secs(30);
 /// How often a waiting worker checks whether the meeting is over.
 pub(in crate::tree::consumers) const MEETING_POLL: Duration = Duration::from_millis(20);
+/// How many streams are searched for another item while a new one waits.
+const OTHER_STREAMS: usize = 100;
 
 /// The progress of the meetings with one site. Does no I/O.
 #[derive(Debug, Default)]
@@ -132,6 +136,31 @@ impl Consumer {
             stream.creation().is_none_or(|write| meetings.is_over(&self.tree, write, write.hlc.millis()));
         // The winner may have arrived since the item was found.
         has_met && stream.has_position(found.item.position).unwrap_or(true)
+    }
+
+    /// Returns `found` if its stream has met its rivals. Otherwise looks for an untried item in a stream that has, so that
+    /// a flow of new streams holds up no others. `done` is as for [`next`](Self::next).
+    pub(in crate::tree::consumers) fn item_without_rivals(
+        &self,
+        record: &ConsumerRecord,
+        found: Found,
+        done: Option<(&str, StreamPosition)>,
+    ) -> Result<Option<Found>, Error> {
+        if self.has_stream_met_rivals(&found) {
+            return Ok(Some(found));
+        }
+        let source = record.options().source;
+        for path in self.in_turn(&source).take(OTHER_STREAMS) {
+            if let Next::Item(other) = self.next_in(record, path, done)?
+                && other.checkpoint.attempts == 0
+                && !other.has_failed()
+                && self.has_stream_met_rivals(&other)
+                && (!record.is_shared || self.stream_lease(record, &other.path)?.is_none())
+            {
+                return Ok(Some(other));
+            }
+        }
+        Ok(None)
     }
 
     /// Waits briefly for a meeting, after which a claim starts over. From `deadline` on, returns the claim's result instead.

@@ -81,8 +81,11 @@ impl Consumer {
         let mut conditions = vec![(self.key(), Some(bytes.clone()))];
         let mut values = Vec::from_iter(was_woken.then(|| (self.key(), write(&record))));
         let path = match free {
-            FreeStream::Found(found) if self.has_stream_met_rivals(&found) => found.path,
-            FreeStream::Found(_) => return Ok(self.wait_for_meeting(deadline).await),
+            FreeStream::Found(found) => {
+                let path = self.item_without_rivals(&record, found, None)?.map(|found| found.path);
+                let Some(path) = path else { return Ok(self.wait_for_meeting(deadline).await) };
+                path
+            }
             FreeStream::FellOff(lost) => {
                 self.pause_if(&record, &bytes, &lost.reason(), &lost.path).await?;
                 return Ok(None);

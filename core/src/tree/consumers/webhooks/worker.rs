@@ -165,12 +165,14 @@ impl WebhookWorker {
         consumer.look_through(&record).await?;
         let now = consumer.tree.0.clock.shown_millis();
         let next = consumer.next(&record, None)?;
-        if let Next::Item(found) = &next
-            && !(consumer.has_met_rivals(&record) && consumer.has_stream_met_rivals(found))
+        let has_item = matches!(next, Next::Item(_));
+        if let Next::Item(found) = next
+            && (!consumer.has_met_rivals(&record)
+                || consumer.item_without_rivals(&record, found, None)?.is_none())
         {
             return Ok(NextStep::After(MEETING_POLL));
         }
-        if !matches!(next, Next::Item(_)) {
+        if !has_item {
             if record.holder.is_empty() && record.webhook_failures == 0 {
                 return Ok(NextStep::Exit);
             }
