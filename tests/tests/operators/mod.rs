@@ -70,6 +70,7 @@ async fn take_steps(run: &mut Run, excluded: &BTreeSet<Step>) -> BTreeSet<Step> 
         }
         run.begin_round();
         for _ in 0..STEPS_PER_ROUND {
+            run.replace_late_victim().await;
             run.random_data_step(excluded).await;
             run.random_delivery_step(excluded);
             run.random_step(excluded).await;

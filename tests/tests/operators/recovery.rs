@@ -68,9 +68,9 @@ impl Run {
     }
 
     /// Gives the victim up if its copy is late, and adds an empty site instead. Returns whether it did.
-    async fn replace_late_victim(&mut self) -> bool {
+    pub(super) async fn replace_late_victim(&mut self) -> bool {
         let victim = self.round.victim;
-        if self.round.fate != Fate::Returned {
+        if self.round.fate != Fate::Returned || !self.world.sites[victim].is_up() {
             return false;
         }
         let remedy = format!("stop {}, move trees/", self.id(victim));

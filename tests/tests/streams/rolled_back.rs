@@ -111,7 +111,8 @@ async fn readmit_late(world: &World) -> Items {
     for survivor in &survivors {
         survivor.seal_peer("a").await.expect("sealed");
     }
-    assert_eq!(survivors[0].take_streams_over("t", "").await.expect("taken over"), ["s"]);
+    // Unlike the cluster's command, this records no takeover, so a trim by `a` does not make its copy late.
+    world.tree(1).stream("s").take_over().await.expect("taken over");
     let of_heir = append(&world.tree(1).stream("s"), "heir", 2).await;
     world.tree(1).delete("leaves a tombstone").await.expect("deleted");
     sleep(10 * SECOND).await;
