@@ -52,7 +52,7 @@ fn one_command_retires_a_killed_site_and_another_readmits_it() {
     eventually("c knows", 30, || done(&c, &["status"]).contains("a has retired this site").then_some(()));
     assert!(!c.api().wrote("refused", "v"));
     let resumed = done(&b, &["peers", "resume", "c"]);
-    assert!(resumed.contains("readmitted") && resumed.contains("effects of consumers"), "{resumed}");
+    assert!(resumed.contains("readmitted") && resumed.contains("commits of sagas"), "{resumed}");
     eventually("c accepts writes", 30, || c.api().wrote("back", "v").then_some(()));
     eventually("a accepts them", 30, || a.api().value("back"));
 }
