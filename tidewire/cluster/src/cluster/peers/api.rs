@@ -66,7 +66,7 @@ impl Cluster {
     }
 
     /// Resumes a paused peer, or allows a [sealed](Self::seal_peer) site to return. A [retired](Self::retire_peers) site
-    /// is readmitted on all sites; it may then add effects of consumers that only it had.
+    /// is readmitted on all sites. If it has changed work that an heir took over, it then has to rejoin.
     ///
     /// The peer receives the writes that it missed from the log, or in a seed.
     ///
