@@ -140,12 +140,6 @@ impl Consumer {
                 self.anchor().await?;
                 continue;
             }
-            if !self.has_met_rivals(&record) {
-                match self.wait_for_meeting(deadline).await {
-                    Some(later) => return Ok(later),
-                    None => continue,
-                }
-            }
             self.look_through(&record).await?;
             if record.is_shared {
                 match self.claim_stream(record, bytes, holder, deadline).await? {

@@ -113,7 +113,7 @@ impl Consumer {
     /// Returns whether this site may hand out the consumer's items, because no rival can take its place any more.
     ///
     /// A rival that has arrived meanwhile has changed the record, so the write that grants a lease fails.
-    pub(in crate::tree::consumers) fn has_met_rivals(&self, record: &ConsumerRecord) -> bool {
+    fn has_met_rivals(&self, record: &ConsumerRecord) -> bool {
         if record.moves > 0 || self.slot.met_creation_ms.load(Ordering::Acquire) == record.created_ms {
             return true;
         }
@@ -138,14 +138,18 @@ impl Consumer {
         has_met && stream.has_position(found.item.position).unwrap_or(true)
     }
 
-    /// Returns `found` if its stream has met its rivals. Otherwise looks for an untried item in a stream that has, so that
-    /// a flow of new streams holds up no others. `done` is as for [`next`](Self::next).
+    /// Returns `found` if the consumer and its stream have met their rivals. If only the stream has not, looks for an untried
+    /// item in another one, so that a flow of new streams holds up no others.
+    /// `done` is as for [`next`](Self::next).
     pub(in crate::tree::consumers) fn item_without_rivals(
         &self,
         record: &ConsumerRecord,
         found: Found,
         done: Option<(&str, StreamPosition)>,
     ) -> Result<Option<Found>, Error> {
+        if !self.has_met_rivals(record) {
+            return Ok(None);
+        }
         if self.has_stream_met_rivals(&found) {
             return Ok(Some(found));
         }

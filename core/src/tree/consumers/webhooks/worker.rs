@@ -167,8 +167,7 @@ impl WebhookWorker {
         let next = consumer.next(&record, None)?;
         let has_item = matches!(next, Next::Item(_));
         if let Next::Item(found) = next
-            && (!consumer.has_met_rivals(&record)
-                || consumer.item_without_rivals(&record, found, None)?.is_none())
+            && consumer.item_without_rivals(&record, found, None)?.is_none()
         {
             return Ok(NextStep::After(MEETING_POLL));
         }
