@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures::FutureExt;
 use tidewire_cluster::status::problem_kinds::RESTORING;
 use tidewire_core::disk::DiskOperation;
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::{sleep, timeout};
 
-use super::{LOST, SECOND, after_deletion, delete, demand_recovery, rejoin, until, write_when_allowed};
+use super::{LOST, SECOND, after_deletion, delete, demand_recovery, rejoin, until};
 
 /// The operations that can change a disk. A crash before a read equals one before the next of these.
 const CHANGES: [DiskOperation; 6] = [
@@ -135,8 +135,7 @@ fn deleting_a_tree_that_cannot_rejoin_unblocks_the_site() {
         rejoin(&world).await.expect_err("the log cannot be created");
         sleep(3 * SECOND).await;
         world.tree(0).put("k", "v").await.expect("the other trees do not wait");
-        let reasons = world.cluster(0).readiness().expect_err("the site waits").join("; ");
-        assert!(reasons.contains("trees delete carts"), "{reasons}");
+        world.cluster(0).demand_problem(RESTORING, &["trees delete carts"]);
         delete(&world).await;
         world.sites[0].faults.heal();
         let is_ready = || world.cluster(0).readiness().is_ok();

@@ -65,20 +65,22 @@ fn f55_a_restored_site_is_stopped_by_name_and_costs_the_others_nothing() {
             let before: Vec<_> =
                 world.sites[1..].iter().map(|site| site.tree().expect("it runs").digest()).collect();
             world.sites[0].restore(backup);
+            // Without a seed, the copy stays as it is.
+            let peers = [1, 2].map(|at| world.sites[at].id().clone());
+            peers.iter().for_each(|peer| world.sites[0].exchange(peer, |peer| peer.accept_forwarded = false));
+            world.isolate(0);
             world.start(0).await;
             let restored = world.sites[0].tree().expect("it runs");
             for number in 0..50 {
                 restored.put(format!("k{}", number % 10), "from an old copy").await.expect("a takes writes");
             }
+            world.network.heal_all();
             tokio::time::sleep(Duration::from_secs(40)).await;
             let shown = sending(&world);
             assert_eq!(shown.len(), 2);
             for (state, reason) in shown {
                 assert_eq!(state, PeerState::Refused, "{reason}");
-                assert!(
-                    reason.contains("log_went_back") && reason.contains("restore the newest copy"),
-                    "{reason}"
-                );
+                assert!(reason.contains("log_went_back") && reason.contains("Delete nothing"), "{reason}");
             }
             demand_unharmed(&world, &before, &acknowledged).await;
 
@@ -105,9 +107,10 @@ fn the_links_of_an_older_copy_recover_as_soon_as_its_seed_has_arrived() {
             world.sites[0].restore(backup);
             world.start(0).await;
             let is_refused = |(state, _): &(PeerState, String)| *state == PeerState::Refused;
-            tokio::time::sleep(Duration::from_secs(2)).await;
-            assert!(sending(&world).iter().all(is_refused), "{:?}", sending(&world));
-            world.cluster(0).reseed("b", None).await.expect("requested");
+            let is_known = || sending(&world).iter().any(is_refused);
+            world
+                .eventually(Duration::from_secs(2), Duration::from_millis(1), "a is refused", is_known)
+                .await;
             tokio::time::sleep(Duration::from_secs(5)).await;
             assert!(!sending(&world).iter().any(is_refused), "{:?}", sending(&world));
         });
@@ -251,7 +254,7 @@ fn a_relay_reports_a_wiped_site_whose_writes_its_peer_refuses() {
 }
 
 #[test]
-fn an_older_copy_is_unready_until_its_reseed_and_refuses_writes_while_no_peer_can_seed_it() {
+fn an_older_copy_serves_nothing_until_a_peer_has_seeded_it() {
     virtual_time(async {
         let (mut world, backup, _) = old_friends(2).await;
         let peers = [1, 2].map(|at| world.sites[at].id().clone());
@@ -270,13 +273,16 @@ fn an_older_copy_is_unready_until_its_reseed_and_refuses_writes_while_no_peer_ca
             problem(&world, 0, problem_kinds::LOG_WENT_BACK).is_some()
                 && world.cluster(0).readiness().is_err()
         );
-        world.tree(0).put("on the copy", "v").await.expect("a reseed will deliver it");
+        demand_refused_writes(&world).await;
+        assert_eq!(
+            world.tree(0).fetch("k1").await.map_err(|error| error.kind()),
+            Err(ErrorKind::Unavailable)
+        );
         world.network.heal_all();
-        world.cluster(0).reseed("b", None).await.expect("requested");
         world.demand_convergence(Duration::from_secs(60)).await;
         tokio::time::sleep(Duration::from_secs(5)).await;
         assert_eq!(world.cluster(0).readiness(), Ok(()));
-        assert!(world.tree(2).get("on the copy").is_some());
+        world.tree(0).put("k", "v").await.expect("the gate is open");
     });
 }
 

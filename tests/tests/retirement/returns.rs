@@ -302,9 +302,8 @@ fn it_lifts_seals_and_pauses_on_all_sites_and_reseeds_an_older_copy() {
 }
 
 #[test]
-fn an_older_copy_is_compared_before_its_seed_and_only_lost_values_stop_that() {
-    // Once tombstones are gone, it takes a third site to tell a loss from a delete.
-    for (sites, reap_after, loses) in [(2, 3_600, true), (3, 0, true), (2, 0, false), (3, 0, false)] {
+fn an_older_copy_recovers_without_a_command_even_if_its_later_deletes_are_forgotten() {
+    for (sites, reap_after) in [(2, 3_600), (2, 0), (3, 0)] {
         virtual_time(async {
             let limits = Limits {
                 gc_floor: SECOND,
@@ -330,17 +329,6 @@ fn an_older_copy_is_compared_before_its_seed_and_only_lost_values_stop_that() {
             put(&world, 1, "on the copy").await;
             world.network.heal_all();
             sleep(40 * SECOND).await;
-            if loses {
-                world.tree(0).lose_key(b"precious");
-                let report = complete(&world, "b").await;
-                assert!(
-                    report.obstacles.iter().any(|text| text.contains("would delete")),
-                    "{sites}: {report:?}"
-                );
-                assert_eq!(count(&world, 1, "precious"), 1);
-                put(&world, 0, "precious").await;
-            }
-            demand_return(&mut world, "b").await;
             assert_eq!(["precious", "on the copy", "deleted/"].map(|key| count(&world, 1, key)), [1, 1, 0]);
         });
     }

@@ -1,10 +1,10 @@
-//! A site that accepted writes on an older copy of its data is detected, and a reseed repairs it.
+//! A site that accepted writes on an older copy of its data is detected, and repairs itself with a seed.
 
 use std::path::Path;
 use std::time::Duration;
 
 use tidewire_cluster::Tree;
-use tidewire_cluster::status::{Direction, problem_kinds};
+use tidewire_cluster::status::problem_kinds;
 use tidewire_core::disk::{DiskOperation, read_whole, write_atomically};
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
@@ -96,23 +96,18 @@ async fn trim_log(world: &World) {
     assert!(world.tree(0).bounds().first >= end, "seed {}: the log was not trimmed", world.seed);
 }
 
-/// Lets `a` reach `b`, and checks that `a` reports the older copy and that `b` is unchanged.
-async fn demand_refusal(world: &World) {
-    let before = values(&world.tree(1));
+/// Lets `a` reach `b`, and checks that `a` reports the older copy.
+async fn demand_detection(world: &World) {
     world.network.heal_all();
-    sleep(40 * SECOND).await;
-    let links = world.sites[0].cluster().expect("it runs").status().peers;
-    let link = links.into_iter().find(|link| link.id == "b" && link.direction == Direction::Send);
-    let reason = link.and_then(|link| link.reason).unwrap_or_default();
-    assert!(reason.contains("log_went_back"), "seed {}: {}", world.seed, world.account());
-    assert!(values(&world.tree(1)) == before, "seed {}: b changed", world.seed);
+    let is_reported = || world.cluster(0).has_problem(problem_kinds::LOG_WENT_BACK);
+    world.eventually(40 * SECOND, SECOND / 100, "a reports the older copy", is_reported).await;
 }
 
-/// Reseeds `a` from `b`, and checks that both end up with the keys of both.
+/// Lets `a` reach `b`, and checks that both end up with the keys of both without a command.
 async fn demand_repair(world: &mut World) {
     let mut expected = values(&world.tree(1));
     expected.extend(values(&world.tree(0)));
-    world.sites[0].cluster().expect("it runs").reseed("b", None).await.expect("requested");
+    demand_detection(world).await;
     world.demand_convergence(PATIENCE).await;
     let found = values(&world.tree(1));
     let lost = expected.iter().filter(|(key, value)| found.get(*key) != Some(*value));
@@ -141,7 +136,6 @@ fn f55_a_copy_that_trims_its_log_before_it_connects_is_detected() {
                 world.kill_and_start(0).await;
             }
             trim_log(&world).await;
-            demand_refusal(&world).await;
             demand_repair(&mut world).await;
         });
     }
@@ -168,8 +162,7 @@ fn f55_a_trimmed_copy_is_repaired_after_it_has_reached_a_peer_without_the_lost_w
             trim_log(&world).await;
             assert!(world.tree(2).get("copy-39").is_some(), "seed {seed}: {}", world.account());
             world.kill_and_start(0).await;
-            demand_refusal(&world).await;
-            world.sites[0].cluster().expect("it runs").reseed("b", None).await.expect("requested");
+            demand_detection(&world).await;
             world.demand_convergence(PATIENCE).await;
             let lagging = world.tree(2);
             let counts =
@@ -196,7 +189,6 @@ fn f03_writes_of_a_copy_below_a_closed_timestamp_are_detected_and_repeated() {
             if seed % 2 == 1 {
                 trim_log(&world).await;
             }
-            demand_refusal(&world).await;
             demand_repair(&mut world).await;
         });
     }
@@ -219,7 +211,6 @@ fn one_reseed_repairs_a_copy_although_another_peer_is_complete_up_to_a_later_tim
             world.start(0).await;
             // These writes are backdated for `c`, but not for `b`.
             write_keys(&world, "copy", 8).await;
-            demand_refusal(&world).await;
             demand_repair(&mut world).await;
         });
     }

@@ -230,7 +230,7 @@ impl Api {
             self.await_token(&self.tree(tree)?, special).await?;
         }
         if let Resource::Export(tree) | Resource::Streams(tree) | Resource::Stream(tree, _) = &resource
-            && !allows_incomplete(special, &parts.method)
+            && !(matches!(resource, Resource::Export(_)) && allows_incomplete(special))
         {
             self.tree(tree)?.admit(Access::Read).await?;
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
+use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use tidewire_cluster::frontend::access::Caller;
 
 use super::api::Api;
@@ -14,8 +14,8 @@ use super::sagas::SagaResource;
 pub(super) const INCOMPLETE: HeaderName = HeaderName::from_static("tidewire-incomplete");
 
 /// Returns whether a read asks for the data of a tree even if that is known to be incomplete, as a rescue does.
-pub(super) fn allows_incomplete(headers: &HeaderMap, method: &Method) -> bool {
-    method.is_safe() && headers.get("tidewire-allow-incomplete").is_some_and(|value| value == "true")
+pub(super) fn allows_incomplete(headers: &HeaderMap) -> bool {
+    headers.get("tidewire-allow-incomplete").is_some_and(|value| value == "true")
 }
 
 /// The admin routes whose lists cover all trees.

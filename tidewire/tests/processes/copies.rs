@@ -31,7 +31,7 @@ fn write_through(a: &Server, b: &Server, range: std::ops::Range<usize>) {
 }
 
 #[test]
-fn a_restored_copy_is_refused_with_advice_and_costs_nobody_else_anything() {
+fn a_restored_copy_fetches_its_later_writes_and_costs_nobody_else_anything() {
     let [mut a, b] = Server::mesh(["a", "b"]);
     write_through(&a, &b, 0..100);
     a.terminate();
@@ -45,23 +45,16 @@ fn a_restored_copy_is_refused_with_advice_and_costs_nobody_else_anything() {
     copy(kept.path(), &a.data_dir());
     a.start();
 
-    let link = eventually("a's link to b is refused", 30, || {
-        a.api().peer("b", "send").filter(|link| link["state"] == "refused")
+    eventually("a accepts a write that b receives", 60, || {
+        (a.api().wrote("own", "write") && b.api().value("own").is_some()).then_some(())
     });
-    let reason = link["reason"].as_str().expect("a reason");
-    assert!(reason.contains("log_went_back"), "{reason}");
-    assert!(reason.contains("restore the newest copy of its data directory"), "{reason}");
-    let found = b.api().scan();
-    let lost = (0..200).map(entry).find(|(key, value)| found.get(key) != Some(value));
-    assert_eq!((lost, found.len()), (None, 200));
-    assert!(b.api().wrote("after", "the-copy"), "b still serves");
-    // It depends on what a has lost, and a says so; once a has written past that, it goes on.
-    let link = eventually("a holds b's write back", 30, || {
-        a.api().peer("b", "receive").filter(|link| link["state"] == "waiting")
-    });
-    assert!(link["reason"].as_str().is_some_and(|reason| reason.contains("writes from a")), "{link}");
-    assert!(a.api().wrote("own", "write"), "a still serves");
-    eventually("b's write reaches a", 30, || a.api().value("after").filter(|value| value == "the-copy"));
-    let link = a.api().peer("b", "send").expect("the link is shown");
-    assert_eq!(link["state"], "refused");
+    for site in [&a, &b] {
+        eventually("the site has every write", 60, || {
+            let (key, value) = entry(199);
+            site.api().value(&key).filter(|found| *found == value)
+        });
+        let found = site.api().scan();
+        let lost = (0..200).map(entry).find(|(key, value)| found.get(key) != Some(value));
+        assert_eq!((lost, found.len()), (None, 201));
+    }
 }

@@ -78,8 +78,11 @@ fn a_site_that_holds_some_keys_says_so_if_a_result_covers_others() {
     site.hold(&["eu/"]);
     site.start();
     assert!(site.api().wrote("eu/1", "v"));
-    for command in [&["dump", TREE, "-"][..], &["scan", TREE], &["scan", TREE, "--prefix", "us/"]] {
+    for command in [&["dump", TREE, "-"][..], &["scan", TREE]] {
         check(&site, command, 0, "interest");
+    }
+    for command in [&["scan", TREE, "--prefix", "us/"][..], &["get", TREE, "us/1"]] {
+        check(&site, command, 2, "widen interest");
     }
     assert_eq!(site.tidewire(&["scan", TREE, "--prefix", "eu/"]), (Some(0), "eu/1\tv\n".to_owned()));
 }

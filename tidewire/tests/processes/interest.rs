@@ -15,6 +15,8 @@ fn rows(server: &Server, prefixes: &[&str]) -> Rows {
 /// Waits until a server holds what another one does of these keys, and nothing else.
 fn holds(server: &Server, prefixes: &[&str], of: &Server) {
     eventually(&format!("it holds {prefixes:?} of the other"), 60, || {
+        // Scans are refused until the keys of a wider interest have arrived.
+        server.api().json(&format!("/v1/trees/{}/keys?limit=1", super::TREE))?;
         (server.api().scan() == rows(of, prefixes)).then_some(())
     });
 }

@@ -135,15 +135,21 @@ async fn a_reader_can_only_narrow_its_prefix_across_restarts() {
     let prefix = b"\xff \\-prefix=\n".as_slice();
     for length in 1..=prefix.len() {
         let (readers, _) = open(&meta).await;
-        let reading =
-            readers.enter_with_prefix(&billing, None, false, &prefix[..length]).await.expect("narrower");
+        let reading = readers
+            .enter_with_prefix(&billing, None, false, &prefix[..length], &ReaderUser::Unrestricted)
+            .await
+            .expect("narrower");
         assert_eq!(reading.position(), (length > 1).then_some("three"));
         reading.begin_at(at(3), "three").await.expect("stored");
         let (readers, _) = open(&meta).await;
-        let wider = readers.enter_with_prefix(&billing, None, false, &prefix[..length - 1]).await;
+        let wider = readers
+            .enter_with_prefix(&billing, None, false, &prefix[..length - 1], &ReaderUser::Unrestricted)
+            .await;
         assert_eq!(wider.expect_err("it has skipped keys").kind(), ErrorKind::Conflict);
     }
     let (readers, _) = open(&meta).await;
-    let long = readers.enter_with_prefix(&billing, None, true, &[b'k'; MAX_KEY_BYTES + 1]).await;
+    let long = readers
+        .enter_with_prefix(&billing, None, true, &[b'k'; MAX_KEY_BYTES + 1], &ReaderUser::Unrestricted)
+        .await;
     assert_eq!(long.expect_err("no key is that long").kind(), ErrorKind::TooLarge);
 }

@@ -97,7 +97,9 @@ impl Consumer {
     /// Returns the checkpoint that anchors the consumer in a stream, if it needs one.
     fn starting_point(&self, record: &ConsumerRecord, path: &str) -> Result<Option<GuardedMutation>, Error> {
         let (stream, (mut checkpoint, seen)) = (self.tree.stream(path), self.checkpoint(path)?);
-        let Some(info) = stream.info()?.filter(|_| checkpoint.position().is_none()) else { return Ok(None) };
+        let Some(info) = stream.local_info()?.filter(|_| checkpoint.position().is_none()) else {
+            return Ok(None);
+        };
         let earliest = stream.start_for_consumers(&info)?;
         let skipped = last_before_creation(record, &stream, &info)?;
         let position = skipped.filter(|skipped| skipped.number >= earliest.number).unwrap_or(earliest);
@@ -235,7 +237,7 @@ pub(super) fn start(
     if let Some(position) = checkpoint.position() {
         return Ok(StreamStart::Behind(position));
     }
-    let Some(info) = stream.info()? else { return Ok(StreamStart::Beginning) };
+    let Some(info) = stream.local_info()? else { return Ok(StreamStart::Beginning) };
     if let Some(position) = last_before_creation(record, stream, &info)? {
         return Ok(StreamStart::Behind(position));
     }

@@ -127,14 +127,8 @@ impl Consumer {
         let deadline = Instant::now() + patience;
         loop {
             let (mut record, bytes) = self.own_record()?;
-            self.check_accepts_workers(&record)?;
-            let note = |error: &Error| self.tree.0.consumers.unforwarded.note(&self.name, Some(error));
-            self.tree.stream_admin().check_knows_heirs().inspect_err(note)?;
-            if !record.paused.is_empty() {
-                return Ok(Claimed::Paused(record.paused));
-            }
-            if !record.holder.is_empty() && self.is_alive(&record) {
-                return Ok(Claimed::Held { holder: record.holder, epoch: record.epoch });
+            if let Some(answer) = self.obstacle_to_claims(&record)? {
+                return Ok(answer);
             }
             if !record.is_anchored {
                 self.anchor().await?;
@@ -194,6 +188,18 @@ impl Consumer {
                 return Ok(Claimed::Leased(Lease { epoch: record.epoch, next }));
             }
         }
+    }
+
+    /// Returns the answer to a claim if the consumer is paused or has a worker. Fails if it accepts no workers here.
+    fn obstacle_to_claims(&self, record: &ConsumerRecord) -> Result<Option<Claimed>, Error> {
+        self.check_accepts_workers(record)?;
+        let note = |error: &Error| self.tree.0.consumers.unforwarded.note(&self.name, Some(error));
+        self.tree.stream_admin().check_knows_heirs().inspect_err(note)?;
+        if !record.paused.is_empty() {
+            return Ok(Some(Claimed::Paused(record.paused.clone())));
+        }
+        let is_held = !record.holder.is_empty() && self.is_alive(record);
+        Ok(is_held.then(|| Claimed::Held { holder: record.holder.clone(), epoch: record.epoch }))
     }
 
     /// Ends a claim that found no item ready. An announcement is used up by that, so that the next item gets a new one.

@@ -281,7 +281,7 @@ impl Consumer {
         position: Option<StreamPosition>,
     ) -> Result<Option<StreamPosition>, Error> {
         let stream = self.tree.stream(path);
-        let Some((info, position)) = stream.info()?.zip(position) else { return Ok(None) };
+        let Some((info, position)) = stream.local_info()?.zip(position) else { return Ok(None) };
         Ok(Some(stream.start_for_consumers(&info)?).filter(|earliest| position.number < earliest.number))
     }
 
@@ -292,7 +292,7 @@ impl Consumer {
         behind: Option<StreamPosition>,
     ) -> Result<Option<StreamPosition>, Error> {
         let stream = self.tree.stream(path);
-        let info = stream.info()?;
+        let info = stream.local_info()?;
         if let Some(position) = behind.filter(|_| info.is_some())
             && !stream.has_position(position)?
         {
@@ -350,7 +350,7 @@ impl Consumer {
             let mut values: Vec<(Bytes, Bytes)> = vec![(self.key(), write(&record))];
             let mut starts = Vec::new();
             for path in record.options().source.paths().iter().filter(|path| !before.has(path)) {
-                if let Some(info) = self.tree.stream(path.as_str()).info()? {
+                if let Some(info) = self.tree.stream(path.as_str()).local_info()? {
                     starts.push((path.clone(), info.last));
                     values.push((self.keys.checkpoint(path), write(&Checkpoint::behind(info.last))));
                 }

@@ -268,7 +268,7 @@ impl Consumer {
     /// Returns whether a stream has items that the consumer has not processed.
     pub(super) fn is_pending(&self, record: &ConsumerRecord, path: &str) -> Result<bool, Error> {
         let stream = self.tree.stream(path);
-        let Some(info) = stream.info()? else { return Ok(false) };
+        let Some(info) = stream.local_info()? else { return Ok(false) };
         is_behind(start(record, &stream, &self.checkpoint(path)?.0)?, &stream, &info)
     }
 }

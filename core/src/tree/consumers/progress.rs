@@ -49,7 +49,7 @@ impl Consumer {
             match self.next(&record, None) {
                 Ok(Next::Item(found)) if found.has_failed() => info.failed_in = Some(found.path.to_string()),
                 Ok(Next::FellOff(lost)) => {
-                    let stream = self.tree.stream(&*lost.path).info().ok().flatten();
+                    let stream = self.tree.stream(&*lost.path).local_info().ok().flatten();
                     info.has_lost_keys = stream.is_some_and(|stream| stream.options.keys.is_some());
                     info.fell_off_in = Some(lost.path.to_string());
                 }
@@ -164,7 +164,7 @@ impl Consumer {
         is_named: bool,
     ) -> Result<ConsumerStream, Error> {
         let stream = self.tree.stream(path);
-        let (info, from) = (stream.info()?, start(record, &stream, &self.checkpoint(path)?.0)?);
+        let (info, from) = (stream.local_info()?, start(record, &stream, &self.checkpoint(path)?.0)?);
         Ok(ConsumerStream {
             path: path.to_owned(),
             is_named,

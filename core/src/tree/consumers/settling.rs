@@ -298,7 +298,7 @@ impl Consumer {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         let stream = self.tree.stream(path);
-        let (first, last) = stream.info()?.map_or((0, 0), |info| (info.first, info.last.number));
+        let (first, last) = stream.local_info()?.map_or((0, 0), |info| (info.first, info.last.number));
         let before = match start(record, &stream, &checkpoint)? {
             StreamStart::Behind(position) => position.number,
             StreamStart::After(number) => number,

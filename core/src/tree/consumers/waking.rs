@@ -63,7 +63,7 @@ impl Consumer {
     /// Announces a lease for the item of the stream `path`. Returns true if the consumer was changed concurrently.
     async fn announce(&self, mut record: ConsumerRecord, bytes: Bytes, path: &str) -> Result<bool, Error> {
         let (stream, now) = (record.options().wake_stream, self.tree.0.clock.shown_millis());
-        let Some(info) = self.tree.stream(&*stream).info()? else {
+        let Some(info) = self.tree.stream(&*stream).local_info()? else {
             let message = format!(
                 "its wake stream {stream:?} does not exist; run `tidewire streams create {stream} --type \
                  application/json --tree {}`",

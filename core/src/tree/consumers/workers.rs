@@ -91,7 +91,7 @@ impl Consumer {
 
     fn pending_items(&self, record: &ConsumerRecord, path: &str) -> Result<u64, Error> {
         let stream = self.tree.stream(path);
-        let Some(info) = stream.info()? else { return Ok(0) };
+        let Some(info) = stream.local_info()? else { return Ok(0) };
         let done = match start(record, &stream, &self.checkpoint(path)?.0)? {
             StreamStart::Behind(position) => position.number,
             StreamStart::After(number) => number,

@@ -121,6 +121,35 @@ impl Tree {
         self.gate().decide(access).map_or(Ok(()), |(error, _)| Err(error))
     }
 
+    /// Fails if the tree is known to lack data. It is the check of reads that cannot wait for a peer's first answer.
+    ///
+    /// # Errors
+    /// Returns the error of the reason that stops reads.
+    #[doc(hidden)]
+    #[inline]
+    pub fn check_complete(&self) -> Result<(), Error> {
+        if self.admits(Access::Read) {
+            return Ok(());
+        }
+        let errors = &self.gate().slots.lock().errors;
+        let is_known = |reason| reason != GateReason::NewTree && errors[reason as usize].is_some();
+        decide(is_known, Access::Read)
+            .and_then(|(reason, _)| errors[reason as usize].clone())
+            .map_or(Ok(()), Err)
+    }
+
+    /// Admits a write that may turn out to change nothing. It is refused even then, because its answer would rest on data
+    /// that the tree may not write to.
+    ///
+    /// # Errors
+    /// Fails like [`admit`](Self::admit).
+    #[doc(hidden)]
+    #[inline]
+    pub async fn admit_update(&self) -> Result<(), Error> {
+        self.admit(Access::Decision).await?;
+        self.gate().check_writable()
+    }
+
     /// Waits for a few seconds at most until a request may proceed.
     ///
     /// # Errors

@@ -15,7 +15,7 @@ impl Access {
     pub(super) const ALL: [Self; 3] = [Self::Read, Self::Decision, Self::Write];
 }
 
-/// A reason for which a tree does not serve some requests. If several apply, a client is told the first.
+/// A reason for which a tree does not serve some requests. If several apply, a client gets the error of the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GateReason {
     /// The site is retired.

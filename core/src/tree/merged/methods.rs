@@ -62,7 +62,7 @@ impl Tree {
     }
 
     async fn merge_one(&self, key: Bytes, operation: MergeOperation) -> Result<Decided<MergeAnswer>, Error> {
-        self.admit(Access::Decision).await?;
+        self.admit_update().await?;
         let bytes = key.len() + operation.bytes();
         if operation.sets_deadline() {
             self.prefetch([(&key[..], ValueUse::SetDeadline)]).fetch().await;

@@ -190,6 +190,16 @@ impl Transaction<'_> {
         }
     }
 
+    /// Fails if the tree refuses writes. Call it for a command that may turn out to change nothing.
+    ///
+    /// # Errors
+    /// Returns the error of the reason for which the gate is closed.
+    #[doc(hidden)]
+    #[inline]
+    pub fn check_gate(&self) -> Result<(), Error> {
+        self.context.seeds.gate.check_writable()
+    }
+
     /// Returns whether this site has the data of every key.
     #[doc(hidden)]
     #[inline]

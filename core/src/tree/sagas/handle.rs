@@ -145,7 +145,11 @@ impl Saga {
     }
 
     pub(super) fn existing(&self) -> Result<StoredSaga, Error> {
-        self.read()?.ok_or_else(|| not_found(&self.name, None, self.host.id()))
+        if let Some(stored) = self.read()? {
+            return Ok(stored);
+        }
+        self.host.trees().iter().try_for_each(crate::tree::Tree::check_complete)?;
+        Err(not_found(&self.name, None, self.host.id()))
     }
 
     /// Fails if a tree is damaged. Its record of the saga is then unknown, and could not be changed with the others.

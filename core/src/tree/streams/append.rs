@@ -176,7 +176,7 @@ impl Stream {
         }
         if append.items.is_empty() && !append.closes {
             self.visit().await?;
-            return Ok(self.info()?.map_or(Appended::Missing, |info| Appended::Done(info.last)));
+            return Ok(self.local_info()?.map_or(Appended::Missing, |info| Appended::Done(info.last)));
         }
         let done = self.send(append, Creates::Never).await;
         self.checked_append(done).await
@@ -373,7 +373,7 @@ impl Stream {
     pub(in crate::tree) fn check_item(&self, item: &Bytes) -> Result<(), Error> {
         self.checked(Append { items: vec![item.clone()], ..Append::default() }, &Creates::IfMissing)?;
         self.check_appendable()?;
-        match self.info()? {
+        match self.local_info()? {
             Some(info) if info.is_closed => Err(Appended::Closed(info.last).refusal(self.path())),
             Some(info) => check_items(self.path(), &info.options, [&item[..]]),
             None => Ok(()),

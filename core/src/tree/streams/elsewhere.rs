@@ -68,7 +68,7 @@ impl Stream {
             let arrives = async {
                 loop {
                     moved.mark_seen();
-                    if self.info()?.is_none_or(|info| info.last.number >= last.number) {
+                    if self.local_info()?.is_none_or(|info| info.last.number >= last.number) {
                         return Ok::<(), Error>(());
                     }
                     moved.changed().await;

@@ -110,8 +110,19 @@ impl Stream {
     /// Returns the current state of the stream, or `None` if it does not exist.
     ///
     /// # Errors
-    /// Returns `Conflict` if the stream was written by a newer version of Tidewire.
+    /// Returns `Unavailable` if the tree is known to be incomplete, and `Conflict` if the stream was written by a newer
+    /// version of Tidewire.
     pub fn info(&self) -> Result<Option<StreamInfo>, Error> {
+        self.tree.check_complete()?;
+        self.local_info()
+    }
+
+    /// Like [`info`](Self::info), for Tidewire's own work, which also looks at an incomplete tree.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if the stream was written by a newer version of Tidewire.
+    #[doc(hidden)]
+    pub fn local_info(&self) -> Result<Option<StreamInfo>, Error> {
         let chain = self.chain()?;
         let Some(now) = chain.stretches.last() else { return Ok(None) };
         let (state, gap) = (self.state(now)?, self.key_gap(&chain)?);

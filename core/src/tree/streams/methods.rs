@@ -38,13 +38,28 @@ impl Tree {
     /// after that path.
     ///
     /// # Errors
-    /// Returns `Conflict` if a stream was written by a newer version of Tidewire.
+    /// Fails like [`Stream::info`].
     pub fn streams(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<StreamInfo>, Error> {
+        self.check_complete()?;
+        self.local_streams(prefix, after, limit)
+    }
+
+    /// Like [`streams`](Self::streams), for Tidewire's own work, which also looks at an incomplete tree.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if a stream was written by a newer version of Tidewire.
+    #[doc(hidden)]
+    pub fn local_streams(
+        &self,
+        prefix: &str,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<StreamInfo>, Error> {
         let mut paths = StreamCatalog::of(self).paths(prefix, after);
         let mut found = Vec::new();
         while found.len() < limit {
             let Some(path) = paths.next() else { break };
-            found.extend(self.stream(path).info()?);
+            found.extend(self.stream(path).local_info()?);
         }
         Ok(found)
     }
@@ -100,7 +115,8 @@ impl StreamAdmin<'_> {
 
     /// Returns the latest streams for which an append could not be forwarded, each with its current home.
     pub fn unforwarded_streams(self) -> Vec<(String, String)> {
-        let with_home = |path: String| self.tree.stream(path).info().ok()?.map(|info| (info.path, info.home));
+        let with_home =
+            |path: String| self.tree.stream(path).local_info().ok()?.map(|info| (info.path, info.home));
         self.streams.unforwarded.paths().into_iter().filter_map(with_home).collect()
     }
 

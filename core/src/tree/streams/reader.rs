@@ -129,9 +129,13 @@ impl Stream {
     /// Returns a reader that starts at `from` and then follows new items. The stream does not have to exist yet.
     ///
     /// # Errors
-    /// Returns `Conflict` if the stream was written by a newer version of Tidewire.
+    /// Returns `Conflict` if the stream was written by a newer version of Tidewire. A start at the current end fails with
+    /// `Unavailable` if the tree is known to be incomplete.
     pub fn read(&self, from: StreamStart) -> Result<StreamReader, Error> {
-        let from = match (from, self.info()?) {
+        if matches!(from, StreamStart::Now) {
+            self.tree.check_complete()?;
+        }
+        let from = match (from, self.local_info()?) {
             (StreamStart::Now, Some(info)) if info.last.number > 0 => StreamStart::Behind(info.last),
             (StreamStart::Now, _) => StreamStart::Beginning,
             (from, _) => from,
@@ -358,7 +362,7 @@ impl Stream {
 
     /// Returns whether a position refers to an item that the stream has or had.
     pub(in crate::tree) fn has_position(&self, position: StreamPosition) -> Result<bool, Error> {
-        let last = self.info()?.map_or(0, |info| info.last.number);
+        let last = self.local_info()?.map_or(0, |info| info.last.number);
         Ok(position.number <= last && self.chain()?.holds(position))
     }
 

@@ -56,6 +56,8 @@ fn a_new_site_that_has_heard_of_data_stays_closed_until_it_has_it_or_an_operator
             assert_eq!(exists(&world, 1, "t", "old 599").await, Err(ErrorKind::Unavailable));
             let created = world.tree(1).put_if("old 599", "new", Condition::Absent).await;
             assert_eq!(created.map_err(|error| error.kind()), Err(ErrorKind::Unavailable));
+            let tree = world.tree(1);
+            assert!(tree.stream("mail").info().is_err() && tree.streams("", None, 1).is_err());
             world.tree(1).put("plain", "v").await.expect("a plain write needs no data");
 
             if gives_up {
@@ -118,6 +120,7 @@ fn a_restored_tree_opens_without_waiting_for_the_peers_of_another() {
         for refused in [other.put("new", "v").await, other.put_if("early", "v", Condition::Absent).await] {
             assert_eq!(refused.map_err(|error| error.kind()), Err(ErrorKind::Unavailable));
         }
+        other.remove("set", ["absent"]).await.expect_err("a peer may have the member");
         world.start(2).await;
         sleep(20 * SECOND).await;
         other.put("new", "v").await.expect("every peer has answered");

@@ -36,7 +36,7 @@ impl Api {
         let limit = take_limit(&mut query)?;
         self.await_token(&tree, headers).await?;
         let asked = headers.clone();
-        let salvages = crate::incomplete::allows_incomplete(headers, &axum::http::Method::GET);
+        let salvages = crate::incomplete::allows_incomplete(headers);
         if !salvages {
             // A scan that waits must not hold up those of other trees.
             tree.admit(tidewire_core::tree::Access::Read).await?;

@@ -175,6 +175,7 @@ fn flush_in_steps(
     check_flush_options(args)?;
     let tree = session.tree()?.clone();
     Ok(Box::pin(async move {
+        tree.admit_update().await?;
         let (mut cursor, mut has_written) = (0, false);
         while !give_up.is_cancelled() {
             let mut keys = KeyList::default();

@@ -42,7 +42,7 @@ pub(crate) use self::scans::CursorTag;
 pub(crate) use self::streams::check_read_in_script;
 pub(crate) use self::value_uses::value_uses;
 pub(crate) use self::watches::{WatchRegistry, Watches};
-use super::commands::flags::{FAST, READONLY};
+use super::commands::flags::{FAST, READONLY, WRITE};
 use super::commands::{Command, Handler};
 use super::error::CommandError;
 use super::protocol::{Args, ReplyWriter};
@@ -138,6 +138,9 @@ pub(crate) fn call(
         Handler::Data(run) | Handler::Waiting(_, run) => {
             check_keys(command, args)?;
             check_interest(keyspace.transaction, command, args)?;
+            if command.has(WRITE) {
+                keyspace.check_gate()?;
+            }
             conditions::check_command(client, command, args)?;
             keyspace.transaction.atomically(|transaction| {
                 events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {

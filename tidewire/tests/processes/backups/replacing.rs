@@ -103,7 +103,7 @@ fn a_restored_deletion_does_not_excuse_a_lost_tree_and_its_rejoin_does() {
     let (status, body) =
         a.api().post("/v1/admin/trees/carts/rejoin", &[("Content-Type", "application/json")], "{}");
     assert_eq!(status, 200, "{body}");
-    share(&a, &b, "rejoined");
+    eventually("the tree has rejoined", 60, || (a.api().admin("GET", "/readyz").0 == 200).then_some(()));
     backup(&a);
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::process::{Command, Output};
 
 use super::{assert_fails, backup, section, text, tidewire};
 use crate::processes::TREE;
@@ -12,11 +13,32 @@ use crate::processes::server::Server;
 
 const UNIT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../debian/tidewire-backup.service");
 
-/// Runs the unit's commands as systemd would, and returns whether they succeed.
-fn run_timer(server: &Server) -> bool {
+/// Runs the unit's command as systemd would, with `program` in place of the binary.
+fn run_unit(program: &str, url: &str) -> Output {
     let unit = fs::read_to_string(UNIT).expect("readable");
-    let mut commands = unit.lines().filter_map(|line| line.strip_prefix("ExecStart=/usr/bin/tidewire "));
-    commands.all(|command| server.tidewire(&Vec::from_iter(command.split(' '))).0 == Some(0))
+    let line = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/bin/sh -c '")?.strip_suffix('\''));
+    let line = line.expect("the unit runs a shell");
+    assert!(!line.replace("$$", "").contains(['$', '%']), "systemd would expand {line}");
+    let script = line.replace("$$", "$").replace("/usr/bin/tidewire", "program");
+    let script = format!("program() {{ {program}; }}; {script}");
+    let mut command = Command::new("/bin/sh");
+    command
+        .args(["-c", &script, env!("CARGO_BIN_EXE_tidewire")])
+        .env("TIDEWIRE_URL", url)
+        .output()
+        .expect("it runs")
+}
+
+fn run_timer(server: &Server) -> bool {
+    let output = run_unit(r#""$0" "$@""#, &format!("http://127.0.0.1:{}", server.http_port()));
+    println!("{}", String::from_utf8_lossy(&output.stderr));
+    output.status.success()
+}
+
+#[test]
+fn the_timer_fails_if_the_dated_backup_does_and_still_makes_the_other_one() {
+    let output = run_unit(r#"echo "$*"; test "$*" != backup"#, "");
+    assert_eq!((output.status.success(), &output.stdout[..]), (false, &b"backup\nbackup daily\n"[..]));
 }
 
 /// Returns the generated names in a directory of backups, oldest first.

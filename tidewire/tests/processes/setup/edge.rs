@@ -85,7 +85,7 @@ fn nothing_in_the_folder_of_a_shop_opens_the_tree_of_another() {
         operator.run(&format!("pose '{edit}'"));
         operator.until("tidewire peers list ${thief[@]}", state);
         operator.run("tidewire put two forged 1 ${thief[@]}; sleep 2");
-        operator.fails("tidewire get two secret ${thief[@]}", 1, "");
+        operator.fails("tidewire dump two - --allow-incomplete ${thief[@]} | grep secret", 1, "");
         operator.fails("tidewire get two forged", 1, "");
         operator.run("crash thief");
     }
@@ -99,7 +99,8 @@ fn a_hub_that_also_accepts_plaintext_sends_nothing_to_a_caller_without_a_certifi
     operator.until("tidewire put one secret 4711", "");
     operator.run("sed -i s,https://,http://, machines/one/tidewire.toml; start one");
     operator.until("tidewire peers list --at one | grep receive", "requires a certificate");
-    operator.fails("tidewire get one secret --at one", 1, "");
+    operator.fails("tidewire get one secret --at one", 3, "still catching up with hub");
+    operator.fails("tidewire dump one - --allow-incomplete --at one | grep secret", 1, "");
 }
 
 #[test]

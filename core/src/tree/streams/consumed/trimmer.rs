@@ -90,7 +90,7 @@ impl ConsumedTrimmer {
     /// Takes as many steps as are possible now.
     pub(in crate::tree::streams) async fn advance(&mut self, stream: &Stream) -> Result<(), Error> {
         let (tree, pending) = (&stream.tree, self.pending.remove(&stream.path));
-        let (chain, info) = (stream.chain()?, stream.info()?);
+        let (chain, info) = (stream.chain()?, stream.local_info()?);
         let Some((now, info)) = chain.stretches.last().zip(info) else { return Ok(()) };
         if stream.check_home(now).is_err() || now.options.keys.is_some() {
             return Ok(());

@@ -289,7 +289,8 @@ impl Stream {
 
     /// Waits until this site has the copies that made the home reject an append, and removes their items from `pending`.
     async fn await_copies(&self, pending: &mut PendingItems) -> Result<(), Error> {
-        let patience = self.info()?.map_or(PATIENCE, |info| self.tree.timeout_for(&info.home, PATIENCE));
+        let patience =
+            self.local_info()?.map_or(PATIENCE, |info| self.tree.timeout_for(&info.home, PATIENCE));
         let (before, deadline) = (pending.len(), Instant::now() + patience);
         loop {
             let chain = self.chain()?;

@@ -28,7 +28,7 @@ impl Stream {
         }
         // A new site may not have the lowest keys yet.
         CreationChecks::of(&self.tree).wait_before_creating().await?;
-        if source.first_key.is_none() && self.info()?.is_none() {
+        if source.first_key.is_none() && self.local_info()?.is_none() {
             for page in key_numbers(&self.tree, &source.prefix) {
                 source.first_key = page.into_iter().chain(source.first_key).min();
                 tokio::task::yield_now().await;
@@ -44,7 +44,7 @@ impl Stream {
         }
         // The first pass over the keys can take long, so it must not block the runtime.
         let stream = self.clone();
-        let info = self.tree.0.tasks.blocking(move || stream.info()).await??;
+        let info = self.tree.0.tasks.blocking(move || stream.local_info()).await??;
         self.keep_up_with_keys().await?;
         Ok(info.map_or(created, |info| Appended::Done(info.last)))
     }
@@ -130,7 +130,7 @@ impl Stream {
     /// Returns the position of the last of the removed items that directly follow the item `done`, if there are any.
     pub(in crate::tree) fn last_removed_after(&self, done: u64) -> Result<Option<StreamPosition>, Error> {
         let Some((index, bounds)) = self.key_bounds(&*self.chain()?)? else {
-            return Ok(self.info()?.map(|info| info.start).filter(|start| start.number > done));
+            return Ok(self.local_info()?.map(|info| info.start).filter(|start| start.number > done));
         };
         let from = done.saturating_add(1).max(bounds.first);
         let number = index.skip_removed(&self.tree, from, bounds.last, bounds.has_arrived) - 1;

@@ -57,7 +57,7 @@ impl KeyStreams {
 /// Returns the position of the last item of each key stream.
 pub(in crate::tree) fn key_stream_ends(tree: &Tree) -> BTreeMap<Arc<str>, StreamPosition> {
     let end_of = |index: &Arc<KeyIndex>| {
-        let info = tree.stream(&*index.path).info().ok()??;
+        let info = tree.stream(&*index.path).local_info().ok()??;
         info.options.keys.map(|_| (index.path.clone(), info.last))
     };
     tree.0.streams.key_streams.all().iter().filter_map(end_of).collect()

@@ -151,7 +151,7 @@ impl StreamDump {
     /// Returns the number below which items may have been removed before they were read.
     fn trimmed_to(&self, stream: &Stream) -> Result<Option<u64>, Error> {
         let Some(last) = self.last else { return Ok(None) };
-        let first = match stream.info()? {
+        let first = match stream.local_info()? {
             Some(info) if stream.has_position(last)? => info.first.min(last.number + 1),
             _ => last.number + 1,
         };

@@ -99,7 +99,7 @@ impl Stream {
         expires_at_ms: Option<u64>,
     ) -> Result<(), Error> {
         if let Some(last) = last.filter(|_| !self.has_passed(expires_at_ms)) {
-            if self.info()?.is_none() || !self.has_position(last)? {
+            if self.local_info()?.is_none() || !self.has_position(last)? {
                 return Err(self.not_imported(last));
             }
             match self.last_missing_item(last.number, trimmed_to.is_some()).await? {
@@ -169,7 +169,7 @@ impl Stream {
     fn check_forks(&self, image: &StreamImage) -> Result<(), Error> {
         for (path, epoch) in image.forks.values().flatten() {
             let fork = self.tree.stream(path);
-            if fork.info()?.is_some() && !fork.chain()?.known.contains(epoch) {
+            if fork.local_info()?.is_some() && !fork.chain()?.known.contains(epoch) {
                 return Err(fork.in_the_way());
             }
         }

@@ -211,7 +211,7 @@ impl Tree {
         filter: ValueFilter,
     ) -> Result<DeletedKeys, Error> {
         if candidates.is_empty() {
-            return Ok(DeletedKeys { keys: Vec::new(), version: None });
+            return self.admit_update().await.map(|()| DeletedKeys { keys: Vec::new(), version: None });
         }
         let bytes = candidates.iter().map(|(key, _)| delete_bytes(key)).sum();
         let read = KeysRead { known: Vec::new(), any: true };

@@ -105,7 +105,10 @@ impl<'a> Restoration<'a> {
         tree.set_gate(GateReason::Retired, retired.map(|message| temporary(message).needing_operator()));
         let restored = restored.map(refusal).map(temporary);
         let is_behind = self.state.lost.lock().behind.contains(&tree.identity().tree);
-        tree.set_gate(GateReason::RestoredBehind, restored.clone().filter(|_| is_behind));
+        let behind = restored.as_ref().filter(|_| is_behind).map(|error| {
+            temporary(format!("{error}. Tree {} serves no reads until then either", tree.identity().tree))
+        });
+        tree.set_gate(GateReason::RestoredBehind, behind);
         let refused = self.cluster.refusal_of_log(tree);
         // The new reason comes first, so that no write passes in between.
         if let Some((reason, error)) = &refused {

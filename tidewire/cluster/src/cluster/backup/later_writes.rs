@@ -17,6 +17,7 @@ use super::catch_up::{LOOK, Restoration};
 use super::seed_retries::SeedRetries;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
+use crate::cluster::peers::refused_logs::has_another_tree;
 use crate::status::causes::site as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -167,18 +168,6 @@ impl AwaitedPeers {
     }
 }
 
-/// Returns whether a shipper's failure shows that the peer is running and has no writes from this log, because it has a
-/// different tree of this name or none. A peer that has received writes before may still have them in files that are
-/// not open.
-fn has_another_tree(failure: &ShipError, has_taken_writes: bool) -> bool {
-    match failure.refusal_kind() {
-        Some(RefusalKind::UnknownTree) => !has_taken_writes && failure.is_tree_missing(),
-        // A late copy sends nothing until it is replaced.
-        Some(RefusalKind::Incarnation | RefusalKind::LateCopy) => true,
-        _ => matches!(failure, ShipError::IncarnationChanged { .. }),
-    }
-}
-
 impl Links {
     /// Makes every shipper of a tree repeat its handshake.
     pub(in crate::cluster) fn greet_again(&self, tree: &TreeName) {
@@ -251,26 +240,5 @@ impl Links {
             }
         }
         missing
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_peer_without_the_tree_holds_nothing_unless_it_took_some_of_it() {
-        let b = ClusterId::new("b").expect("a name");
-        let holds_nothing = |kind: &str, detail: &str, took: bool| {
-            let (kind, detail) = (kind.to_owned(), detail.to_owned());
-            has_another_tree(&ShipError::Refused { peer: b.clone(), kind, detail, retry: false }, took)
-        };
-        let missing = "b has no tree t: create it there";
-        assert!(
-            holds_nothing("unknown_tree", missing, false) && !holds_nothing("unknown_tree", missing, true)
-        );
-        assert!(!holds_nothing("unknown_tree", "a may not ship tree t to b", false));
-        assert!(holds_nothing("incarnation", "another log", true) && !holds_nothing("paused", "", false));
-        assert!(!has_another_tree(&ShipError::LookAgain { peer: b.clone() }, false));
     }
 }

@@ -132,7 +132,11 @@ impl Cluster {
         // Without the tree, the backup could replace the last good copy of it, and would restore it as an empty tree.
         self.damage().check_all_intact("back up the site")?;
         for tree in self.trees() {
-            tree.admit(tidewire_core::tree::Access::Read).await?;
+            // On a site that has been ready, one tree that is catching up must not stop the backups of the others. The
+            // backup records that the tree is incomplete.
+            if self.is_new() {
+                tree.admit(tidewire_core::tree::Access::Read).await?;
+            }
             if self.0.logs.provider_of(tree.identity().tree.as_str()).is_some() {
                 tree.check_log_is_in_files().await?;
             }

@@ -1,6 +1,6 @@
 //! Finds the reasons why a tree lacks data that other sites have, so that a scan or a dump does not look complete.
 
-use tidewire_core::tree::{LogView, Tree};
+use tidewire_core::tree::{Access, GateReason, LogView, Tree};
 
 use crate::cluster::handle::Cluster;
 
@@ -10,9 +10,13 @@ impl Cluster {
     pub(in crate::cluster) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
         let (name, links) = (&tree.identity().tree, &self.0.links);
         let (is_restoring, first_catch_up) = (LogView::is_catching_up(tree), self.first_catch_up_gap(tree));
+        let is_log_behind = matches!(self.refusal_of_log(tree), Some((GateReason::LogBehind, _)));
+        // A dump passes a closed gate, and relies on a reason from here.
+        let is_closed = !tree.admits(Access::Read) && !is_restoring && !is_log_behind;
+        let first_catch_up = if is_closed { Some("catching_up") } else { first_catch_up };
         let gaps = [
             ("restoring", is_restoring && !self.0.is_isolated),
-            ("log_went_back", !is_restoring && links.has_lost_writes(name)),
+            ("log_went_back", !is_restoring && (is_log_behind || links.has_lost_writes(name))),
             ("log_shortened", self.0.log_ends.is_shortened(name)),
             ("reseeding", tree.seed_wish().is_some() || links.seed_of(name).is_some()),
             ("backlog", first_catch_up.is_none() && links.has_backlog(name)),

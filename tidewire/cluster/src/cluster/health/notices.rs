@@ -86,7 +86,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_acknowledgement_outlasts_a_restart_but_not_its_notice() {
-        let notice = HealthProblem::new(problem_kinds::HOME_SUGGESTED, ProblemSubject::site(), "");
+        let notice = HealthProblem::new(problem_kinds::LOSS_CHECK_UNAVAILABLE, ProblemSubject::site(), "");
         let (meta, notices) = (MemMeta::new(), AcknowledgedNotices::default());
         AcknowledgedNotices::default().acknowledge(&meta, &notice.id).await.expect("stored");
         notices.load(&meta).await.expect("loaded");

@@ -128,7 +128,7 @@ impl Cluster {
             let (text, value_base64) = tidewire_connectors::json::text_or_base64(&item.value);
             RolledBackItem { offset: item.position.to_string(), value: text.map(str::to_owned), value_base64 }
         });
-        let exists = !matches!(stream.info(), Ok(None));
+        let exists = !matches!(stream.local_info(), Ok(None));
         Ok(RolledBackItems { items: shown.collect(), total, appended, exists })
     }
 
@@ -194,7 +194,7 @@ pub(in crate::cluster) fn prefixes_to_change<'p>(
     if written.is_empty() || written.contains(|letter| letter != '/') {
         return Ok(Tree::stream_prefixes(written).collect());
     }
-    if tree.streams(written, None, 1)?.is_empty() {
+    if tree.local_streams(written, None, 1)?.is_empty() {
         let message = format!(
             "no stream path starts with {written:?}; to select all streams, use the empty prefix \"\""
         );
@@ -234,14 +234,14 @@ fn streams_of(
 ) -> Result<Vec<StreamInfo>, Error> {
     let mut wanted = Vec::new();
     for prefix in prefixes {
-        let mut streams = tree.streams(prefix, None, STEP)?;
+        let mut streams = tree.local_streams(prefix, None, STEP)?;
         while let Some(last) = streams.last().map(|last| last.path.clone()) {
             for stream in streams {
                 if is_wanted(&stream.home)? {
                     wanted.push(stream);
                 }
             }
-            streams = tree.streams(prefix, Some(&last), STEP)?;
+            streams = tree.local_streams(prefix, Some(&last), STEP)?;
         }
     }
     Ok(wanted)

@@ -4,7 +4,11 @@
 //! connected. It stops waiting for a peer that stays unreachable, unless a tree refuses reads for lack of its data. The
 //! marker then lists that peer, and health reports it until the site has caught up with it.
 //!
-//! While a new site lacks data, it creates no streams or consumers, because they could compete with existing ones.
+//! `new_trees` closes the gates of the trees that lack data. While a new site may lack any, it creates no streams or consumers,
+//! because they could compete with existing ones.
+
+mod completeness;
+mod new_trees;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +24,8 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
-use super::completeness::Standing;
+use self::completeness::Standing;
+pub(super) use self::new_trees::NewTrees;
 use super::links::Links;
 use crate::cluster::handle::Cluster;
 use crate::config::Dial;
@@ -51,11 +56,11 @@ struct LinkTimers {
 }
 
 /// A tree that this site receives from a peer.
-pub(super) struct IncomingTree {
-    pub(super) peer: ClusterId,
+struct IncomingTree {
+    peer: ClusterId,
     tree: TreeName,
     local: Tree,
-    pub(super) applier: Applier,
+    applier: Applier,
     /// Whether this site has an address for the peer. If not, the peer's writes may come through a relay only.
     is_dialled: bool,
     is_paused_here: bool,
@@ -75,17 +80,17 @@ impl Cluster {
         Ok(())
     }
 
-    pub(super) fn is_in_first_catch_up(&self) -> bool {
+    fn is_in_first_catch_up(&self) -> bool {
         self.0.first_catch_up.0.lock().is_some()
     }
 
     /// Returns whether the site may never have caught up with a peer.
-    pub(super) fn may_await(&self, peer: &ClusterId) -> bool {
+    fn may_await(&self, peer: &ClusterId) -> bool {
         let state = self.0.first_catch_up.0.lock();
         state.as_ref().is_some_and(|state| state.given_up.is_empty() || state.given_up.contains(peer))
     }
 
-    pub(super) fn is_new(&self) -> bool {
+    pub(in crate::cluster) fn is_new(&self) -> bool {
         self.0.first_catch_up.0.lock().as_ref().is_some_and(|state| state.given_up.is_empty())
     }
 
@@ -122,9 +127,6 @@ impl Cluster {
     /// may, because the peer has not answered. That is also the state of the first site to start.
     #[cfg(feature = "server")]
     pub(in crate::cluster) fn first_catch_up_gap(&self, tree: &Tree) -> Option<&'static str> {
-        if self.is_tree_catching_up(&tree.identity().tree) {
-            return Some("catching_up");
-        }
         if !self.is_in_first_catch_up() {
             return None;
         }
@@ -277,7 +279,7 @@ impl IncomingTree {
     }
 
     /// A report can be older than the peer's last writes, so it can only show that the tree is behind.
-    pub(super) fn standing(&self) -> Standing {
+    fn standing(&self) -> Standing {
         let backlog = self.applier.initial_backlog(&self.peer);
         let is_seeding = || self.applier.seed().is_some_and(|(sender, _)| sender == self.peer);
         if backlog == Some(0) || self.applier.has_caught_up_through_relay(&self.peer, !self.is_dialled) {
@@ -361,7 +363,7 @@ impl Links {
         self.incoming_trees_where(|_| true)
     }
 
-    pub(super) fn incoming_trees_where(&self, is_wanted: impl Fn(&TreeName) -> bool) -> Vec<IncomingTree> {
+    fn incoming_trees_where(&self, is_wanted: impl Fn(&TreeName) -> bool) -> Vec<IncomingTree> {
         let (state, mut incoming) = (self.state.lock(), Vec::new());
         let trees: Vec<_> = state.trees.iter().filter(|(name, _)| is_wanted(name)).collect();
         for (id, peer, is_paused_here) in state.roll.active() {

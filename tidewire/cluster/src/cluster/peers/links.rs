@@ -23,9 +23,9 @@ use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Trans
 use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
+use super::first_catch_up::NewTrees;
 use super::flow_control::FlowControl;
 use super::mailboxes::Mailboxes;
-use super::new_trees::NewTrees;
 use super::offers::Offers;
 use super::refused_logs::RefusedLogs;
 use super::registry::PeerRegistry;

@@ -16,6 +16,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
@@ -145,6 +146,18 @@ impl RefusedLog {
     }
 }
 
+/// Returns whether a shipper's failure shows that the peer is running and has no writes from this log, because it has a
+/// different tree of this name or none. A peer that has received writes before may still have them in files that are
+/// not open.
+pub(in crate::cluster) fn has_another_tree(failure: &ShipError, has_taken_writes: bool) -> bool {
+    match failure.refusal_kind() {
+        Some(RefusalKind::UnknownTree) => !has_taken_writes && failure.is_tree_missing(),
+        // A late copy sends nothing until it is replaced.
+        Some(RefusalKind::Incarnation | RefusalKind::LateCopy) => true,
+        _ => matches!(failure, ShipError::IncarnationChanged { .. }),
+    }
+}
+
 impl Links {
     /// Loads the stored refusals. Must run before any tree opens, because a tree may write on its own.
     pub(in crate::cluster) async fn recall_refused_logs(&self) -> Result<(), Error> {
@@ -209,12 +222,15 @@ impl Links {
         let holders = enrolled.cursors.consumers().into_iter();
         let mut peers = state.roll.receivers(name);
         peers.extend(holders.filter_map(|holder| ClusterId::new(holder.name.strip_prefix(PEER)?).ok()));
+        let positions = enrolled.cursors.stored();
         let is_unheard = |id: &&ClusterId| {
+            let has_taken_writes =
+                positions.iter().any(|(name, cursor)| cursor.is_some() && *name == consumer(id));
             let shipper = state.shippers.get(&((*id).clone(), name.clone()));
             state.roll.peer(id).is_ok_and(|peer| peer.mailbox.is_none() && !peer.is_edge_reader(name))
                 && shipper.is_some_and(|shipper| {
                     shipper.status().sessions == 0
-                        && !shipper.failure().is_some_and(|it| it.is_tree_missing())
+                        && !shipper.failure().is_some_and(|it| has_another_tree(&it, has_taken_writes))
                 })
         };
         let unheard = peers.iter().filter(is_unheard).cloned().collect();
@@ -413,5 +429,21 @@ mod tests {
             [cause(true), cause(false)],
             [RefusalCause::WentBack, RefusalCause::WentBackWithoutSeed].map(Some)
         );
+    }
+
+    #[test]
+    fn a_peer_without_the_tree_holds_nothing_unless_it_took_some_of_it() {
+        let b = ClusterId::new("b").expect("a name");
+        let holds_nothing = |kind: &str, detail: &str, took: bool| {
+            let (kind, detail) = (kind.to_owned(), detail.to_owned());
+            has_another_tree(&ShipError::Refused { peer: b.clone(), kind, detail, retry: false }, took)
+        };
+        let missing = "b has no tree t: create it there";
+        assert!(
+            holds_nothing("unknown_tree", missing, false) && !holds_nothing("unknown_tree", missing, true)
+        );
+        assert!(!holds_nothing("unknown_tree", "a may not ship tree t to b", false));
+        assert!(holds_nothing("incarnation", "another log", true) && !holds_nothing("paused", "", false));
+        assert!(!has_another_tree(&ShipError::LookAgain { peer: b.clone() }, false));
     }
 }

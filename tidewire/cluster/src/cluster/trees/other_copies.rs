@@ -216,7 +216,7 @@ impl CopySearch {
 
     /// Only a site that stores all keys has streams.
     fn check_streams(&mut self, tree: &Tree, sites: &OtherSites) -> Result<(), MissingCopy> {
-        if tree.streams("", None, 1).is_ok_and(|streams| streams.is_empty()) {
+        if tree.local_streams("", None, 1).is_ok_and(|streams| streams.is_empty()) {
             return Ok(());
         }
         self.removes_data = true;

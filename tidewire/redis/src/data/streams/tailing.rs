@@ -143,6 +143,7 @@ pub(super) fn start(
         return Err(CommandError::BUFFERS_FULL);
     }
     // `$` must be resolved before the client gets its earlier replies, because it may react to them with an `XADD`.
+    client.tree.check_complete()?;
     let positions = client.tree.local_view(|view| request.positions(view))?;
     let mut command = CommandBatch::default();
     command.push(commands::find(args).ok_or(CommandError::SYNTAX)?, args);

@@ -15,8 +15,8 @@ use tidewire_shipper::ShipError;
 use tokio::time::{Instant, sleep};
 
 use super::completeness::{Completeness, Origin, Sender, TreeFacts, Verdict};
-use super::links::Links;
 use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::Links;
 use crate::config::Dial;
 
 /// The time between two checks while a peer is about to answer, during a catch-up, and while a peer is away.
@@ -25,7 +25,7 @@ const WHILE_CLOSED: Duration = Duration::from_millis(50);
 const WHILE_AWAITING: Duration = Duration::from_secs(1);
 
 /// The trees whose gates may still close.
-pub(super) struct NewTrees {
+pub(in crate::cluster::peers) struct NewTrees {
     state: Mutex<NewTreesState>,
     /// Signalled when a peer has connected.
     links: Arc<Latest<()>>,
@@ -162,8 +162,12 @@ impl Cluster {
             }
             pauses.extend(match verdict {
                 Verdict::NewTree | Verdict::Starting => Some(WHILE_HELD),
-                Verdict::CatchingUp(_) => Some(WHILE_CLOSED),
-                Verdict::Open => completeness.awaits_peers().then_some(WHILE_AWAITING),
+                Verdict::CatchingUp(_) if facts.senders.iter().any(|sender| sender.is_connected) => {
+                    Some(WHILE_CLOSED)
+                }
+                Verdict::CatchingUp(_) | Verdict::Open => {
+                    completeness.awaits_peers().then_some(WHILE_AWAITING)
+                }
             });
             !completeness.is_final() || stored.contains(name)
         });
