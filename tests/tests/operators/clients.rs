@@ -69,7 +69,7 @@ pub(super) async fn produce(client: Client, path: &'static str, ledger: Arc<Mute
 fn home(tree: &Tree, path: &str) -> Option<String> {
     let first = tree.stream(path).read(StreamStart::Beginning).ok()?.take().ok()??;
     (first.value == FIRST_ITEM).then_some(())?;
-    tree.stream(path).info().expect("readable").map(|info| info.home)
+    tree.stream(path).local_info().expect("readable").map(|info| info.home)
 }
 
 fn writer_of(tree: &Tree, path: &str, position: StreamPosition) -> Option<String> {

@@ -189,7 +189,7 @@ impl Run {
         let (cluster, tree, lost) = (self.cluster(at), self.world.tree(at), self.id(victim));
         let path = self.pick(&STREAMS)?;
         let home = match step {
-            Step::FailOverStreams => tree.stream(path).info().ok()??.home,
+            Step::FailOverStreams => tree.stream(path).local_info().ok()??.home,
             _ => tree.consumer(CONSUMER).info().ok()??.home,
         };
         (home == lost.as_str() && (is_safe || !self.is_careful)).then_some(())?;
@@ -213,7 +213,7 @@ impl Run {
         let (cluster, tree, to) = (self.cluster(at), self.world.tree(at), self.id(other).to_string());
         let path = self.pick(&STREAMS)?;
         let home = match step {
-            Step::MoveStreams => tree.stream(path).info().ok()??.home,
+            Step::MoveStreams => tree.stream(path).local_info().ok()??.home,
             _ => tree.consumer(CONSUMER).info().ok()??.home,
         };
         let is_outdated = at == self.round.victim && self.round.fate != Fate::Present

@@ -31,7 +31,7 @@ impl Run {
     pub(super) fn check_key_stream(&self) {
         for at in self.full_members() {
             let tree = self.world.tree(at);
-            if tree.stream(PATH).info().expect("readable").is_some() {
+            if tree.stream(PATH).local_info().expect("readable").is_some() {
                 let (items, keys) =
                     (stream_items(&tree, PATH).0, tree.scan(PREFIX.as_bytes(), None, usize::MAX));
                 assert_eq!(items.len(), keys.len(), "{} has {items:?}", self.id(at));

@@ -206,7 +206,10 @@ impl Run {
         let is_done = |at: &usize| {
             let (cluster, tree) = (self.cluster(*at), self.world.tree(*at));
             let is_home = |path: &&str| {
-                tree.stream(*path).info().expect("readable").is_some_and(|info| info.home == victim.as_str())
+                tree.stream(*path)
+                    .local_info()
+                    .expect("readable")
+                    .is_some_and(|info| info.home == victim.as_str())
             };
             let owns = STREAMS.iter().any(is_home)
                 || !tree.consumers_with_home(victim.as_str()).expect("readable").is_empty()

@@ -378,7 +378,8 @@ impl Run {
 }
 
 fn describe_homes(tree: &Tree) -> String {
-    let stream = |path| tree.stream(path).info().ok().flatten().map(|info| (info.home, info.last.number));
+    let stream =
+        |path| tree.stream(path).local_info().ok().flatten().map(|info| (info.home, info.last.number));
     let consumer = tree.consumer(CONSUMER).info().ok().flatten();
     let consumer = consumer.map(|info| (info.home, info.state, info.options.source));
     format!("streams {:?}, consumer {consumer:?}", STREAMS.map(stream))

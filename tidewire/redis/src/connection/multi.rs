@@ -258,6 +258,11 @@ impl Pipeline for Execution {
     }
 
     fn decide(&mut self, _: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        if let Err(refusal) = transaction.check_gate()
+            && each(&self.commands).any(data::is_update)
+        {
+            return Err(refusal);
+        }
         self.has_run = transaction.atomically(|transaction| self.run(transaction));
         Ok(())
     }

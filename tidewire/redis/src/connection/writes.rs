@@ -284,6 +284,11 @@ impl Pipeline for SubmittedWrites {
             execution.decide(0, transaction)?;
             answers.earlier_bytes += execution.reply_bytes();
         } else {
+            if let Err(refusal) = transaction.check_gate()
+                && data::is_update(command)
+            {
+                return Err(refusal);
+            }
             let mut keyspace = Keyspace { client, transaction };
             if let Some(removal) = RangeRemoval::plan(&keyspace, command, args) {
                 (self.unfinished, self.count) = (Some((step, removal)), step + 1);

@@ -138,9 +138,6 @@ pub(crate) fn call(
         Handler::Data(run) | Handler::Waiting(_, run) => {
             check_keys(command, args)?;
             check_interest(keyspace.transaction, command, args)?;
-            if command.has(WRITE) {
-                keyspace.check_gate()?;
-            }
             conditions::check_command(client, command, args)?;
             keyspace.transaction.atomically(|transaction| {
                 events::with_deletes(&mut Keyspace { client, transaction }, command, args, |keyspace| {
@@ -193,6 +190,11 @@ pub(crate) fn check_keys(command: &Command, args: Args<'_>) -> Replied {
     Ok(command.keys.check_each(args, Tree::check_key)?)
 }
 
+/// Whether a tree that refuses writes refuses a command even if it would change nothing. A script may only read.
+pub(crate) fn is_update(command: &Command) -> bool {
+    command.has(WRITE) && !command.name.starts_with("eval")
+}
+
 /// Whether a command sets keys without reading them, so that it needs none of the tree's data.
 pub(crate) fn is_blind_write(command: &Command, args: Args<'_>) -> bool {
     let reads = |index| ["nx", "xx", "get", "keepttl"].into_iter().any(|option| args.is(index, option));
@@ -215,10 +217,13 @@ pub(crate) fn check_interest(view: &Transaction<'_>, command: &Command, args: Ar
     Ok(command.keys.check_each(args, check)?)
 }
 
-/// Whether a command searches a range of keys that reaches beyond the site's interest.
+/// Whether a read-only command names or searches for a key outside the site's interest.
 #[cfg(feature = "lua")]
 pub(crate) fn reads_unstored_key(view: &Transaction<'_>, command: &Command, args: Args<'_>) -> bool {
-    scans::searched_prefix(command, args).is_some_and(|prefix| view.check_interest(prefix).is_err())
+    if let Some(prefix) = scans::searched_prefix(command, args) {
+        return view.check_interest(prefix).is_err();
+    }
+    command.has(READONLY) && command.keys.check_each(args, |key| view.check_interest(key)).is_err()
 }
 
 /// Whether an error refuses a key outside the site's interest. Only its text survives the way through a script.

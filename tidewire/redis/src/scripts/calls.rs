@@ -21,7 +21,7 @@ pub(super) struct CommandRunner<'a, 'k, 't> {
     keyspace: &'a mut Keyspace<'k, 't>,
     may_write: bool,
     has_written: bool,
-    /// Whether the script has searched for keys outside the site's interest, which look absent even if they exist.
+    /// Whether the script has asked for a key outside the site's interest, so that its writes may rest on a guess.
     has_read_unstored_key: bool,
     /// The arguments of the current command.
     bytes: Vec<u8>,

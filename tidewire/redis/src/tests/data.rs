@@ -197,18 +197,26 @@ async fn a_scan_finds_every_key_and_flushdb_leaves_streams_alone() {
 }
 
 #[tokio::test]
-async fn removals_outside_the_interest_are_refused_like_other_writes() {
+async fn reads_and_removals_outside_the_interest_are_refused_like_other_writes() {
     let site = Embedded::start(|_| {}).await;
     let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
     tree.hold(Interest::new(["eu/"]).expect("a prefix")).await.expect("narrowed");
     exchange(&mut client, "SET eu/k v|", "+OK|").await;
-    for request in
-        ["SET us/k v|", "DEL eu/k us/k|", "UNLINK us/k|", "GETDEL us/k|", "EXPIRE us/k 0|", "HDEL us/k f|"]
-    {
+    for request in [
+        "GET us/k|",
+        "MGET eu/k us/k|",
+        "KEYS us/*|",
+        "SET us/k v|",
+        "DEL eu/k us/k|",
+        "UNLINK us/k|",
+        "GETDEL us/k|",
+        "EXPIRE us/k 0|",
+        "HDEL us/k f|",
+    ] {
         let reply = lines(&mut client, request, 1).await.concat();
         assert!(reply.starts_with("-ERR") && reply.contains("widen interest"), "{request}: {reply}");
     }
-    exchange(&mut client, "GET us/k|DEL eu/k eu/absent|", "$-1|:1|").await;
+    exchange(&mut client, "DEL eu/k eu/absent|", ":1|").await;
     site.stop().await;
 }
 
@@ -219,6 +227,7 @@ async fn a_write_is_refused_if_any_of_its_keys_is_outside_the_interest() {
     tree.hold(Interest::new(["eu/"]).expect("a prefix")).await.expect("narrowed");
     exchange(&mut client, "SADD eu/s x z|", ":2|").await;
     for command in [
+        "SINTER eu/s us/s",
         "SINTERSTORE eu/s eu/s us/s",
         "SUNIONSTORE eu/s us/s",
         "SDIFFSTORE eu/s us/s eu/s",
@@ -245,7 +254,7 @@ async fn a_write_is_refused_if_any_of_its_keys_is_outside_the_interest() {
         let reply = lines(&mut client, &format!("EVAL \"{script}\" 0|"), 1).await.concat();
         assert!(reply.contains("widen interest"), "{reply}");
     }
-    exchange(&mut client, "SCARD eu/s|SINTER eu/s us/s|SUNIONSTORE eu/t eu/s eu/absent|", ":2|*0|:2|").await;
+    exchange(&mut client, "SCARD eu/s|SUNIONSTORE eu/t eu/s eu/absent|", ":2|:2|").await;
     site.stop().await;
 }
 
@@ -262,6 +271,7 @@ async fn a_write_that_depends_on_a_key_outside_the_interest_is_refused() {
             "redis.call('del','eu/k') return redis.call('hgetall','us/job')",
             "redis.call('keys','us/*') redis.call('del','eu/k')",
             "redis.call('scan',0,'match','e*') redis.call('del','eu/k')",
+            "return redis.call('exists','eu/k','us/k')",
             "redis.call('dbsize') redis.call('del','eu/k')",
         ] {
             let reply = lines(&mut client, &format!("EVAL \"{script}\" 0|"), 1).await.concat();
@@ -276,7 +286,6 @@ async fn a_write_that_depends_on_a_key_outside_the_interest_is_refused() {
             ":1|",
         )
         .await;
-        exchange(&mut client, "EVAL \"return redis.call('exists','eu/k','us/k')\" 0|", ":1|").await;
     }
     let reply = lines(&mut client, "WATCH us/k|MULTI|DEL eu/k|EXEC|", 4).await.concat();
     assert!(reply.contains("EXECABORT") && reply.contains("widen interest"), "{reply}");

@@ -14,6 +14,8 @@ const WRITES: &[(&str, &str)] = &[
     ("LLEN l|RPUSH l y|", ":1|"),
     ("MULTI|RPUSH l y|EXEC|", "+OK|+QUEUED|"),
     ("WATCH l|MULTI|RPUSH l y|EXEC|", "+OK|+OK|+QUEUED|"),
+    ("SREM absent x|", ""),
+    ("MULTI|SREM absent x|EXEC|", "+OK|+QUEUED|"),
     ("BLPOP l 0|", ""),
     ("FLUSHDB|", ""),
     #[cfg(feature = "lua")]

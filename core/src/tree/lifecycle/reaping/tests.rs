@@ -184,7 +184,7 @@ async fn f22_f62_what_has_expired_waits_like_a_tombstone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_site_frees_expired_values_while_it_refuses_the_writes_of_a_peer() {
+async fn a_full_site_keeps_expired_values_while_it_refuses_the_writes_of_a_peer() {
     static USED: AtomicU64 = AtomicU64::new(0);
     let (mut here, mut there) = (site(12), Site::new("b", 13));
     here.limits.memory = Arc::new(MemoryBound::new(1_000, || Some(USED.load(Ordering::Relaxed))));
@@ -202,7 +202,7 @@ async fn a_full_site_frees_expired_values_while_it_refuses_the_writes_of_a_peer(
     USED.store(1_000, Ordering::Relaxed);
     here.limits.memory.look();
     assert!(tree.apply(ready_groups(&other).await).await.is_err_and(|error| error.is_memory_full()));
-    assert_eq!(reap(&tree).await, Graves { expired: 1, ..Graves::default() });
+    assert_eq!(reap(&tree).await, Graves::default(), "the refused writes may extend it");
 }
 
 #[tokio::test(start_paused = true)]

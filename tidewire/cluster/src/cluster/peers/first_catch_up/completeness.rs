@@ -44,6 +44,8 @@ pub(super) struct Sender {
 #[derive(Clone, Debug, Default)]
 pub(super) struct TreeFacts {
     pub(super) senders: Vec<Sender>,
+    /// A peer of an earlier run that the site does not list. A program may add its peers after it has opened the site.
+    pub(super) unlisted: Option<ClusterId>,
     /// Whether this site's first link to some peer has neither opened nor failed.
     pub(super) is_dialling: bool,
     pub(super) is_empty: bool,
@@ -134,7 +136,6 @@ impl Completeness {
         self.caught_up.extend(caught_up.map(|sender| sender.peer.clone()));
         let awaited: Vec<&Sender> =
             facts.senders.iter().filter(|sender| !self.caught_up.contains(&sender.peer)).collect();
-        let ahead = || awaited.iter().filter(|sender| sender.standing == Standing::Behind);
         let has_caught_up = awaited.len() < facts.senders.len();
         // The data of a peer that is sending does not count as the tree's own.
         if !awaited.iter().any(|sender| sender.is_connected || sender.standing == Standing::Behind) {
@@ -142,7 +143,16 @@ impl Completeness {
         }
         self.is_restored &= !has_caught_up;
         let has_nothing = self.was_empty || self.is_restored;
+        let unknown = || awaited.iter().filter(|sender| sender.standing == Standing::Unknown);
+        let is_unreported = unknown().any(|sender| sender.is_connected);
+        self.unreported_since = is_unreported.then(|| self.unreported_since.unwrap_or(now));
+        // A peer without data says so at once. On a slow line, the report of one with data waits behind its first pages.
+        let is_overdue = self.unreported_since.is_some_and(|since| now >= since + ANSWER_WAIT);
+        let is_sending = |sender: &Sender| has_nothing && is_overdue && sender.is_connected;
+        let ahead =
+            || awaited.iter().filter(|sender| sender.standing == Standing::Behind || is_sending(sender));
         self.stage = match self.stage {
+            Stage::Incomplete if facts.senders.is_empty() && facts.unlisted.is_some() => Stage::Incomplete,
             _ if awaited.is_empty() => Stage::Settled,
             Stage::Settled if !has_nothing => Stage::Settled,
             Stage::Incomplete if !has_caught_up || ahead().next().is_some() => Stage::Incomplete,
@@ -150,10 +160,7 @@ impl Completeness {
             _ => Stage::Awaiting,
         };
 
-        let unknown = || awaited.iter().filter(|sender| sender.standing == Standing::Unknown);
         let is_new = self.stage != Stage::Settled;
-        let is_unreported = is_new && unknown().any(|sender| sender.is_connected);
-        self.unreported_since = is_unreported.then(|| self.unreported_since.unwrap_or(now));
         let is_attempting = facts.is_dialling || is_new && unknown().any(|sender| sender.is_reached);
         // A program may add its first peer just after it has opened the site.
         self.attempt_ends.take_if(|end| now >= *end || !is_attempting && !facts.senders.is_empty());
@@ -161,13 +168,15 @@ impl Completeness {
 
         let giver = match self.stage {
             Stage::Settled => None,
-            Stage::Awaiting => ahead().find(|sender| sender.is_connected),
-            Stage::Incomplete => ahead().next().or(awaited.first()),
+            Stage::Awaiting => ahead().find(|sender| sender.is_connected).map(|sender| &sender.peer),
+            Stage::Incomplete => {
+                ahead().next().or(awaited.first()).map(|sender| &sender.peer).or(facts.unlisted.as_ref())
+            }
         };
-        let is_held = is_attempting || self.unreported_since.is_some_and(|since| now < since + ANSWER_WAIT);
+        let is_held = is_attempting || is_new && is_unreported && !is_overdue;
         match giver {
             _ if is_attempting && facts.is_empty => Verdict::NewTree,
-            Some(giver) => Verdict::CatchingUp(giver.peer.clone()),
+            Some(giver) => Verdict::CatchingUp(giver.clone()),
             None if is_held && facts.is_empty => Verdict::NewTree,
             None if is_held => Verdict::Starting,
             None => Verdict::Open,
@@ -193,7 +202,8 @@ mod tests {
             };
             let senders = ["b", "c"].into_iter().zip(*peers).map(sender).collect();
             now += Duration::from_secs(10);
-            tree.update(&TreeFacts { senders, is_dialling: false, is_empty: *is_empty }, now) != Verdict::Open
+            tree.update(&TreeFacts { senders, unlisted: None, is_dialling: false, is_empty: *is_empty }, now)
+                != Verdict::Open
         };
         steps.iter().map(step).collect()
     }
@@ -222,6 +232,13 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_tree_takes_a_long_silence_of_a_connected_peer_for_data_on_its_way() {
+        let steps =
+            [(true, &[(Unknown, true)][..]), (true, &[(Unknown, true)]), (false, &[(Unknown, false)])];
+        assert_eq!(closed_at(Origin::default(), &steps), [true; 3]);
+    }
+
+    #[test]
     fn an_invited_tree_needs_one_peer_and_must_not_be_behind_another() {
         let invited = || Origin { is_incomplete: true, ..Origin::default() };
         let away = (Unknown, false);
@@ -241,8 +258,10 @@ mod tests {
     #[test]
     fn the_first_attempt_holds_requests_for_a_few_seconds_at_most() {
         for (is_empty, held) in [(true, Verdict::NewTree), (false, Verdict::Starting)] {
-            let (now, facts) =
-                (Instant::now(), TreeFacts { senders: Vec::new(), is_dialling: true, is_empty });
+            let (now, facts) = (
+                Instant::now(),
+                TreeFacts { senders: Vec::new(), unlisted: None, is_dialling: true, is_empty },
+            );
             let mut tree = Completeness::new(Origin::default(), is_empty, now);
             assert_eq!(tree.update(&facts, now), held);
             assert_eq!(tree.update(&facts, now + ANSWER_WAIT), Verdict::Open);

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::completeness::{Completeness, Origin, Sender, TreeFacts, Verdict};
 use crate::cluster::handle::Cluster;
-use crate::cluster::peers::links::Links;
+use crate::cluster::peers::links::{Links, PEER};
 use crate::config::Dial;
 
 /// The time between two checks while a peer is about to answer, during a catch-up, and while a peer is away.
@@ -221,7 +221,11 @@ impl Links {
     /// Returns the facts about an enrolled tree, and has its new links announced.
     fn facts_of(&self, tree: &Tree) -> Option<TreeFacts> {
         let (name, state) = (&tree.identity().tree, self.state.lock());
-        state.trees.get(name)?.applier.announce_links_to(self.new_trees.links.clone());
+        let enrolled = state.trees.get(name)?;
+        enrolled.applier.announce_links_to(self.new_trees.links.clone());
+        let holders = enrolled.cursors.consumers().into_iter();
+        let mut holders = holders.filter_map(|holder| ClusterId::new(holder.name.strip_prefix(PEER)?).ok());
+        let unlisted = holders.find(|id| state.roll.peer(id).is_err());
         let (mut is_dialling, mut reached) = (false, BTreeSet::<ClusterId>::new());
         for (id, peer, is_paused) in state.roll.active() {
             if is_paused || !peer.gets(name) || peer.mailbox.is_some() || peer.dial == Dial::In {
@@ -243,7 +247,7 @@ impl Links {
             is_reached: reached.contains(&link.peer),
             peer: link.peer,
         });
-        Some(TreeFacts { senders: senders.collect(), is_dialling, is_empty: is_empty(tree) })
+        Some(TreeFacts { senders: senders.collect(), unlisted, is_dialling, is_empty: is_empty(tree) })
     }
 
     fn disputes_log(&self, failure: &ShipError) -> bool {
