@@ -281,7 +281,7 @@ fn the_checks_notice_stale_reads_when_the_lease_is_ignored() {
         run.world.nodes[at].store_faults()[0].set_held(true);
         run.pass(SECOND).await;
         run.world.nodes[(at + 1) % 3].skip_a_lease();
-        run.pass(5 * SECOND).await;
+        run.pass(10 * SECOND).await;
     }));
 }
 

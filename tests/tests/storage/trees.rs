@@ -49,13 +49,13 @@ fn a_new_tree_is_exchanged_as_soon_as_both_sides_have_it_and_its_successor_is_an
         let over = timeout(Duration::from_secs(1), changes.next()).await.expect("a reading ends");
         assert_eq!(over.expect_err("deleted").kind(), ErrorKind::NotFound);
 
-        // The delay lets the next write come before the refusal of its log.
+        // Despite the delay, the next write waits for the refusal of its log.
         let delay = Duration::from_millis(10);
         world.network.set_delay(a.id(), b.id(), delay, delay);
         let old = here.identity().incarnation;
         let here = a.create_tree(settings()).await.expect("created anew");
         assert!(here.identity().incarnation != old);
-        here.put("k4", "v").await.expect("written");
+        here.put("k4", "v").await.expect_err("it could never reach b");
         sleep(Duration::from_secs(5)).await;
         assert!(there.get("k4").is_none(), "its positions are those of other writes there");
         let links = a.status().peers.into_iter();

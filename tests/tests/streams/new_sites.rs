@@ -49,7 +49,7 @@ fn a_new_site_creates_no_rival_of_a_stream_or_consumer_that_it_has_not_received(
             }
             let tree = world.tree(NEW);
             let (stream, consumer) = (tree.stream("of/a"), tree.consumer("c"));
-            let has = |path: &str| tree.stream(path).info().expect("readable").is_some();
+            let has = |path: &str| tree.stream(path).local_info().expect("readable").is_some();
             assert!(has("of/b") && !has("of/a"), "seed {seed}: it has only the writes of b");
 
             let (appended, created) = tokio::join!(stream.append("early"), consumer.create(options()));
@@ -77,11 +77,11 @@ fn an_append_that_waits_for_a_new_site_to_catch_up_goes_to_the_existing_stream()
         world.network.set_delay(&home, &new, SECOND / 2, SECOND / 2);
         world.start_all().await;
         let tree = world.tree(NEW);
-        while tree.stream("of/b").info().expect("readable").is_none() {
+        while tree.stream("of/b").local_info().expect("readable").is_none() {
             sleep(SECOND / 100).await;
         }
         let stream = tree.stream("of/a");
-        assert_eq!(stream.info().expect("readable"), None, "the writes of a are still on their way");
+        assert_eq!(stream.local_info().expect("readable"), None, "the writes of a are still on their way");
         assert_eq!(stream.append("second").await.expect("forwarded").number, 2);
         assert_eq!(stream.existing().expect("it exists").home, "a");
     });

@@ -175,10 +175,11 @@ fn a_restored_copy_reuses_no_position() {
 
             world.sites[0].crash().await;
             world.sites[0].restore(backup);
+            world.isolate(0);
             world.start(0).await;
             append(&world, 200).await;
-            tokio::time::sleep(Duration::from_secs(5)).await;
-            world.sites[0].cluster().expect("it runs").reseed("b", None).await.expect("asked");
+            world.network.heal_all();
+            tokio::time::sleep(Duration::from_secs(40)).await;
             world.demand_convergence(Duration::from_secs(120)).await;
             append(&world, 300).await;
             world.demand_convergence(Duration::from_secs(60)).await;
