@@ -41,8 +41,7 @@ async fn f55_a_log_that_went_back_ships_nothing_until_the_peer_holds_less() {
     for part in [
         format!("partition {partition}, b holds {} records", tail.next.advanced(3)),
         format!("this site has {}", tail.next),
-        "newest copy of its data directory".into(),
-        "peers reseed".into(),
+        "requests the lost writes by itself".into(),
         "Delete nothing on the peers".into(),
     ] {
         assert!(reason.contains(&part), "{part:?} in {reason}");
