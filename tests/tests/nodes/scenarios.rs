@@ -276,13 +276,17 @@ fn the_checks_notice_a_store_that_loses_slots() {
 #[test]
 #[should_panic(expected = "a_read_is_fresh_on_every_node")]
 fn the_checks_notice_stale_reads_when_the_lease_is_ignored() {
-    virtual_time(Box::pin(async {
-        let (mut run, at, _) = busy_site(10, NodePlan { lease: 20 * SECOND, ..NodePlan::default() }).await;
-        run.world.nodes[at].store_faults()[0].set_held(true);
-        run.pass(SECOND).await;
-        run.world.nodes[(at + 1) % 3].skip_a_lease();
-        run.pass(10 * SECOND).await;
-    }));
+    // With some seeds, the former owner hears from its peer that its log went back, and then refuses reads anyway.
+    for seed in 10..16 {
+        virtual_time(Box::pin(async {
+            let plan = NodePlan { lease: 20 * SECOND, ..NodePlan::default() };
+            let (mut run, at, _) = busy_site(seed, plan).await;
+            run.world.nodes[at].store_faults()[0].set_held(true);
+            run.pass(SECOND).await;
+            run.world.nodes[(at + 1) % 3].skip_a_lease();
+            run.pass(5 * SECOND).await;
+        }));
+    }
 }
 
 #[test]

@@ -23,6 +23,10 @@ const AT_A_TIME: usize = 8;
 fn recorded(id: &'static str, to: &Server, b: &Server) -> Vec<u8> {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let mut server = Server::new(id);
+    // An empty tree would hold these writes back until its peers have answered.
+    server.start();
+    assert!((0..20).all(|number| server.api().wrote(&format!("{id}-{number}"), "recorded")));
+    server.kill();
     let detour = listener.local_addr().expect("bound").port();
     server.configure(&[("a", detour), ("b", b.replication_port())], "");
     server.start();
@@ -33,7 +37,6 @@ fn recorded(id: &'static str, to: &Server, b: &Server) -> Vec<u8> {
     let mut bytes = Vec::new();
     std::thread::scope(|scope| {
         scope.spawn(move || std::io::copy(&mut answers, &mut back));
-        scope.spawn(|| (0..20).all(|number| server.api().wrote(&format!("{id}-{number}"), "recorded")));
         dialler.set_read_timeout(Some(Duration::from_secs(1))).expect("set");
         let (until, mut part) = (now() + Duration::from_secs(2), [0; 4096]);
         while now() < until

@@ -155,7 +155,8 @@ fn a_peer_is_limited_to_prefixes_on_the_command_line() {
     await_refusal();
     let list = done(&a, &["peers", "list"]);
     assert!(list.contains(r#"b may read only ["eu-", "uk-"] of tree t"#), "{list}");
-    assert!(b.api().scan().is_empty());
+    let dump = done(&b, &["dump", "t", "-", "--allow-incomplete"]);
+    assert!(!["us-1", "uk-1", "eu-1"].iter().any(|key| dump.contains(key)), "{dump}");
 
     b.kill();
     b.hold(&["eu-", "uk-"]);

@@ -295,6 +295,8 @@ fn keys_in_steps(
 ) -> Result<BlockedReply, CommandError> {
     let (tree, mut search) =
         (session.tree()?.clone(), KeySearch::new(&args[1], session.server.memory.share()));
+    let command = crate::commands::find(args).ok_or(CommandError::SYNTAX)?;
+    tree.local_view(|view| super::check_interest(view, command, args))?;
     Ok(Box::pin(async move {
         while !tree.fetch_view(|view| search.step(view)).await?? {
             if give_up.is_cancelled() {

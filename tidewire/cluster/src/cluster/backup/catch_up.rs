@@ -197,7 +197,6 @@ impl<'a> Restoration<'a> {
             let mut requests = WriteRequests::default();
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let answers = cluster.0.links.changes.follow();
                 match cluster.restoration().look_who_is_missing(&mut requests, &mut seals).await {
                     Ok(true) => return,
                     Ok(false) => rounds.succeeded(),
@@ -205,8 +204,10 @@ impl<'a> Restoration<'a> {
                         log_at!(rounds.log_level(), %error, "cannot catch up after the restore; retrying")
                     }
                 }
+                // A peer that is ahead closes the gate at once. The changes that this round has made itself must not
+                // start the next, or a tree that fails to open would be retried without a pause.
+                let answers = cluster.0.links.changes.follow();
                 drop(cluster);
-                // A peer that is ahead closes the gate at once.
                 tokio::select! { biased;
                     goes_on = rounds.next_round() => if !goes_on { return },
                     () = answers.changed() => {}
