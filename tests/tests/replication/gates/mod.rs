@@ -2,6 +2,7 @@
 
 mod random_faults;
 
+use tidewire_cluster::config::TreeConfig;
 use tidewire_cluster::{Condition, ErrorKind};
 use tidewire_core::limits::Limits;
 use tidewire_core::record::Interest;
@@ -66,6 +67,7 @@ fn a_new_site_that_has_heard_of_data_stays_closed_until_it_has_it_or_an_operator
                 slow_down(&world, 1, 10_000_000);
                 world.start(0).await;
             }
+            sleep(2 * SECOND).await;
             within(&world, 30, "the site is ready", || world.cluster(1).readiness().is_ok()).await;
             assert_eq!(exists(&world, 1, "t", "old 599").await, Ok(!gives_up));
         });
@@ -81,10 +83,16 @@ fn a_tree_that_was_added_later_is_closed_while_the_others_are_served() {
         for number in 0..600 {
             world.tree_named(0, "u").put(format!("old {number}"), vec![7; 100]).await.expect("written");
         }
+        sleep(30 * SECOND).await;
         slow_down(&world, 1, 1_000);
-        world.cluster(1).tree("u").await.expect("created");
+        world
+            .cluster(1)
+            .create_tree(TreeConfig { partitions: 4, ..TreeConfig::new("u") })
+            .await
+            .expect("created");
         sleep(4 * SECOND).await;
-        assert_eq!(exists(&world, 1, "u", "old 599").await, Err(ErrorKind::Unavailable));
+        let found = exists(&world, 1, "u", "old 599").await;
+        assert_eq!(found, Err(ErrorKind::Unavailable), "{:?}", world.cluster(1).status().peers);
         assert_eq!(exists(&world, 1, "t", "old 599").await, Ok(false));
         slow_down(&world, 1, 10_000_000);
         sleep(30 * SECOND).await;
