@@ -147,10 +147,12 @@ fn sites_that_ask_each_other_among_faults_lose_nothing_and_hear_nothing_twice() 
             // Cut once more, for longer than anybody waits.
             world.network.cut(world.sites[0].id(), world.sites[2].id());
             put(&world, 0, "cause").await;
-            tokio::time::sleep(SECOND).await;
+            // The effect follows at once, or the gap could be closed before anything waits for it.
+            let step = Duration::from_millis(2);
+            world.eventually(10 * SECOND, step, "b has the cause", || has(&world, 1, "cause")).await;
             put(&world, 1, "effect").await;
-            for _ in 0..40 {
-                tokio::time::sleep(Duration::from_millis(50)).await;
+            for _ in 0..1_000 {
+                tokio::time::sleep(step).await;
                 asked += u32::from(waiting(&world, 2).iter().any(|held| held.waits_for.asked));
             }
             assert!(has(&world, 2, "effect"), "seed {seed}: {}", world.account());
