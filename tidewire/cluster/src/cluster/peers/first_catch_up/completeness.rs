@@ -77,7 +77,7 @@ pub(super) enum Verdict {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// The tree waits for nobody. It becomes new again if it gains a peer while it is empty.
+    /// The tree waits for no peer. It becomes new again if it gains a peer while it is empty.
     Settled,
     /// The tree is new, and has not caught up with every peer.
     Awaiting,

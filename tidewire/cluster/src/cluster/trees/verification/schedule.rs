@@ -45,7 +45,7 @@ type TreeAndPeer = (String, String);
 /// Why a tree is compared.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Occasion {
-    /// The tree has no `verify_every`. Nobody has asked for this comparison, so only real differences are reported.
+    /// The tree has no `verify_every`. This comparison runs by default, so only real differences are reported.
     Daily,
     /// The same, but a recovery has requested a comparison.
     Requested,
