@@ -87,7 +87,8 @@ def the_lesser_of_the_rights_of_client_and_peer_applies(new_node):
     (b.folder / "reader").write_text(b.password("successor"))
     b.reload()
     closes(reader)
-    equal(writer("PUBLISH", "c", 1), 0)
+    # The home learns of the closed connection a moment after the client.
+    eventually("the home to drop the subscriber", lambda: writer("PUBLISH", "c", 1) == 0)
 
     a.configure(b, more='rights = [{ tree = "jobs", write = false }, { tree = "cache" }]').reload()
     closes(writer)

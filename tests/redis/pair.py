@@ -10,7 +10,8 @@ from generator import generates_id
 from resp import OK, QUEUED, Connection, Reply, encode, quote, show
 from servers import DATABASES
 
-REPLY_SECONDS = 10
+# This only ends a hang. Copying a long list takes over 10 s in a test build on a busy machine.
+REPLY_SECONDS = 60
 # The position of the cursor in each command.
 SCANS = {b"SCAN": 1, b"HSCAN": 2, b"SSCAN": 2, b"ZSCAN": 2}
 # The commands whose order is unspecified, and the number of values in each item.
