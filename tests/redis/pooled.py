@@ -90,7 +90,7 @@ def state_at_the_home_is_never_dropped_silently(new_node: NewNode) -> None:
 
 def a_frozen_home_is_explained_before_clients_give_up(new_node: NewNode) -> None:
     a, b = linked(new_node)
-    reading, writing, blocked, idle = (subscribed(b, "GET", "k") for _ in range(4))
+    reading, writing, blocked = (subscribed(b, "GET", "k") for _ in range(3))
     new = b.connect()
     blocked.send(encode(["BLPOP", "queue", 0]))
     a.await_blocked(1)
@@ -104,10 +104,18 @@ def a_frozen_home_is_explained_before_clients_give_up(new_node: NewNode) -> None
         fails(client.read(), "LOADING", "site a")
     if os.environ.get("TIDEWIRE_ACCEPTANCE") == "full":
         assert time.monotonic() - began < 5
+    a.child.send_signal(signal.SIGCONT)
+    equal([writing.read().plain(), reading("RPUSH", "queue", "job")], [1, 1])
+    equal(blocked.read().plain(), [b"queue", b"job"])
+
+    # This needs a freeze of its own. After seven seconds, a link whose last heartbeat was already old counts as broken.
+    idle = subscribed(b, "GET", "k")
+    a.child.send_signal(signal.SIGSTOP)
+    time.sleep(0.2)
+    fails(reading.call("GET", "k"), "LOADING", "site a")
     fails(idle.call("INCR", "n"), "LOADING", "site a")
     a.child.send_signal(signal.SIGCONT)
-    equal([writing.read().plain(), reading("RPUSH", "queue", "job"), idle("GET", "n")], [1, 1, b"1"])
-    equal(blocked.read().plain(), [b"queue", b"job"])
+    equal(idle("GET", "n"), b"1")
 
 
 CHECKS = [requests_of_a_pool_share_one_link, state_at_the_home_is_never_dropped_silently, a_frozen_home_is_explained_before_clients_give_up]
