@@ -1,13 +1,11 @@
 //! The part of `config check` that reads the certificate, token and secret files that a configuration names.
 
 use std::error::Error as _;
-use std::path::Path;
 
 use tidewire_cluster::config::{ClusterConfig, Problem, TlsSettings};
 use tidewire_cluster::frontend::tls::read_certificate;
 use tidewire_cluster::frontend::token_files::read_tokens;
 use tidewire_cluster::internal::expiry_warning;
-use tidewire_connectors::text_file;
 use tidewire_connectors::tls::{CertificateReport, Credentials, DefectKind, Renewable, TlsFiles};
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::error::LinkError;
@@ -52,13 +50,8 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
     for (key, sink) in sinks.chain(sources.map(|(at, source)| (format!("sources[{at}]"), source.as_sink()))) {
         if let Some(files) = sink.files() {
             findings.add(&key, files.inspect(), |_| true);
-            for (setting, file) in &files.secrets {
-                match sink.kind.as_str() {
-                    #[cfg(feature = "http")]
-                    "http" => findings.add_webhook_secret(&key, setting, file),
-                    "kafka" | "postgres" => findings.add_password(&key, setting, file),
-                    _ => {}
-                }
+            for problem in files.secret_problems() {
+                findings.push(&key, problem.message, problem.is_invalid);
             }
             #[cfg(feature = "avro")]
             if let (Some(file), Some(format)) = (&files.schema, sink.settings.get("format"))
@@ -100,26 +93,6 @@ impl FileFindings {
         for warning in report.expiries.iter().filter_map(|expiry| expiry_warning(expiry, now_ms)) {
             self.push(key, format!("{warning}; replace it"), false);
         }
-    }
-
-    #[cfg(feature = "http")]
-    fn add_webhook_secret(&mut self, key: &str, setting: &str, file: &Path) {
-        use tidewire_connectors::http::{check_headers_file, check_secret_file};
-
-        let check = if setting == "headers_file" { check_headers_file } else { check_secret_file };
-        if let Err(error) = check(file) {
-            let is_unreadable = error.source().is_some();
-            self.push(key, error.to_string(), !is_unreadable);
-        }
-    }
-
-    fn add_password(&mut self, key: &str, setting: &str, file: &Path) {
-        let problem = match text_file::read(file) {
-            Ok(password) if password.trim().is_empty() => "is empty; write the password to it".to_owned(),
-            Ok(_) => return,
-            Err(error) => format!("cannot be read; check the path and the permissions: {error}"),
-        };
-        self.push(key, format!("{setting} {}: {problem}", file.display()), false);
     }
 
     fn push(&mut self, key: &str, message: String, is_error: bool) {

@@ -63,8 +63,8 @@ fn other_locations(config: &ClusterConfig) -> Vec<(String, PathBuf)> {
         let is_directory = store.0.get("type").and_then(toml::Value::as_str) == Some("dir");
         locations.push((format!("stores.{name}.path"), path_in(&store.0).filter(|_| is_directory)));
     }
-    for (index, sink) in config.sinks.iter().enumerate().filter(|(_, sink)| sink.kind == "jsonl") {
-        locations.push((format!("sinks[{index}].path"), path_in(&sink.settings)));
+    for (index, sink) in config.sinks.iter().enumerate() {
+        locations.push((format!("sinks[{index}].path"), sink.written_file().map(PathBuf::from)));
     }
     for (index, peer) in config.peers.iter().enumerate() {
         let Some(mailbox) = peer.mailbox.as_ref().filter(|mailbox| mailbox.kind == "dir") else { continue };

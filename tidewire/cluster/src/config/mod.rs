@@ -7,7 +7,6 @@
 
 #[cfg(feature = "server")]
 pub(crate) mod admin;
-mod built_in_sinks;
 mod built_in_sources;
 mod declaration;
 mod difference;
@@ -35,6 +34,7 @@ pub(crate) mod sections;
 mod serde_names;
 #[cfg(any(feature = "grpc", feature = "server"))]
 mod sink_files;
+mod sink_types;
 mod stores;
 #[cfg(all(test, feature = "server"))]
 mod tests;
@@ -75,6 +75,7 @@ pub use sections::streams::{StreamRuleConfig, StreamSettings};
 pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig, ValueStorage};
 #[cfg(any(feature = "grpc", feature = "server"))]
 pub(crate) use sink_files::SinkFiles;
+pub(crate) use sink_types::SinkType;
 use tidewire_connectors::settings::bounds;
 pub use tidewire_core::units::{ByteSize, HumanDuration};
 pub use tidewire_shipper::{Compression, Forward};

@@ -18,8 +18,9 @@ use tidewire_source::Source;
 #[cfg(feature = "server")]
 use super::schema::did_you_mean;
 use super::serde_names::field_names;
+use super::sink_types::{ChangeEvents, ExactlyOnce, SinkType, settings_of};
 use super::stores::CustomStores;
-use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
+use super::{LogSettings, ProviderSettings, SinkConfig};
 
 pub(super) type BuildResult<T> = Result<T, InvalidSettings>;
 
@@ -124,7 +125,8 @@ impl Types {
     /// own `mode` or `source` keeps them.
     pub(super) fn can_wrap(&self, kind: &str) -> bool {
         if !self.is_plugin_sink(kind) {
-            return matches!(kind, "jsonl" | "http");
+            return SinkType::available()
+                .any(|built_in| built_in.name == kind && built_in.change_events == ChangeEvents::Wrapped);
         }
         self.plugin_sink_keys(kind).is_some_and(|keys| !keys.contains(&"mode") && !keys.contains(&"source"))
     }
@@ -137,12 +139,11 @@ impl Types {
     /// Like [`sink`](Self::sink), without a wrapper.
     pub(super) fn plain_sink(&self, sink: &SinkConfig) -> BuildResult<Box<dyn Sink>> {
         if let Some(own) = self.sinks.iter().find(|own| own.name == sink.kind) {
-            let exactly_once = own.keys.is_some_and(|keys| keys.contains(&"delivery"));
-            return (own.make)(built_in_sinks::settings_of(sink, exactly_once)?);
+            let has_delivery = own.keys.is_some_and(|keys| keys.contains(&"delivery"));
+            let exactly_once = if has_delivery { ExactlyOnce::OnRequest } else { ExactlyOnce::Never };
+            return (own.make)(settings_of(sink, exactly_once)?);
         }
-        let built_in =
-            built_in_sinks::named(&sink.kind).map_err(|message| self.unknown_sink(&sink.kind, message))?;
-        built_in.make(sink)
+        SinkType::of(&sink.kind).ok_or_else(|| self.unknown_sink(&sink.kind))?.make(sink)
     }
 
     /// Returns whether a plugin provides this type of sink, in which case the meaning of its keys is unknown.
@@ -168,21 +169,19 @@ impl Types {
         Err(Error::new(ErrorKind::Invalid, message))
     }
 
-    fn unknown_sink(&self, kind: &str, message: String) -> InvalidSettings {
-        if self.sinks.is_empty() || built_in_sinks::left_out(kind).is_some() {
-            return InvalidSettings::form(message);
-        }
-        let built_in = built_in_sinks::BUILT_IN.iter().map(|built| built.name);
-        let names = built_in.chain(self.sinks.iter().map(|own| own.name));
-        InvalidSettings::form(format!("{kind:?} is not known; allowed: {}", quoted(names)))
+    fn unknown_sink(&self, kind: &str) -> InvalidSettings {
+        let built_in = SinkType::available().map(|built_in| built_in.name);
+        let names = quoted(built_in.chain(self.sinks.iter().map(|own| own.name)));
+        InvalidSettings::form(if names.is_empty() {
+            format!("{kind:?} is not known: no sink type is built in; remove this [[sinks]] entry")
+        } else {
+            format!("{kind:?} is not known; allowed: {names}")
+        })
     }
 
     /// Returns the file that a built-in sink writes, if any. No other sink may write it.
     pub(crate) fn file_of(&self, sink: &SinkConfig) -> Option<PathBuf> {
-        if self.sinks.iter().any(|own| own.name == sink.kind) {
-            return None;
-        }
-        (built_in_sinks::named(&sink.kind).ok()?.file)(&sink.settings)
+        sink.written_file().filter(|_| !self.is_plugin_sink(&sink.kind)).map(PathBuf::from)
     }
 
     /// Returns the name of the log provider for trees that name none.

@@ -7,6 +7,7 @@ use super::file::{self, ValueSource};
 use super::schema::connectors::{SINK_TYPES, SOURCE_TYPES};
 use super::schema::stores::STORE_KEYS;
 use super::schema::{SECTIONS, SectionSchema, SettingSchema};
+use super::sink_types::ExactlyOnce;
 use super::{
     ClusterConfig, ConfigError, Delivery, Peer, SiteSettings, StreamRuleConfig, TokenConfig, TreeConfig,
     Types,
@@ -149,9 +150,10 @@ pub fn show_with(path: &Path, types: &Types) -> Result<String, ConfigError> {
 
 pub(super) fn render(loaded: &file::LoadedConfig, types: &Types) -> String {
     let mut config = loaded.config.clone();
-    // The PostgreSQL sink delivers exactly once, whatever the setting says.
-    for sink in config.sinks.iter_mut().filter(|sink| sink.kind == "postgres") {
-        sink.delivery = Delivery::ExactlyOnce;
+    for sink in &mut config.sinks {
+        if sink.has_type_that(|built_in| built_in.exactly_once == ExactlyOnce::Always) {
+            sink.delivery = Delivery::ExactlyOnce;
+        }
     }
     let values = to_table(&config);
     let mut text = String::new();

@@ -51,7 +51,8 @@ fn visit_paths(config: &mut ClusterConfig, visit: &mut dyn FnMut(&mut PathBuf)) 
     }
 
     for sink in &mut config.sinks {
-        visit_settings(&mut sink.settings, sink.kind == "jsonl", visit);
+        let has_path = sink.written_file().is_some();
+        visit_settings(&mut sink.settings, has_path, visit);
     }
     for source in &mut config.sources {
         visit_settings(&mut source.settings, false, visit);

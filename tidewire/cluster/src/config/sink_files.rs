@@ -1,25 +1,81 @@
 //! [`SinkFiles`]: the certificate, secret and schema files that the settings of a built-in sink name.
 
+use std::error::Error as _;
 use std::path::{Path, PathBuf};
 
 use tidewire_connectors::text_file;
 use tidewire_connectors::tls::{CertificateReport, ClientFiles};
-use tidewire_core::error::LinkError;
+use tidewire_core::error::{LinkError, SinkError};
+use toml::Table;
 
-use super::SinkConfig;
+use super::sink_types::text_at;
+use super::{SinkConfig, SinkType};
 
 /// The files that a sink reads each time it starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SinkFiles {
     pub(crate) certificates: ClientFiles,
     /// The CA files for a schema registry and a token endpoint.
-    service_authorities: Vec<PathBuf>,
-    /// Each secret file, with the key of its setting.
-    pub secrets: Vec<(&'static str, PathBuf)>,
+    pub(super) service_authorities: Vec<PathBuf>,
+    pub(super) secrets: Vec<SecretFile>,
     pub schema: Option<PathBuf>,
 }
 
+/// A file with a secret.
+#[derive(Clone, Debug, Eq)]
+pub(super) struct SecretFile {
+    /// The key of its setting.
+    key: &'static str,
+    pub(super) path: PathBuf,
+    check: SecretCheck,
+}
+
+/// Reads a secret, and says what is wrong with it.
+type SecretCheck = fn(&SecretFile) -> Result<(), SecretProblem>;
+
+impl PartialEq for SecretFile {
+    fn eq(&self, other: &Self) -> bool {
+        (self.key, &self.path) == (other.key, &other.path)
+    }
+}
+
+/// Why a secret file cannot be used. The message never quotes the file.
+#[derive(Debug)]
+pub struct SecretProblem {
+    pub message: String,
+    /// Whether the contents cannot work on any machine. A missing file may exist where the server runs.
+    pub is_invalid: bool,
+}
+
+impl From<SinkError> for SecretProblem {
+    fn from(error: SinkError) -> Self {
+        Self { message: error.to_string(), is_invalid: error.source().is_none() }
+    }
+}
+
 impl SinkFiles {
+    /// Adds the secret file that the setting `key` names, if it is set.
+    pub(super) fn add_secret(&mut self, settings: &Table, key: &'static str, check: SecretCheck) {
+        self.secrets.extend(text_at(settings, key).map(|path| SecretFile { key, path: path.into(), check }));
+    }
+
+    /// Like [`add_secret`](Self::add_secret), for a file that may have any text.
+    pub(super) fn add_password(&mut self, settings: &Table, key: &'static str) {
+        self.add_secret(settings, key, |SecretFile { key, path, .. }| {
+            let problem = match text_file::read(path) {
+                Ok(password) if password.trim().is_empty() => "is empty; write the password to it".to_owned(),
+                Ok(_) => return Ok(()),
+                Err(error) => format!("cannot be read; check the path and the permissions: {error}"),
+            };
+            Err(SecretProblem { message: format!("{key} {}: {problem}", path.display()), is_invalid: false })
+        });
+    }
+
+    /// Reads the secret files, and returns their problems.
+    pub fn secret_problems(&self) -> impl Iterator<Item = SecretProblem> {
+        self.secrets.iter().filter_map(|secret| (secret.check)(secret).err())
+    }
+
     pub(crate) fn certificate_paths(&self) -> impl Iterator<Item = &PathBuf> {
         let ClientFiles { ca, pair, .. } = &self.certificates;
         let pair = pair.iter().flat_map(|(certificate, key)| [certificate, key]);
@@ -28,7 +84,7 @@ impl SinkFiles {
 
     /// Returns the files whose changes take effect at a reload.
     pub(crate) fn reloaded_paths(&self) -> impl Iterator<Item = &PathBuf> {
-        self.secrets.iter().map(|(_, file)| file).chain(&self.schema)
+        self.secrets.iter().map(|secret| &secret.path).chain(&self.schema)
     }
 
     /// Reads the certificate files and reports on them. Fails if one of them is unusable.
@@ -58,52 +114,7 @@ impl SinkConfig {
     /// Returns the sink's certificate, secret and schema files, or `None` if it has none or is a plugin.
     #[doc(hidden)]
     pub fn files(&self) -> Option<SinkFiles> {
-        let text = |key: &str| match key.split_once('.') {
-            Some((table, key)) => self.settings.get(table)?.get(key)?.as_str(),
-            None => self.settings.get(key)?.as_str(),
-        };
-        let path = |key: &str| text(key).map(PathBuf::from);
-        let secrets =
-            |keys: &[&'static str]| keys.iter().filter_map(|key| Some((*key, path(key)?))).collect();
-        let files = match self.kind.as_str() {
-            #[cfg(feature = "postgres")]
-            "postgres" => {
-                let in_url = tidewire_connectors::postgres::files_in_url(text("url").unwrap_or_default());
-                SinkFiles {
-                    certificates: ClientFiles { ca: path("ca_file").or(in_url.ca), ..in_url },
-                    secrets: secrets(&["password_file"]),
-                    ..SinkFiles::default()
-                }
-            }
-            "http" => SinkFiles {
-                certificates: ClientFiles { ca: path("ca_file"), ..ClientFiles::default() },
-                secrets: secrets(&["secret_file", "headers_file"]),
-                ..SinkFiles::default()
-            },
-            "kafka" => SinkFiles {
-                certificates: match text("security.protocol") {
-                    // Without TLS, the sink ignores its certificates.
-                    Some("sasl_plaintext") => ClientFiles::default(),
-                    _ => ClientFiles {
-                        ca: path("security.ca_file"),
-                        pair: path("security.certificate_file").zip(path("security.key_file")),
-                        uses_openssl: true,
-                    },
-                },
-                service_authorities: ["schema_registry.ca_file", "oauth.ca_file"]
-                    .into_iter()
-                    .filter_map(path)
-                    .collect(),
-                // The sink follows `oauth.token_file` by itself.
-                secrets: secrets(&[
-                    "security.password_file",
-                    "schema_registry.password_file",
-                    "oauth.client_secret_file",
-                ]),
-                schema: path("schema_file"),
-            },
-            _ => return None,
-        };
+        let files = (SinkType::of(&self.kind)?.files)(&self.settings);
         let has_files = files.certificate_paths().chain(files.reloaded_paths()).next().is_some();
         has_files.then_some(files)
     }

@@ -1,8 +1,8 @@
 //! [`SinkGaps`]: what a destination lacks although its sink has caught up.
 //!
-//! Two things are never delivered from the log. One is the existing keys under a prefix that was added to `key_prefixes`.
-//! The other is the deletes that a sink missed when it fell off the log, if the tree has forgotten them and the
-//! destination cannot list its keys. The former follows from the stored prefixes, and the latter goes to the sink's findings.
+//! Two things are never delivered from the log. One is the existing keys or items that a wider selection adds, which follow
+//! from the stored prefixes. The keys are sent separately, and the items are reported. The other is the deletes that a sink
+//! missed when it fell off the log, if the tree has forgotten them and the destination cannot list its keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,17 +17,17 @@ use tidewire_core::sink::{Findings, Sink, causes, stored_promise_key};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Start, Tree};
 
+use super::added_keys::{AddedKeys, added_ranges};
 use super::marks::ReportPace;
 use super::selection::{Selection, patterns_in};
 use super::{SinkKey, Sinks};
 use crate::cluster::findings::revision_of;
 use crate::cluster::handle::Cluster;
+use crate::config::SinkType;
 use crate::status::{HealthProblem, ProblemSubject};
 
 /// How often the positions of sinks are compared with the start of their logs.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
-/// The types of sink that cannot list the keys of their destination, although they are stateful.
-const APPEND_ONLY: [&str; 2] = ["jsonl", "http"];
 
 /// Returns the metadata key of the prefixes for which a destination is complete. It is absent for all keys.
 fn prefixes_key((tree, sink): &SinkKey) -> String {
@@ -82,7 +82,8 @@ struct Gaps {
 impl SinkGaps {
     /// Notes whether a sink that is starting can list its keys.
     pub(super) fn note_started(&self, place: &SinkKey, sink: &mut dyn Sink) {
-        let is_append_only = APPEND_ONLY.contains(&sink.kind()) || sink.stateful().is_none();
+        let is_append_only = SinkType::of(sink.kind()).is_some_and(|built_in| !built_in.lists_keys)
+            || sink.stateful().is_none();
         self.known.lock().append_only.insert(place.clone(), is_append_only);
     }
 
@@ -110,6 +111,16 @@ impl Sinks {
             let needs_keys =
                 start == Start::Beginning && self.handle(&place.0, &place.1)?.check_owner().is_ok();
             if needs_keys && selection.adds_to(&complete, tree) {
+                if patterns_in(&prefixes).is_empty() {
+                    let added = AddedKeys {
+                        sink: self.handle(&place.0, &place.1)?,
+                        ranges: added_ranges(&complete, &prefixes),
+                        meta: self.meta.clone(),
+                        stored: (prefixes_key(place), stored),
+                        completion: store_prefixes(place, &prefixes),
+                    };
+                    tree.tasks().spawn_until_stopped("send the keys under added prefixes", added.send());
+                }
                 self.gaps.known.lock().lacking_keys.insert(place.clone(), prefixes);
                 return Ok(());
             }
@@ -165,18 +176,18 @@ impl Sinks {
         Ok(())
     }
 
-    /// Describes the existing keys or items that a sink has not delivered, if there are any.
+    /// Describes the earlier stream items that a sink has not delivered, if there are any.
     pub(super) fn prefix_problem(&self, place: &SinkKey) -> Option<HealthProblem> {
         let prefixes = self.gaps.known.lock().lacking_keys.get(place).cloned()?;
-        let cause =
-            if patterns_in(&prefixes).is_empty() { &causes::ADDED_PREFIXES } else { &causes::ADDED_STREAMS };
-        Some(cause.finding(ProblemSubject::of_tree(&place.0).sink(&place.1), revision_of(&prefixes), &[]))
+        let subject = ProblemSubject::of_tree(&place.0).sink(&place.1);
+        (!patterns_in(&prefixes).is_empty())
+            .then(|| causes::ADDED_STREAMS.finding(subject, revision_of(&prefixes), &[]))
     }
 }
 
 impl Cluster {
     /// Starts the task that notices when an append-only destination misses deletes, and stores the findings of sinks.
-    pub(super) fn watch_missed_deletes(&self) {
+    pub(in crate::cluster) fn watch_missed_deletes(&self) {
         let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
         self.0.tasks.spawn_until_stopped("check for missed deletes", async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {

@@ -13,12 +13,12 @@ use toml::Table;
 use super::changes::with_settings;
 use crate::config::schema::connectors::sink_keys;
 use crate::config::schema::{SectionSchema, SettingSchema};
-use crate::config::{ConfigError, Problem, SinkConfig, built_in_sinks};
+use crate::config::{ConfigError, Problem, SinkConfig, SinkType};
 
 /// The keys that identify a sink. A command cannot change them.
 const IDENTITY: [&str; 3] = ["name", "tree", "type"];
 /// The table that is passed unchecked to the Kafka client. Its properties can name files and programs.
-pub(super) const UNCHECKED: &str = "librdkafka";
+pub(in crate::config) const UNCHECKED: &str = "librdkafka";
 
 /// Builds a new sink from an admin command. `name`, `tree` and `type` are required, and other keys have defaults.
 ///
@@ -31,7 +31,7 @@ pub(crate) fn sink_of(mut given: BTreeMap<String, Value>) -> Result<SinkConfig, 
     });
     let [name, tree, kind] = names.each_mut().map(|name| std::mem::replace(name, Ok(String::new())));
     let sink = SinkConfig::new(name?, tree?, kind?);
-    if built_in_sinks::named(&sink.kind).is_err() {
+    if SinkType::available().all(|built_in| built_in.name != sink.kind) {
         // A command cannot add a sink of this type, whatever its keys are. The next check reports why.
         return Ok(sink);
     }
@@ -59,7 +59,7 @@ pub(crate) fn sink_with(
 /// Returns one problem for each setting that is allowed only in the configuration file.
 pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<SinkConfig, ConfigError> {
     let mut problems = Vec::new();
-    if built_in_sinks::named(&sink.kind).is_ok_and(|built_in| (built_in.file)(&sink.settings).is_some()) {
+    if sink.has_type_that(|built_in| built_in.writes_file) {
         let message = format!(
             "{:?} writes files on this machine, so a command cannot add it: list this sink under [[sinks]] in the \
              configuration file, and send SIGHUP",
@@ -67,40 +67,11 @@ pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<
         );
         problems.push(Problem::new("type", message));
     }
-    if sink.settings.contains_key(UNCHECKED) {
-        let message =
-            "can name any file or program on this machine, so it is allowed only in the configuration file";
-        problems.push(Problem::new(UNCHECKED, message));
-    }
-    #[cfg(feature = "postgres")]
-    if sink.kind == "postgres" {
-        problems.extend(local_access(&sink.settings).map(|message| Problem::new("url", message)));
-    }
+    let local_access = SinkType::of(&sink.kind).and_then(|built_in| (built_in.local_access)(&sink.settings));
+    problems.extend(local_access.map(|(key, reason)| Problem::new(key, reason)));
     let mut sink = sink.clone();
     resolve("", &mut sink.settings, secrets, &mut problems);
     ConfigError::unless_empty(problems).map(|()| sink)
-}
-
-/// Explains the refusal if the `url` of a PostgreSQL connector names a socket or a file on this machine.
-#[cfg(feature = "postgres")]
-fn local_access(settings: &Table) -> Option<&'static str> {
-    use tidewire_connectors::postgres::{PostgresSinkConfig, files_in_url};
-
-    let text = |key: &str| settings.get(key).and_then(toml::Value::as_str);
-    let mut config = PostgresSinkConfig::new(text("url")?, "");
-    // Some URLs are valid only together with this setting.
-    config.ca_file = text("ca_file").map(Into::into);
-    let files = files_in_url(&config.url);
-    if files.ca.is_some() || files.pair.is_some() {
-        return Some(
-            "names files with sslrootcert, sslcert or sslkey, which is allowed only in the configuration file; for \
-             a CA, set ca_file to a file in cluster.secrets_dir",
-        );
-    }
-    config.uses_unix_socket().then_some(
-        "names a Unix socket, where PostgreSQL may trust this process without a password, so it is allowed only in \
-         the configuration file",
-    )
 }
 
 /// Prepends the secrets directory to the value of each setting whose key ends in `_file`.

@@ -4,21 +4,12 @@ use std::sync::LazyLock;
 
 use super::SettingSchema;
 use super::setting::settings_of;
+use crate::config::SinkType;
 use crate::config::declaration::DeclaredSettings;
 
 /// The name of each type of sink, with the settings that it has in addition to those of every sink.
-pub(crate) static SINK_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = LazyLock::new(|| {
-    vec![
-        #[cfg(feature = "jsonl")]
-        ("jsonl", with_event_keys(schema_of::<tidewire_connectors::jsonl::JsonlConfig>())),
-        #[cfg(feature = "http")]
-        ("http", with_event_keys(schema_of::<tidewire_connectors::http::HttpConfig>())),
-        #[cfg(feature = "kafka")]
-        ("kafka", schema_of::<tidewire_connectors::kafka::KafkaConfig>()),
-        #[cfg(feature = "postgres")]
-        ("postgres", schema_of::<tidewire_connectors::postgres::PostgresSinkConfig>()),
-    ]
-});
+pub(crate) static SINK_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> =
+    LazyLock::new(|| SinkType::available().map(|built_in| (built_in.name, built_in.schema())).collect());
 
 /// The name of each type of source, with the settings that it has in addition to those of every source.
 pub(crate) static SOURCE_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = LazyLock::new(|| {
@@ -41,7 +32,7 @@ pub(crate) fn source_keys(kind: &str) -> &'static [SettingSchema] {
 }
 
 /// Adds the settings of `mode = "changes"` that a sink does not have itself.
-pub(super) fn with_event_keys(mut keys: Vec<SettingSchema>) -> Vec<SettingSchema> {
+pub(in crate::config) fn with_event_keys(mut keys: Vec<SettingSchema>) -> Vec<SettingSchema> {
     let mut added = settings_of::<tidewire_connectors::event_sink::EventSinkConfig>();
     added.retain(|setting| keys.iter().all(|own| own.name != setting.name));
     keys.extend(added);
@@ -49,7 +40,7 @@ pub(super) fn with_event_keys(mut keys: Vec<SettingSchema>) -> Vec<SettingSchema
 }
 
 #[allow(dead_code, reason = "a build may have no connector")]
-fn schema_of<C: DeclaredSettings>() -> Vec<SettingSchema> {
+pub(in crate::config) fn schema_of<C: DeclaredSettings>() -> Vec<SettingSchema> {
     let mut schema = settings_of::<C>();
     // Every sink has this setting, so it is declared in `SinkConfig`.
     schema.retain(|setting| setting.name != "delivery");

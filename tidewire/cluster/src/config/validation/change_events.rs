@@ -2,6 +2,7 @@
 //!
 //! A source and its sink may be on different sites, so neither needs the other in the same file.
 
+use crate::config::sink_types::ChangeEvents;
 use crate::config::{
     ClusterConfig, Consistency, OnPoison, OnPositionLost, OnStall, Problem, SinkConfig, SinkStart,
     SourceConfig, TreeConfig, Types,
@@ -21,8 +22,9 @@ impl SourceConfig {
 impl SinkConfig {
     /// Returns whether the settings select change events.
     pub(in crate::config) fn takes_events(&self, types: &Types) -> bool {
-        let is_kafka = self.kind == "kafka" && !types.is_plugin_sink(&self.kind);
-        (is_kafka || types.can_wrap(&self.kind)) && has_change_mode(&self.settings)
+        let is_native = self.has_type_that(|built_in| built_in.change_events == ChangeEvents::Native)
+            && !types.is_plugin_sink(&self.kind);
+        (is_native || types.can_wrap(&self.kind)) && has_change_mode(&self.settings)
     }
 
     /// Returns the tree and the name of the source whose tables the sink delivers, unless `source` is a plugin's own.
@@ -61,7 +63,6 @@ impl SinkConfig {
                  the source",
             ),
             (!self.streams.is_empty(), "streams", UNUSED),
-            (self.expiry_deletes, "expiry_deletes", UNUSED),
             (self.on_poison != OnPoison::Stop, "on_poison", SKIPS),
             (self.on_position_lost != OnPositionLost::Stop, "on_position_lost", SKIPS),
         ];

@@ -5,14 +5,14 @@ use crate::config::{Consistency, OnPoison, OnStall, SinkConfig, SinkStart, TreeC
 impl SinkConfig {
     /// Returns each setting that conflicts with `source`, with the reason.
     pub(crate) fn database_conflicts(&self, tree: Option<&TreeConfig>) -> Vec<(&'static str, &'static str)> {
-        if self.kind != "postgres" || !self.settings.contains_key("source") {
+        if !self.has_type_that(|built_in| built_in.copies_databases) || !self.settings.contains_key("source")
+        {
             return Vec::new();
         }
         let settings = [
             ("start", self.start != SinkStart::Beginning),
             ("on_poison", self.on_poison != OnPoison::Stop),
             ("key_prefixes", !self.key_prefixes.is_empty()),
-            ("expiry_deletes", self.expiry_deletes),
             ("streams", !self.streams.is_empty()),
         ];
         let message = "cannot be combined with source, which delivers every transaction whole; remove it";

@@ -4,22 +4,12 @@
 //! user has to name them to go without TLS.
 
 use tidewire_connectors::stores::{StoreConfig, sends_token};
-use toml::{Table, Value};
+use toml::Table;
 
 use super::problems::Problems;
 use crate::config::hosts::plaintext_host;
-use crate::config::{ClusterConfig, Problem};
-
-/// The path of a setting within the section of a connector.
-type SettingPath = &'static [&'static str];
-
-/// The secrets that connectors send over HTTP: the type of the connector, the setting with the URL, and the one with
-/// the secret.
-const SENT_SECRETS: [(&str, SettingPath, SettingPath); 3] = [
-    ("http", &["url"], &["headers_file"]),
-    ("kafka", &["schema_registry", "url"], &["schema_registry", "password_file"]),
-    ("kafka", &["oauth", "token_url"], &["oauth", "client_secret_file"]),
-];
+use crate::config::sink_types::text_at;
+use crate::config::{ClusterConfig, Problem, SinkType};
 
 impl ClusterConfig {
     pub(super) fn check_exposure(&self, problems: &mut Problems<'_>) {
@@ -51,12 +41,12 @@ impl ClusterConfig {
 
     fn check_connector_secrets(&self, problems: &mut Problems<'_>) {
         let mut check = |section: String, kind: &str, settings: &Table| {
-            for (_, url, secret) in SENT_SECRETS.iter().filter(|(sender, ..)| *sender == kind) {
+            for (url, secret) in SinkType::of(kind).map_or(&[][..], |built_in| built_in.sent_secrets) {
                 if let Some(host) = text_at(settings, url).and_then(plaintext_host)
                     && text_at(settings, secret).is_some()
                 {
-                    let secret = format!("the secret in {}", secret.join("."));
-                    refuse(&format!("{section}.{}", url.join(".")), &secret, host, problems);
+                    let secret = format!("the secret in {secret}");
+                    refuse(&format!("{section}.{url}"), &secret, host, problems);
                 }
             }
         };
@@ -75,9 +65,9 @@ impl ClusterConfig {
 
     fn check_store_tokens(&self, problems: &mut Problems<'_>) {
         for (name, section) in &self.stores {
-            let Some(endpoint) = text_at(&section.0, &["endpoint"]) else { continue };
+            let Some(endpoint) = text_at(&section.0, "endpoint") else { continue };
             // Unlike the proxy variables, the setting `proxy` also applies to an endpoint on this machine.
-            let proxy = text_at(&section.0, &["proxy"]).filter(|_| endpoint.starts_with("http://"));
+            let proxy = text_at(&section.0, "proxy").filter(|_| endpoint.starts_with("http://"));
             if let Some(host) = plaintext_host(endpoint).or_else(|| plaintext_host(proxy?))
                 && section.0.clone().try_into().is_ok_and(|store: StoreConfig| sends_token(&store))
             {
@@ -85,11 +75,6 @@ impl ClusterConfig {
             }
         }
     }
-}
-
-fn text_at(settings: &Table, path: SettingPath) -> Option<&str> {
-    let (first, inner) = path.split_first()?;
-    inner.iter().try_fold(settings.get(*first)?, |value, key| value.get(*key)).and_then(Value::as_str)
 }
 
 /// The message names only the host, because the rest of a URL may be secret.

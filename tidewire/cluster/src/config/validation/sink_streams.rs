@@ -1,6 +1,6 @@
 //! The rules for a sink that delivers stream items. They apply to the configuration and to sinks that a program adds.
 
-use crate::config::{Consistency, OnPoison, OnPositionLost, OnStall, SinkConfig, TreeConfig};
+use crate::config::{Consistency, OnPoison, OnPositionLost, OnStall, SinkConfig, SinkType, TreeConfig};
 
 impl SinkConfig {
     /// Returns each setting that conflicts with `streams`, and why. `tree` has the settings of the sink's tree.
@@ -8,8 +8,6 @@ impl SinkConfig {
         if self.streams.is_empty() {
             return Vec::new();
         }
-        let policy =
-            self.settings.get("topic_config").and_then(|config| config.get("cleanup.policy")?.as_str());
         let rules = [
             (
                 self.streams.iter().any(String::is_empty),
@@ -40,16 +38,6 @@ impl SinkConfig {
                 "cannot be combined with streams; add a second sink for the keys",
             ),
             (
-                self.kind == "kafka" && self.settings.contains_key("source"),
-                "source",
-                "cannot be combined with streams; add a second sink for the tables",
-            ),
-            (
-                self.expiry_deletes,
-                "expiry_deletes",
-                "cannot be combined with streams, whose items are never deleted",
-            ),
-            (
                 self.on_poison == OnPoison::DeadLetter,
                 "on_poison",
                 "must be \"stop\" for a sink with streams, because a dead letter would leave a gap in its stream",
@@ -59,16 +47,13 @@ impl SinkConfig {
                 "on_position_lost",
                 "must be \"stop\" for a sink with streams, because starting over would repeat items",
             ),
-            (
-                self.kind == "kafka" && policy.is_some_and(|policy| policy.contains("compact")),
-                "topic_config",
-                "must not compact the topic of a sink with streams, because only each stream's last item would remain",
-            ),
         ];
+        let of_type = SinkType::of(&self.kind).map(|built_in| (built_in.stream_conflicts)(&self.settings));
         rules
             .into_iter()
             .filter(|(is_broken, ..)| *is_broken)
             .map(|(_, key, message)| (key, message))
+            .chain(of_type.into_iter().flatten())
             .collect()
     }
 }
