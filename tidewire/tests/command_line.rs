@@ -7,11 +7,12 @@ use std::process::{Command, Output, Stdio};
 /// Runs the binary; `url` is added where there is one.
 pub(super) fn tidewire(arguments: &[&str], url: Option<&str>, stdin: &[u8]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
-    command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let (options, rest) = arguments.split_at(arguments.iter().take_while(|word| **word != "--").count());
+    command.args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     if let Some(url) = url {
         command.args(["--url", url]);
     }
-    let mut child = command.spawn().expect("the binary starts");
+    let mut child = command.args(rest).spawn().expect("the binary starts");
     child.stdin.take().expect("piped").write_all(stdin).expect("it reads or has ended");
     child.wait_with_output().expect("it ends")
 }

@@ -19,7 +19,7 @@ fn a_key_that_comes_twice_is_written_in_the_order_of_the_lines() {
     );
     let path = lines.path().to_str().expect("a path");
     let answers = [&*ok("", WRITTEN), &*ok("", WRITTEN)];
-    let (output, asked) = against(&answers, &["load", "t", path], b"");
+    let (output, asked) = against(&answers, &["load", "t", path, "--allow-loss"], b"");
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert!(stdout(&output).starts_with("3 lines written to t in "), "{}", stdout(&output));
     assert_eq!(asked.len(), 2);
@@ -29,6 +29,55 @@ fn a_key_that_comes_twice_is_written_in_the_order_of_the_lines() {
     );
     assert!(asked[0].contains(r#""value":"1""#) && asked[0].contains(r#""value":"2""#), "{asked:?}");
     assert!(asked[1].contains(r#""value":"3""#) && !asked[1].contains(r#""value":"1""#), "{asked:?}");
+}
+
+#[test]
+fn a_known_loss_fails_a_file_before_the_first_write_and_a_pipe_where_it_shows() {
+    let set = |key: &str, value: &str| format!(r#"{{"key":"{key}","value":"{value}"}}"#);
+    let field = |value: &str| format!(r#"{{"key":"m","type":"map","element":"e","value":"{value}"}}"#);
+    let of_tree = |tree: &str| format!(r#"{{"tree":"{tree}","key":"{tree}","value":"v"}}"#);
+    let csv = ["--key-column", "id"];
+    for (input, options, loss) in [
+        ([set("a", "1") + " \t ", set("b", "2")], &[][..], "lacks its end"),
+        ([set("a", "1"), set("a", "2")], &[], "line 2: it repeats the key \"a\""),
+        ([field("1"), field("2")], &[], "line 2: it repeats the key \"m\""),
+        ([of_tree("a"), of_tree("b")], &[], "line 2: it belongs to the tree \"b\""),
+        (["id,v\n7,a".to_owned(), "7,b".to_owned()], &csv, "line 3: it repeats the key \"7\""),
+    ] {
+        let (text, written) = (input.join("\n") + "\n", ok("", WRITTEN));
+        let file = file(&text);
+        let path = file.path().to_str().expect("a path");
+        for (name, stdin, outcome) in
+            [(path, "", "nothing was written"), ("-", &text, "earlier lines were written")]
+        {
+            let (output, asked) =
+                against(&[&written], &[&["load", "t", name], options].concat(), stdin.as_bytes());
+            let message = complaint(&output);
+            assert_eq!(
+                (output.status.code(), asked[0].contains("POST")),
+                (Some(2), name == "-"),
+                "{output:?}"
+            );
+            assert!([loss, outcome, "--allow-loss"].iter().all(|part| message.contains(part)), "{message}");
+        }
+        let (output, _) =
+            against(&[&written, &written], &[&["load", "t", path, "--allow-loss"], options].concat(), b"");
+        assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    }
+}
+
+#[test]
+fn a_key_may_repeat_in_a_feed_with_the_same_value_or_after_a_delete() {
+    let [first, written] = [r#"{"key":"a","value":"1"}"#, &ok("", WRITTEN)];
+    for rest in [
+        first,
+        r#"{"key":"a","value":"2","cursor":"c"}"#,
+        "{\"op\":\"delete\",\"key\":\"a\"}\n{\"key\":\"a\",\"value\":\"2\"}",
+    ] {
+        let (output, _) =
+            against(&[written; 3], &["load", "t", "-"], format!("{first}\n{rest}\n").as_bytes());
+        assert!(output.status.success(), "{output:?}");
+    }
 }
 
 #[test]
@@ -56,7 +105,10 @@ fn changes_from_several_logs_are_loaded_with_one_warning() {
 #[test]
 fn a_key_is_the_same_however_it_is_written() {
     let input = b"{\"key\":\"k\",\"value\":\"1\"}\n{\"key_base64\":\"aw==\",\"value\":\"2\"}\n";
-    let (output, asked) = against(&[&ok("", WRITTEN), &ok("", WRITTEN)], &["load", "t", "-"], input);
+    let (output, _) = against(&[&ok("", WRITTEN)], &["load", "t", "-"], input);
+    assert!(complaint(&output).contains("line 2: it repeats the key"), "{output:?}");
+    let (output, asked) =
+        against(&[&ok("", WRITTEN), &ok("", WRITTEN)], &["load", "t", "-", "--allow-loss"], input);
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert!(!asked[0].contains(r#""value":"2""#) && asked[1].contains(r#""value":"2""#), "{asked:?}");
 }

@@ -314,7 +314,7 @@ impl Client {
         &self,
         path: &str,
         query: &[(&str, &[u8])],
-    ) -> Result<impl std::io::BufRead + use<>, CommandFailure> {
+    ) -> Result<impl std::io::BufRead + Send + use<>, CommandFailure> {
         let request = self.agent.get(self.query_url(path, query));
         let response = self.answer(self.authorized(request).call())?;
         Ok(BufReader::new(response.into_body().into_reader()))

@@ -71,10 +71,6 @@ impl DumpMarks {
     pub(crate) fn lacks_end(&self) -> bool {
         self.starts > self.ends
     }
-
-    pub(crate) fn has_several_dumps(&self) -> bool {
-        self.starts > 1
-    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,13 @@ pub(super) fn open(file: &Path) -> io::Result<(Box<dyn BufRead + Send>, Option<u
     Ok((lines, length.filter(|_| !is_packed)))
 }
 
+/// Returns whether reading `file` again leaves the first reader undisturbed, which is not true of a pipe.
+pub(super) fn can_be_read_twice(file: &Path) -> bool {
+    // On some systems, opening a path in `/dev/fd` shares the position of the open file.
+    file.as_os_str() != "-"
+        && file.canonicalize().is_ok_and(|path| path.is_file() && !path.starts_with("/dev/fd"))
+}
+
 /// Decompresses `input` if it is gzip or zstd. Also returns whether it was compressed.
 fn unpacked(mut input: impl BufRead + Send + 'static) -> io::Result<(Box<dyn BufRead + Send>, bool)> {
     let mut start = Vec::new();

@@ -1,4 +1,4 @@
-//! [`ItemCommand`]: one run of the program that `consume` starts for an item, with all processes that it starts.
+//! [`ItemCommand`]: one run of the program that `consume` starts for an item, or `watch` for a batch, with all processes that it starts.
 
 use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;

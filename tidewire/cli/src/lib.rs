@@ -32,6 +32,7 @@ mod input;
 mod item_command;
 mod leaving;
 pub mod letters;
+mod lines;
 pub mod load;
 pub mod merged;
 pub mod nodes;

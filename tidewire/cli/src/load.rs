@@ -9,8 +9,8 @@
 mod csv;
 mod deadlines;
 mod entry;
-mod lines;
 mod loading;
+mod losses;
 mod merged_key;
 mod newest_lines;
 mod recent_writes;
@@ -30,12 +30,13 @@ use tidewire_cluster::terminal::on_one_line;
 
 use self::csv::{CsvArgs, CsvEntries};
 pub(super) use self::entry::is_collection;
-use self::lines::{Lines, NextLine};
 use self::loading::Loading;
+use self::losses::LossCheck;
 use super::client::{Client, Connection};
 use super::encoding::decoded;
 use super::file_form::{BYTE_ORDER_MARK, form_of};
-use super::input::open;
+use super::input::{can_be_read_twice, open};
+use super::lines::{Lines, NextLine};
 use super::progress::ProgressDisplay;
 use super::replicas::ReplicaArgs;
 use super::table::counted;
@@ -65,6 +66,10 @@ pub struct LoadArgs {
     /// Also load the lines in which a sink has excluded or masked fields
     #[arg(long)]
     allow_redacted: bool,
+    /// Load the input although data is lost: a dump that lacks its end, rows that overwrite each other, or lines of
+    /// several trees
+    #[arg(long)]
+    allow_loss: bool,
     /// Merge plain values by version: skip each key that the tree has written since. Reads the whole input first
     #[arg(long, conflicts_with_all = ["from_line", "key_column"])]
     if_newer: bool,
@@ -174,32 +179,27 @@ pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     let client = Client::writer(&args.connection, args.replicas)?;
     let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
     let mut progress = start_progress(length);
-    let mut loading = Loading::new(client, args)?;
+    let mut losses = (!args.allow_loss).then(|| LossCheck::new(args));
+    if let Some(check) = losses.take_if(|_| !args.if_newer && can_be_read_twice(&args.file)) {
+        check.read_file().map_err(|loss| CommandFailure::usage(loss).with("nothing was written"))?;
+    }
+    let mut loading = Loading::new(client, args, losses)?;
     let is_csv = !args.csv.key_column.is_empty();
     if is_csv {
         take_csv(input, args, &mut loading, &mut progress)?;
     } else {
         take_json_lines(input, args, &mut loading, &mut progress)?;
     }
+    let truncated = loading.marks.lacks_end();
+    if truncated && !args.allow_loss {
+        return Err(CommandFailure::usage(losses::NO_END).with(loading.stop()?));
+    }
     if args.if_newer {
-        // Older values would get new versions, and then win against those in the missing lines.
-        if loading.marks.lacks_end() && loading.marks.has_several_dumps() {
-            let problem = "one of the dumps lacks its last line; dump it again or, if you have filtered it on purpose, \
-                           remove the whitespace at the ends of its lines";
-            return Err(CommandFailure::usage(problem).with("nothing was written"));
-        }
         progress.bar.set_message("merging");
     }
     loading.finish()?;
     progress.bar.finish_and_clear();
     let (written, seconds) = (loading.written, progress.bar.elapsed().as_secs_f64());
-    let truncated = loading.marks.lacks_end();
-    if truncated {
-        warn(
-            "the input has the first line of a dump but not its last, so the dump lacks its end; unless you have \
-             filtered or split it on purpose, the file was cut and the tree lacks data, so load a complete dump",
-        );
-    }
     if !is_csv && loading.last_line == 0 {
         // The dump of an empty tree has no line that could carry the marks.
         warn(

@@ -1,22 +1,25 @@
-//! The `watch` command, and `ChangeLines`, which reads the change feed of a tree.
+//! The `watch` command: prints the changes of a tree, or passes them to a command.
+
+mod batch_command;
+mod change_lines;
 
 use std::ffi::OsString;
-use std::io::{BufRead, Write};
+use std::io::Write;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use rustix::fs::{FileType, fstat};
-use serde::Deserialize;
-use serde::de::IgnoredAny;
+use rustix::fs::{FileType, fstat, fsync};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::error::ErrorKind;
 use tokio::time::Instant;
 
+use self::batch_command::BatchCommand;
+pub(super) use self::change_lines::ChangeLines;
 use super::client::{Client, Connection, segment, tree_path, wait};
 
-/// The delays, in milliseconds, before reconnecting a broken stream. The last one repeats.
+/// The delays, in milliseconds, before reconnecting a broken stream or repeating a failed command. The last one repeats.
 const PAUSES: [u64; 4] = [100, 500, 2_000, 5_000];
-/// How often a named reader acknowledges what it has printed.
+/// How often a named reader acknowledges the changes that it has printed or skipped.
 const TELL_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
@@ -27,8 +30,8 @@ pub struct WatchArgs {
     /// stored position
     #[arg(long, value_name = "now|beginning|CURSOR")]
     from: Option<String>,
-    /// Read as this named reader. The server retains the log after the last printed change, and the next `watch` with
-    /// this name resumes there. A change counts as read once it is printed, so a pipe can lose changes
+    /// Read as this named reader. The server retains the log after the last acknowledged change, and the next `watch`
+    /// with this name resumes there. Without a command, the output must be a file or a terminal
     #[arg(long = "as", value_name = "NAME")]
     name: Option<String>,
     /// How long the log is retained while the named reader is idle; 7d by default for a new reader
@@ -50,6 +53,10 @@ pub struct WatchArgs {
     format: WatchFormat,
     #[command(flatten)]
     connection: Connection,
+    /// With --as: the command to run for each batch of changes, which it gets as lines on its standard input. Exit
+    /// status 0 acknowledges the batch. After any other end, the command gets the batch again
+    #[arg(last = true, requires = "name", value_name = "COMMAND")]
+    command: Vec<String>,
 }
 
 /// The output format of `watch`.
@@ -73,92 +80,6 @@ impl WatchFormat {
     }
 }
 
-/// The fields of a line other than the change itself.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Told {
-    /// The cursor from which to resume after this line.
-    pub(super) cursor: String,
-    /// Present if the line is a change in the JSON format.
-    op: Option<IgnoredAny>,
-    /// Present if the line is a resolved marker rather than a change.
-    pub(super) resolved: Option<IgnoredAny>,
-    /// Present if the line reports the error that ended the stream.
-    pub(super) error: Option<IgnoredAny>,
-}
-
-/// The lines of an open stream of changes.
-pub(super) struct ChangeLines<'a> {
-    client: &'a Client,
-    stream: Box<dyn BufRead>,
-    text: Vec<u8>,
-}
-
-impl<'a> ChangeLines<'a> {
-    /// Opens a stream at `from`, which is a cursor, `now` or `beginning`.
-    pub(super) fn open(client: &'a Client, tree: &str, from: &str) -> Result<Self, CommandFailure> {
-        Self::open_as(client, tree, Some(from), WatchFormat::Json, &[])
-    }
-
-    /// Opens a stream with additional query parameters. If `from` is `None`, the server chooses the start.
-    fn open_as(
-        client: &'a Client,
-        tree: &str,
-        from: Option<&str>,
-        format: WatchFormat,
-        more: &[(&str, &[u8])],
-    ) -> Result<Self, CommandFailure> {
-        let start = |from| if matches!(from, "now" | "beginning") { "from" } else { "cursor" };
-        let start = from.map(|from| (start(from), from.as_bytes()));
-        let form = [("format", format.name().as_bytes()), ("resolved", b"true")];
-        let query: Vec<(&str, &[u8])> = start.into_iter().chain(form).chain(more.iter().copied()).collect();
-        let stream = client.stream(&tree_path(tree, "changes"), &query)?;
-        Ok(Self { client, stream: Box::new(stream), text: Vec::new() })
-    }
-
-    /// Waits for the next line, skipping empty keep-alive lines.
-    pub(super) fn next(&mut self) -> Result<Told, CommandFailure> {
-        loop {
-            self.text.clear();
-            let read = self.stream.read_until(b'\n', &mut self.text);
-            read.map_err(|error| self.client.lost(&error))?;
-            if !self.text.ends_with(b"\n") {
-                return Err(self.client.lost(&"the server ended the stream"));
-            }
-            if !self.text.trim_ascii().is_empty() {
-                return Ok(serde_json::from_slice(&self.text).unwrap_or_default());
-            }
-        }
-    }
-
-    /// The line itself.
-    pub(super) fn text(&self) -> &[u8] {
-        &self.text
-    }
-}
-
-/// Acknowledges printed changes for a named reader.
-struct NamedReader<'a> {
-    client: &'a Client,
-    args: &'a WatchArgs,
-    name: &'a str,
-    /// When it acknowledged last.
-    told: Option<Instant>,
-}
-
-impl NamedReader<'_> {
-    /// Records that everything up to `cursor` is printed. Acknowledges once a second, or immediately if `is_all`.
-    fn printed(&mut self, cursor: &str, is_all: bool) -> Result<(), CommandFailure> {
-        if !is_all && self.told.is_some_and(|told| told.elapsed() < TELL_EVERY) {
-            return Ok(());
-        }
-        let path = tree_path(&self.args.tree, &format!("readers/{}", segment(self.name)));
-        self.client.post_query(&path, &[("cursor", cursor.as_bytes())])?;
-        self.told = Some(Instant::now());
-        Ok(())
-    }
-}
-
 /// Converts the line that ends a stream into a failure with the server's message and the exit code of its kind.
 fn final_error(line: &[u8]) -> CommandFailure {
     let line: serde_json::Value = serde_json::from_slice(line).unwrap_or_default();
@@ -169,23 +90,30 @@ fn final_error(line: &[u8]) -> CommandFailure {
     }
 }
 
-/// Whether standard output is a pipe, or a socket that serves as one.
-fn prints_to_pipe() -> bool {
-    let kind = fstat(std::io::stdout()).map(|out| FileType::from_raw_mode(out.st_mode));
-    matches!(kind, Ok(FileType::Fifo | FileType::Socket))
+/// Returns the type of the file behind standard output.
+fn output_type() -> Option<FileType> {
+    fstat(std::io::stdout()).ok().map(|out| FileType::from_raw_mode(out.st_mode))
 }
 
-/// Prints changes. If the stream breaks, reconnects indefinitely and resumes after the last line.
+/// Waits before the next attempt, after `failures` earlier ones.
+fn pause(failures: usize) {
+    wait(PAUSES[failures.min(PAUSES.len() - 1)]);
+}
+
+/// Prints changes, or runs the command for them. If the stream breaks, reconnects indefinitely and resumes after the
+/// last line that was delivered.
 pub fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
-    if args.name.is_some() && prints_to_pipe() {
-        crate::warning::warn(
-            "the output is a pipe, and --as acknowledges each change once it is printed, so changes are lost if the \
-             program that reads them stops; use an http sink, or let the program acknowledge them through the HTTP API \
-             (docs/guides/any-language.md)",
-        );
+    let command = BatchCommand::new(&args.command)?;
+    if args.name.is_some()
+        && command.is_none()
+        && matches!(output_type(), Some(FileType::Fifo | FileType::Socket))
+    {
+        return Err(CommandFailure::usage(
+            "--as cannot print to a pipe, which would lose acknowledged changes if its reader stopped; put the program \
+             at the end instead, as in `tidewire watch TREE --as NAME -- PROGRAM`, or redirect the output to a file",
+        ));
     }
-    let mut reader = args.name.as_deref().map(|name| NamedReader { client: &client, args, name, told: None });
     let named = [
         ("as", args.name.as_deref()),
         ("ttl", args.ttl.as_deref()),
@@ -194,53 +122,103 @@ pub fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure
     let mut more: Vec<(&str, &[u8])> =
         named.into_iter().filter_map(|(name, value)| Some((name, value?.as_bytes()))).collect();
     more.extend(args.prefix.iter().map(|prefix| ("prefix", prefix.as_encoded_bytes())));
-    let is_json = matches!(args.format, WatchFormat::Json);
-    let now = || (args.name.is_none() && !args.conflicts).then(|| "now".to_owned());
-    let (mut from, mut is_known, mut tries) = (args.from.clone().or_else(now), false, 0);
-    let mut follows_mark = false;
+    let start = args.from.as_deref().or((args.name.is_none() && !args.conflicts).then_some("now"));
+    let mut watch =
+        Watch { client: &client, args, command, delivered: None, acknowledged: None, failures: 0 };
     loop {
-        let broken = match ChangeLines::open_as(&client, &args.tree, from.as_deref(), args.format, &more) {
+        let from = watch.delivered.as_deref().or(start);
+        let broken = match ChangeLines::open_as(&client, &args.tree, from, args.format, &more) {
+            Ok(lines) => watch.follow(lines, out)?,
             Err(failure) => failure,
-            Ok(mut lines) => loop {
-                let told = match lines.next() {
-                    Ok(told) => told,
-                    Err(failure) => break failure,
-                };
+        };
+        // Reconnecting without a cursor would miss changes.
+        if watch.delivered.is_none() || !broken.is_servers() {
+            return Err(broken);
+        }
+        if watch.failures == 0 {
+            broken.with("will resume after the last line when the server responds").report();
+        }
+        pause(watch.failures);
+        watch.failures += 1;
+    }
+}
+
+/// The state that outlasts a connection.
+struct Watch<'a> {
+    client: &'a Client,
+    args: &'a WatchArgs,
+    command: Option<BatchCommand<'a>>,
+    /// The cursor up to which everything is delivered. Opening a stream there acknowledges it.
+    delivered: Option<String>,
+    /// The last cursor that a named reader has acknowledged, and when.
+    acknowledged: Option<(String, Instant)>,
+    /// The number of connections in a row that have brought no cursor.
+    failures: usize,
+}
+
+impl Watch<'_> {
+    /// Delivers the lines of one connection, and returns the failure that broke it. An error ends the watch.
+    fn follow(
+        &mut self,
+        mut lines: ChangeLines<'_>,
+        out: &mut dyn Write,
+    ) -> Result<CommandFailure, CommandFailure> {
+        let is_json = matches!(self.args.format, WatchFormat::Json);
+        // Lines of an earlier connection that were not delivered come again.
+        self.command.iter_mut().for_each(BatchCommand::clear);
+        loop {
+            let patience = self.command.as_ref().map_or(Duration::MAX, BatchCommand::patience);
+            let told = match lines.next_within(patience) {
+                Ok(told) => told,
+                Err(failure) => return Ok(failure),
+            };
+            let (mut cursor, mut is_urgent) = (None, false);
+            if let Some(told) = told {
                 // In the other formats a change has no cursor.
                 let is_change = told.resolved.is_none() && (told.op.is_some() || told.cursor.is_empty());
                 // In JSON, a line with only a cursor stands for changes outside the prefix.
-                if is_change || (args.resolved && (told.resolved.is_some() || !is_json)) {
+                let is_shown = is_change || (self.args.resolved && (told.resolved.is_some() || !is_json));
+                (cursor, is_urgent) =
+                    (Some(told.cursor).filter(|cursor| !cursor.is_empty()), told.resolved.is_some());
+                if let Some(command) = &mut self.command {
+                    cursor = command.add(is_shown.then(|| lines.text()), cursor);
+                } else if is_shown {
                     out.write_all(lines.text())?;
                     out.flush()?;
                 }
                 if told.error.is_some() {
                     return Err(final_error(lines.text()));
                 }
-                if !told.cursor.is_empty() {
-                    // An idle tree repeats its mark, which a named reader has to acknowledge only once.
-                    let is_mark = told.resolved.is_some();
-                    let is_repeated =
-                        std::mem::replace(&mut follows_mark, is_mark) && from.as_ref() == Some(&told.cursor);
-                    let printed = reader
-                        .as_mut()
-                        .filter(|_| !is_repeated)
-                        .map(|reader| reader.printed(&told.cursor, is_mark));
-                    (from, is_known, tries) = (Some(told.cursor), true, 0);
-                    if let Some(Err(failure)) = printed {
-                        break failure;
-                    }
-                }
-            },
-        };
-        // Reconnecting without a cursor would miss changes.
-        if !is_known || !broken.is_servers() {
-            return Err(broken);
+            }
+            if let Some(end) = self.command.as_mut().map(BatchCommand::run_if_due).transpose()?.flatten() {
+                (cursor, is_urgent) = (Some(end), true);
+            }
+            let Some(cursor) = cursor else { continue };
+            (self.delivered, self.failures) = (Some(cursor), 0);
+            let acknowledged = self.acknowledge(is_urgent);
+            self.command.iter().for_each(BatchCommand::rest);
+            if let Err(failure) = acknowledged {
+                return Ok(failure);
+            }
         }
-        if tries == 0 {
-            broken.with("will resume after the last line when the server responds").report();
+    }
+
+    /// Acknowledges the delivered changes of a named reader, at most once a second unless it `is_urgent`.
+    fn acknowledge(&mut self, is_urgent: bool) -> Result<(), CommandFailure> {
+        let (Some(name), Some(cursor)) = (&self.args.name, &self.delivered) else { return Ok(()) };
+        // An idle tree repeats its mark, which has to be acknowledged only once.
+        let can_wait =
+            |(last, at): &(String, Instant)| last == cursor || (!is_urgent && at.elapsed() < TELL_EVERY);
+        if self.acknowledged.as_ref().is_some_and(can_wait) {
+            return Ok(());
         }
-        wait(PAUSES[tries.min(PAUSES.len() - 1)]);
-        tries += 1;
+        if self.command.is_none() && output_type() == Some(FileType::RegularFile) {
+            fsync(std::io::stdout()).map_err(std::io::Error::from)?;
+        }
+        let path = tree_path(&self.args.tree, &format!("readers/{}", segment(name)));
+        self.client.post_query(&path, &[("cursor", cursor.as_bytes())])?;
+        self.acknowledged = Some((cursor.clone(), Instant::now()));
+        Ok(())
     }
 }
 

@@ -64,8 +64,11 @@ fn a_named_reader_of_a_quiet_prefix_gets_a_cursor_after_the_skipped_changes() {
 fn watch_acknowledges_a_cursor_line_without_printing_it() {
     let end = "{\"error\":{\"kind\":\"not_found\",\"message\":\"deleted\"}}\n";
     let stream = ok("", &format!("{{\"cursor\":\"c1\"}}\n{end}"));
-    let (output, asked) =
-        against(&[&stream, &ok("", "{}")], &["watch", "t", "--as", "r", "--prefix", "b", "--resolved"], b"");
-    assert_eq!(stdout(&output), end);
+    let (output, asked) = against(
+        &[&stream, &ok("", "{}")],
+        &["watch", "t", "--as", "r", "--prefix", "b", "--resolved", "--", "cat"],
+        b"",
+    );
+    assert!(output.status.code() == Some(1) && stdout(&output).is_empty(), "{output:?}");
     assert!(asked[0].contains("prefix=b") && asked[1].contains("readers/r?cursor=c1"), "{asked:?}");
 }

@@ -185,7 +185,7 @@ fn a_feed_with_concurrent_writes_loads_as_its_tree_or_fails() {
 
     lines.push(json!({"tree": "other", "key": "newer", "value": "v"}));
     let (code, output) = server.tidewire(&["load", TREE, &write_file(&server, &lines)]);
-    assert!(code == Some(0) && output.contains("which are merged"), "{output}");
+    assert!(code == Some(2) && output.contains("load each tree by itself"), "{output}");
 
     for (line, advice) in [
         (json!({"key": "k", "value": "v", "winner": "9@a"}), "lost a conflict"),

@@ -68,13 +68,15 @@ fn a_dump_is_loaded_with_the_moments_at_which_values_expire() {
     let file = server.dir().join("dump.jsonl");
     let path = file.to_str().expect("text");
     assert!(run(&["dump", TREE, path]).starts_with("2 lines of "), "in a file");
-    assert!(!run(&["load", "dumped", path]).contains("lacks its end"));
+    run(&["load", "dumped", path]);
     assert_eq!(entries(&server, "dumped"), all);
     let whole = run(&["dump", TREE, "-"]);
     #[expect(clippy::disallowed_methods, reason = "a file for a real process")]
     std::fs::write(&file, whole.split_inclusive('\n').next().expect("a line")).expect("written");
-    let said = run(&["load", "dumped", path, "--json"]);
-    assert!(said.contains("lacks its end") && said.contains(r#""truncated":true"#), "{said}");
+    let (code, said) = server.tidewire(&["load", "dumped", path]);
+    assert!(code == Some(2) && said.contains("lacks its end"), "{said}");
+    let said = run(&["load", "dumped", path, "--json", "--allow-loss"]);
+    assert!(said.contains(r#""truncated":true"#), "{said}");
     let dumps = [("scanned", run(&["scan", TREE, "--json"])), ("watched", watched(&server))];
     for (tree, dump) in dumps {
         // What the dump says to be gone is gone, also where it was before.

@@ -29,11 +29,11 @@ fn a_csv_load_stops_at_a_bad_row_and_resumes_there() {
     );
     assert_eq!(Vec::from_iter(server.api().scan().into_values()), [r#"{"id":"1","zip":"0\n1"}"#]);
     assert!(server.api().wrote("1", "kept"));
-    let (code, output) = load("2;02\r\n3;03\r\n3;04", &["--from-line", "5", "--value-column", "ZIP"]);
-    assert!(
-        code == Some(0) && output.contains("3 rows") && output.contains("line 7 repeats the key"),
-        "{output}"
-    );
+    let (code, output) = load("2;02\r\n3;03\r\n3;04", &["--from-line", "5"]);
+    assert!(code == Some(2) && output.contains("line 7: it repeats the key"), "{output}");
+    let (code, output) =
+        load("2;02\r\n3;03\r\n3;04", &["--from-line", "5", "--value-column", "ZIP", "--allow-loss"]);
+    assert!(code == Some(0) && output.contains("3 rows"), "{output}");
     assert_eq!(Vec::from_iter(server.api().scan().into_values()), ["kept", "02", "04"]);
 }
 

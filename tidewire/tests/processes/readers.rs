@@ -12,7 +12,8 @@ use super::{TREE, eventually, pause};
 fn watch(server: &Server, args: &[&str], lines: usize) -> Vec<String> {
     let url = format!("http://127.0.0.1:{}", server.http_port());
     let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
-    command.args(["watch", TREE, "--as", "billing", "--url", &url]).args(args).stdout(Stdio::piped());
+    command.args(["watch", TREE, "--as", "billing", "--url", &url]).args(args).args(["--", "cat"]);
+    command.stdout(Stdio::piped());
     let mut child = command.spawn().expect("the binary starts");
     let mut output = BufReader::new(child.stdout.take().expect("piped"));
     let mut keys = Vec::new();
@@ -27,6 +28,15 @@ fn watch(server: &Server, args: &[&str], lines: usize) -> Vec<String> {
     child.kill().expect("a child of ours");
     child.wait().expect("a child of ours");
     keys
+}
+
+/// Runs a `watch` that is expected to fail, and returns its exit code and its message.
+fn watch_once(server: &Server, args: &[&str]) -> (Option<i32>, String) {
+    let url = format!("http://127.0.0.1:{}", server.http_port());
+    let output =
+        server.command().args(["watch", TREE, "--url", &url]).args(args).args(["--", "cat"]).output();
+    let output = output.expect("it runs");
+    (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
 #[test]
@@ -50,7 +60,7 @@ fn a_named_reader_goes_on_where_it_stopped_until_its_ttl_ends() {
         let (_, said) = server.tidewire(&["readers", "list"]);
         said.contains("fell off").then_some(())
     });
-    let (code, said) = server.tidewire(&["watch", TREE, "--as", "billing"]);
+    let (code, said) = watch_once(&server, &["--as", "billing"]);
     assert!(code == Some(1) && said.contains("time to live of 4s") && said.contains("start over"), "{said}");
     eventually("the reader is counted", 30, || {
         server.api().counter("tidewire_readers_fell_off_total").filter(|count| *count > 0.0)
@@ -58,12 +68,11 @@ fn a_named_reader_goes_on_where_it_stopped_until_its_ttl_ends() {
     assert_eq!(watch(&server, &["--from", "beginning"], 4), ["k1", "k2", "k3", "k4"]);
     let (code, said) = server.tidewire(&["readers", "remove", "billing"]);
     assert!(code == Some(0) && said.contains("removed billing"), "{said}");
-    for (args, expected) in [
-        (&["readers", "remove", "billing"][..], "no reader billing"),
-        (&["watch", TREE, "--as", "Billing"], "must match"),
-        (&["watch", TREE, "--as", "x", "--ttl", "soon"], "not a duration"),
+    for ((code, said), expected) in [
+        (server.tidewire(&["readers", "remove", "billing"]), "no reader billing"),
+        (watch_once(&server, &["--as", "Billing"]), "must match"),
+        (watch_once(&server, &["--as", "x", "--ttl", "soon"]), "not a duration"),
     ] {
-        let (code, said) = server.tidewire(args);
         assert!(code != Some(0) && said.contains(expected), "{said}");
     }
 }

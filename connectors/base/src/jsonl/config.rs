@@ -16,8 +16,8 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct JsonlConfig {
         #[required]
-        /// The file that lines are appended to, or `-` for standard output. The sink creates the file if it is
-        /// missing.
+        /// The file that lines are appended to, or `-` for standard output, which must be a file or a terminal.
+        /// The sink creates the file if it is missing.
         pub path: PathBuf,
         #[doc = format_option!(format)]
         #[setting(json_formats)]

@@ -67,7 +67,6 @@ impl Output {
         self.run(&ctx.tasks, |target| match target {
             Target::Stdout(watch) => {
                 stdout::open()?;
-                stdout::warn_if_pipe();
                 watch.lock().resume(findings, own.is_none())
             }
             Target::File(file) => file.open(own, findings),
@@ -180,6 +179,11 @@ impl Target {
                 let said = "standard output is closed or redirected to /dev/null, so the lines would be lost; \
                             set path to a file, or redirect the node's output to one";
                 return SinkError::new(SinkErrorKind::Config, said);
+            }
+            if error.kind() == io::ErrorKind::NotSeekable {
+                let message = "standard output is a pipe or a socket, which would lose lines if its reader stopped; set \
+                               path to a file, or feed a program with `tidewire watch TREE --as NAME -- PROGRAM`";
+                return SinkError::new(SinkErrorKind::Config, message);
             }
             let said = format!("standard output cannot be written: {error}");
             return SinkError::new(SinkErrorKind::Destination, said);

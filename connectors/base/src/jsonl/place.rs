@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::id::Version;
-use tidewire_core::sink::{SinkContext, StatefulSink};
+use tidewire_core::sink::{LossCheck, SinkContext, StatefulSink};
 
 use super::sink::JsonlSink;
 
@@ -29,6 +29,10 @@ impl JsonlSink {
 impl StatefulSink for JsonlSink {
     fn state(&self) -> Bytes {
         self.output.place().into_bytes().into()
+    }
+
+    fn loss_check(&self) -> LossCheck {
+        LossCheck::Impossible
     }
 
     fn is_checked_without_listing(&self) -> bool {

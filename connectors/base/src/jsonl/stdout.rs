@@ -1,46 +1,30 @@
 //! Writes lines to standard output.
 //!
-//! A full disk or an unread pipe may accept only part of a line. The rest is then written first when the output
+//! A full disk may accept only part of a line. The rest is then written first when the output
 //! recovers, so that every line is complete. This state is global because all sinks of a process share standard output.
 
 use std::fs::{File, Metadata, metadata};
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::sync::Once;
-use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
-use rustix::io::Errno;
 
-/// How long to wait for a full non-blocking pipe. Each failure causes duplicates, so failures should be rare.
-const PATIENCE: Duration = Duration::from_secs(10);
+static LAST: Mutex<LastLine> = Mutex::new(LastLine { rest: Vec::new(), end: None });
 
-static LAST: Mutex<LastLine> = Mutex::new(LastLine { rest: Vec::new(), end: None, patience: PATIENCE });
-
-/// Gets standard output ready for lines. Fails with `NotConnected` if they would be discarded.
+/// Gets standard output ready for lines. Fails with `NotConnected` if they would be discarded, and with `NotSeekable`
+/// for a pipe or a socket, where nothing shows whether the reader has kept a line.
 pub(super) fn open() -> io::Result<()> {
     let out = standard_output()?;
+    let kind = out.metadata()?.file_type();
+    if kind.is_fifo() || kind.is_socket() {
+        return Err(io::ErrorKind::NotSeekable.into());
+    }
     if leads_nowhere(&out)? {
         return Err(io::ErrorKind::NotConnected.into());
     }
     always_at_the_end(&out)
-}
-
-/// Warns once if standard output is a pipe, or a socket that serves as one. Nothing shows whether its reader has kept a line.
-pub(super) fn warn_if_pipe() {
-    static WARNED: Once = Once::new();
-    let kind = standard_output().and_then(|out| out.metadata()).map(|out| out.file_type());
-    if kind.is_ok_and(|kind| kind.is_fifo() || kind.is_socket()) {
-        WARNED.call_once(|| {
-            tracing::warn!(
-                "a jsonl sink writes to a pipe, so lines are lost if the program that reads them stops; set path to a \
-                 file, or use an http sink"
-            );
-        });
-    }
 }
 
 /// Writes whole lines.
@@ -50,7 +34,7 @@ pub(super) fn write(lines: &[u8]) -> io::Result<()> {
     LAST.lock().write(&standard_output()?, lines)
 }
 
-/// Returns the metadata of the file behind standard output, or `None` for a pipe or a device.
+/// Returns the metadata of the file behind standard output, or `None` for a terminal.
 pub(super) fn file_metadata() -> io::Result<Option<Metadata>> {
     Ok(Some(standard_output()?.metadata()?).filter(Metadata::is_file))
 }
@@ -82,19 +66,17 @@ struct LastLine {
     rest: Vec<u8>,
     /// The length of the file after the partial write.
     end: Option<u64>,
-    /// How long to wait for room in a pipe.
-    patience: Duration,
 }
 
 impl LastLine {
     fn write(&mut self, out: &File, lines: &[u8]) -> io::Result<()> {
         if !self.rest.is_empty() {
             let first = self.mended(end_of(out)?);
-            let (written, done) = self.write_all(out, &first);
+            let (written, done) = Self::write_all(out, &first);
             self.tear(out, &first[written..])?;
             done?;
         }
-        let (written, done) = self.write_all(out, lines);
+        let (written, done) = Self::write_all(out, lines);
         if written > 0 && lines[written - 1] != b'\n' {
             self.tear(out, &lines[written..])?;
         }
@@ -117,7 +99,7 @@ impl LastLine {
     }
 
     /// Returns the number of bytes written, even after an error.
-    fn write_all(&self, mut out: &File, bytes: &[u8]) -> (usize, io::Result<()>) {
+    fn write_all(mut out: &File, bytes: &[u8]) -> (usize, io::Result<()>) {
         let mut written = 0;
         while written < bytes.len() {
             let done = match out.write(&bytes[written..]) {
@@ -127,7 +109,6 @@ impl LastLine {
                     Ok(())
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(()),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.wait(out),
                 Err(error) => Err(error),
             };
             if done.is_err() {
@@ -136,21 +117,9 @@ impl LastLine {
         }
         (written, Ok(()))
     }
-
-    fn wait(&self, out: &File) -> io::Result<()> {
-        let patience = Timespec::try_from(self.patience).map_err(io::Error::other)?;
-        match poll(&mut [PollFd::new(out, PollFlags::OUT)], Some(&patience)) {
-            Ok(0) => Err(io::Error::new(
-                io::ErrorKind::TimedOut,
-                "the pipe is full and nothing is reading from it",
-            )),
-            Ok(_) | Err(Errno::INTR) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
-    }
 }
 
-/// Where a file ends; None for a pipe or a device.
+/// Returns the length of a file, or `None` for a terminal.
 fn end_of(out: &File) -> io::Result<Option<u64>> {
     let out = out.metadata()?;
     Ok(out.is_file().then_some(out.len()))
@@ -169,7 +138,7 @@ mod tests {
     use super::*;
 
     fn whole() -> LastLine {
-        LastLine { rest: Vec::new(), end: None, patience: Duration::ZERO }
+        LastLine { rest: Vec::new(), end: None }
     }
 
     fn file() -> File {
@@ -185,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pipe_that_nobody_reads_for_a_while_tears_no_line() {
+    fn an_output_that_is_full_for_a_while_tears_no_line() {
         let (mut reader, writer) = UnixStream::pair().expect("a pair");
         writer.set_nonblocking(true).expect("set");
         reader.set_nonblocking(true).expect("set");
@@ -194,7 +163,7 @@ mod tests {
         for n in 0..50 {
             let lines = format!("{n}:{}\n{n}:end\n", "x".repeat(50_021));
             while let Err(error) = last.write(&out, lines.as_bytes()) {
-                assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+                assert_eq!(error.kind(), io::ErrorKind::WouldBlock);
                 torn += usize::from(!last.rest.is_empty());
                 let drained = reader.read_to_end(&mut got).expect_err("the writer is there");
                 assert_eq!(drained.kind(), io::ErrorKind::WouldBlock);
@@ -220,7 +189,7 @@ mod tests {
         {
             let file = file();
             (&file).write_all(b"to").expect("written");
-            let mut last = LastLine { rest: b"rn\n".to_vec(), end: Some(2), ..whole() };
+            let mut last = LastLine { rest: b"rn\n".to_vec(), end: Some(2) };
             match change {
                 "emptied" => file.set_len(0).expect("cut"),
                 "added to" => (&file).write_all(b" a note").expect("written"),

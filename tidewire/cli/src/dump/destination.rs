@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
 
 use std::fs::{self, File, Metadata, OpenOptions};
-use std::io::{self, Seek};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
@@ -96,12 +96,24 @@ fn in_temporary_directory() -> io::Result<NamedTempFile> {
     })
 }
 
-/// Copies a complete dump into `target`. If that fails, the old contents are lost, so the temporary file is kept.
+/// Copies a complete dump into `target`. If that fails, the temporary file is kept.
+///
+/// The part beyond the old length is written first, so a full disk fails the copy while the old contents are intact.
 fn overwrite(mut from: NamedTempFile, target: &mut File) -> io::Result<()> {
     let mut copy = || {
-        from.rewind()?;
-        target.set_len(0)?;
-        io::copy(from.as_file_mut(), target)?;
+        let (old_length, length) = (target.metadata()?.len(), from.as_file().metadata()?.len());
+        let mut copy_part = |start: u64, end: u64| {
+            from.seek(SeekFrom::Start(start))?;
+            target.seek(SeekFrom::Start(start))?;
+            io::copy(&mut from.as_file().take(end.saturating_sub(start)), target)?;
+            target.sync_all()
+        };
+        if let Err(error) = copy_part(old_length, length) {
+            _ = target.set_len(old_length);
+            return Err(error);
+        }
+        copy_part(0, old_length)?;
+        target.set_len(length)?;
         target.sync_all()
     };
     let Err(error) = copy() else { return Ok(()) };
@@ -137,6 +149,23 @@ mod tests {
         let error = overwrite(temporary, &mut read_only).expect_err("it cannot be written");
         assert!(error.to_string().contains(&*path.to_string_lossy()), "{error}");
         assert_eq!(fs::read_to_string(path).expect("kept"), "complete");
+    }
+
+    #[test]
+    fn a_file_that_cannot_grow_keeps_the_former_dump() {
+        use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
+
+        for (new, expected) in [("a longer dump", "former"), ("new", "new")] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let mut temporary = NamedTempFile::new_in(folder.path()).expect("a file");
+            temporary.write_all(new.as_bytes()).expect("written");
+            let mut target = File::from(memfd_create("dump", MemfdFlags::ALLOW_SEALING).expect("a file"));
+            target.write_all(b"former").expect("written");
+            fcntl_add_seals(&target, SealFlags::GROW).expect("sealed");
+            assert_eq!(overwrite(temporary, &mut target).is_ok(), new == expected);
+            target.rewind().expect("rewound");
+            assert_eq!(io::read_to_string(target).expect("text"), expected);
+        }
     }
 
     #[test]

@@ -13,8 +13,8 @@ use tidewire_cluster::terminal::CommandFailure;
 
 use super::LINE_BYTES;
 use super::entry::{Line, millis, parse};
-use super::lines::{Lines, NextLine};
-use crate::input::open;
+use crate::input::{can_be_read_twice, open};
+use crate::lines::{Lines, NextLine};
 
 /// The maximum number of collections whose last deadline is kept in memory.
 const MAX_COLLECTIONS: usize = 1_000_000;
@@ -83,11 +83,4 @@ impl<'a> FinalDeadlines<'a> {
             CommandFailure::usage(warning).report();
         }
     }
-}
-
-/// Returns whether reading `file` again leaves the first reader undisturbed, which is not true of a pipe.
-fn can_be_read_twice(file: &Path) -> bool {
-    // On some systems, opening a path in `/dev/fd` shares the position of the open file.
-    file.as_os_str() != "-"
-        && file.canonicalize().is_ok_and(|path| path.is_file() && !path.starts_with("/dev/fd"))
 }

@@ -155,6 +155,12 @@ impl Line {
         )
     }
 
+    /// Returns the decoded value, like [`key_bytes`](Self::key_bytes).
+    pub(super) fn value_bytes(&self) -> Vec<u8> {
+        let value = bytes_of(self.value.as_deref(), self.value_base64.as_deref());
+        value.map(|value| value.unwrap_or_else(|invalid| invalid)).unwrap_or_default()
+    }
+
     /// Returns the bounds of a range delete.
     pub(super) fn range(&self) -> Result<(Vec<u8>, Vec<u8>), &'static str> {
         let from = bytes_of(self.key.as_deref(), self.key_base64.as_deref()).and_then(Result::ok);

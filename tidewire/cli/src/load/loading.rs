@@ -11,6 +11,7 @@ use super::LoadArgs;
 use super::csv::CsvEntry;
 use super::deadlines::FinalDeadlines;
 use super::entry::{Line, StreamLine, StreamLineKind, parse, parse_stream_line};
+use super::losses::LossCheck;
 use super::newest_lines::NewestLines;
 use super::replay::{FeedReplay, Writes};
 use crate::client::{Client, tree_path, wait};
@@ -62,13 +63,12 @@ impl LoadBatch {
 pub(super) struct Loading<'a> {
     client: Client,
     args: &'a LoadArgs,
-    /// The tree that the lines come from, once one of them has named it.
-    source_tree: Option<String>,
+    /// `None` if losses are allowed, or the file was checked in advance.
+    losses: Option<LossCheck<'a>>,
     replay: FeedReplay,
     /// With `--if-newer`, holds the lines until the input has ended.
     newest: Option<NewestLines>,
     has_warned: bool,
-    has_several_trees: bool,
     batch: LoadBatch,
     deadlines: FinalDeadlines<'a>,
     /// The streams whose first line was read, but not their last.
@@ -83,15 +83,18 @@ pub(super) struct Loading<'a> {
 }
 
 impl<'a> Loading<'a> {
-    pub(super) fn new(client: Client, args: &'a LoadArgs) -> Result<Self, CommandFailure> {
+    pub(super) fn new(
+        client: Client,
+        args: &'a LoadArgs,
+        losses: Option<LossCheck<'a>>,
+    ) -> Result<Self, CommandFailure> {
         Ok(Self {
             client,
             args,
-            source_tree: None,
+            losses,
             replay: FeedReplay::new(REPLAY_BYTES),
             newest: args.if_newer.then(NewestLines::new).transpose().map_err(CommandFailure::usage)?,
             has_warned: false,
-            has_several_trees: false,
             batch: LoadBatch::default(),
             deadlines: FinalDeadlines::new(&args.file),
             open_streams: BTreeSet::new(),
@@ -144,7 +147,12 @@ impl<'a> Loading<'a> {
                 return Err(form.map_or_else(|| self.stop_at(number, &problem), CommandFailure::usage));
             }
         };
-        self.check_source(&line).map_err(|problem| self.stop_at(number, &problem))?;
+        if line.redacted && !self.args.allow_redacted {
+            let problem =
+                "a sink has excluded or masked fields of it; add --allow-redacted to load such lines";
+            return Err(self.stop_at(number, problem));
+        }
+        self.check_losses(number, |losses| losses.check_line(&line))?;
         if let Some(newest) = &mut self.newest {
             if number == 1 && line.is_change() && self.args.file.as_os_str() == "-" {
                 warn("--if-newer writes nothing until its input ends, so it cannot follow a running watch");
@@ -173,24 +181,18 @@ impl<'a> Loading<'a> {
 
     /// Adds a row of a CSV file to the batch.
     pub(super) fn take_row(&mut self, CsvEntry { line, key, value }: CsvEntry) -> Result<(), CommandFailure> {
+        self.check_losses(line, |losses| losses.check_row(&key, &value))?;
         let write = Line::set(key, value);
         self.add(line, (Some(write.key_bytes()), false), to_raw_value(&write).expect("a line is plain data"))
     }
 
-    /// Refuses a line that would make the copy differ from the tree that the input comes from.
-    fn check_source(&mut self, line: &Line) -> Result<(), String> {
-        if line.redacted && !self.args.allow_redacted {
-            return Err(
-                "a sink has excluded or masked fields of it; add --allow-redacted to load such lines"
-                    .to_owned(),
-            );
-        }
-        let Some(tree) = line.tree.as_str() else { return Ok(()) };
-        let first = self.source_tree.get_or_insert_with(|| tree.to_owned());
-        if first != tree && !self.args.if_newer && !std::mem::replace(&mut self.has_several_trees, true) {
-            warn(&format!("the input has lines of the trees {first:?} and {tree:?}, which are merged"));
-        }
-        Ok(())
+    /// Stops at line `number` if `check` finds a loss.
+    fn check_losses(
+        &mut self,
+        number: u64,
+        check: impl FnOnce(&mut LossCheck<'a>) -> Result<(), String>,
+    ) -> Result<(), CommandFailure> {
+        self.losses.as_mut().map_or(Ok(()), check).map_err(|loss| self.stop_at(number, &loss))
     }
 
     fn writes_for(&mut self, number: u64, mut line: Line) -> Result<Writes, String> {
@@ -206,7 +208,7 @@ impl<'a> Loading<'a> {
             }
         }
         let writes = self.replay.apply(number, line, SystemClock.now_millis());
-        if self.replay.first_of_other_log == Some(number) && !self.has_several_trees {
+        if self.replay.first_of_other_log == Some(number) && !self.args.allow_loss {
             warn(&format!(
                 "line {number} comes from another log than the lines before it, such as that of another site, so their \
                  order cannot be checked and keys may get old values; put the oldest file first, or copy the tree with dump"
@@ -266,6 +268,11 @@ impl<'a> Loading<'a> {
                 self.how_to_resume(number)
             ))
         })
+    }
+
+    /// Writes the lines that were taken, unless they wait for the end of the input, and says what has become of them.
+    pub(super) fn stop(&mut self) -> Result<&'static str, CommandFailure> {
+        self.send().map(|()| self.outcome())
     }
 
     /// Says what has become of the lines before a wrong one.

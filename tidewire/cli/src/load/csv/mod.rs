@@ -13,14 +13,10 @@ use std::io::{Cursor, Read};
 
 use clap::Args;
 use encoding_rs::Encoding;
-use xxhash_rust::xxh3::xxh3_64;
 
 use self::columns::{CellType, ColumnLayout, parse_column_type};
 use self::header::{SAMPLE_BYTES, find_header, supply_header};
 use self::rows::{CsvProblem, RowReader, count_lines};
-
-/// The number of keys that are remembered in order to notice a key column that is not unique.
-const REMEMBERED_KEYS: usize = 1 << 18;
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "CSV")]
@@ -99,12 +95,9 @@ pub(super) struct CsvEntry {
 pub(super) struct CsvEntries<'a> {
     rows: RowReader<Box<dyn Read + 'a>>,
     layout: ColumnLayout,
-    /// Hashes of keys. Each replaces the one that was in its slot.
-    recent_keys: Vec<u64>,
     skipped_title: Option<String>,
     doubtful_header: Option<String>,
     repeated_header: Option<String>,
-    repeated_key: Option<String>,
 }
 
 impl<'a> CsvEntries<'a> {
@@ -143,16 +136,7 @@ impl<'a> CsvEntries<'a> {
             let (header, separator) = supply_header(&sample, args)?;
             (ColumnLayout::new(&header, args)?, read(sample, separator, 1))
         };
-        let recent_keys = vec![0; REMEMBERED_KEYS];
-        Ok(Self {
-            rows,
-            layout,
-            recent_keys,
-            skipped_title,
-            doubtful_header,
-            repeated_header: None,
-            repeated_key: None,
-        })
+        Ok(Self { rows, layout, skipped_title, doubtful_header, repeated_header: None })
     }
 
     /// Returns the next entry whose row starts at `first_line` or later.
@@ -175,12 +159,6 @@ impl<'a> CsvEntries<'a> {
             }
             let (key, value) =
                 width.and_then(|()| self.layout.entry(row)).map_err(|cause| CsvProblem { line, cause })?;
-            let hash = xxh3_64(key.as_bytes());
-            if std::mem::replace(&mut self.recent_keys[hash as usize % REMEMBERED_KEYS], hash) == hash {
-                self.repeated_key.get_or_insert_with(|| {
-                    format!("line {line} repeats the key {key:?}; each key keeps only its last row")
-                });
-            }
             return Ok(Some(CsvEntry { line, key, value }));
         }
         Ok(None)
@@ -193,8 +171,6 @@ impl<'a> CsvEntries<'a> {
 
     /// Says which text of the file has not been stored.
     pub(super) fn warnings(&self) -> impl Iterator<Item = &String> {
-        [&self.skipped_title, &self.doubtful_header, &self.repeated_header, &self.repeated_key]
-            .into_iter()
-            .flatten()
+        [&self.skipped_title, &self.doubtful_header, &self.repeated_header].into_iter().flatten()
     }
 }

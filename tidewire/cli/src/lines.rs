@@ -1,4 +1,4 @@
-//! [`Lines`]: splits the input of `load` into lines of limited length, without blocking longer than the caller allows.
+//! [`Lines`]: splits an input into lines of limited length, without blocking longer than the caller allows.
 
 use std::io::{self, Read};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
@@ -71,6 +71,11 @@ impl Lines {
             number: 1,
             bytes: 0,
         }
+    }
+
+    /// Returns the line that [`next`](Self::next) has just returned.
+    pub(super) fn last(&self) -> &[u8] {
+        &self.line
     }
 
     /// Skips the rest of a line that is [too long](NextLine::TooLong).
