@@ -77,15 +77,19 @@ class RoundTrip:
         self.site.process.terminate()
         assert self.site.process.wait(120) == 0
 
+    def source(self) -> dict[str, Any]:
+        """Returns the status of the configured source. After a rename, the former one is listed too."""
+        return next(source for source in self.site.status()["sources"] if source["state"] != "removed")
+
     def wait_for_advice(self, advice: str) -> None:
-        wait_for(f"the advice {advice!r}", lambda: advice in (self.site.status()["sources"][0]["reason"] or ""))
+        wait_for(f"the advice {advice!r}", lambda: advice in (self.source()["reason"] or ""))
 
     def take_over(self, configuration: str) -> None:
         """Starts Tidewire, and removes the connector once the source waits for the slot."""
         self.start_site(configuration)
         self.wait_for_advice("once you stop Debezium")
         self.remove_connector()
-        wait_for("Tidewire's stream", lambda: self.site.status()["sources"][0]["state"] == "running")
+        wait_for("Tidewire's stream", lambda: self.source()["state"] == "running")
 
     def remove_connector(self) -> None:
         self.worker.stop(self.connector)
@@ -94,7 +98,7 @@ class RoundTrip:
     def release_slot(self) -> None:
         """Stops Tidewire once the slot is at the position that Kafka has, so that Debezium repeats nothing."""
         self.command("sinks", "pause", SINK)
-        wait_for("the source to wait", lambda: self.site.status()["sources"][0]["state"] == "waiting")
+        wait_for("the source to wait", lambda: self.source()["state"] == "waiting")
         self.stop_site()
 
     def go_back(self) -> None:
@@ -192,6 +196,7 @@ def switch_back_and_forth(servers: Servers, binary: Path, worker: Worker, topics
         routed.check_halt_without("expand_json")
         routed.start_site(routed.renamed)
         for trip in trips:
+            trip.command("sources", "remove", SOURCE, "--tree", trip.prefix, "--keep-slot")
             trip.command("sinks", "remove", SINK, "--tree", trip.prefix)
         wait_for_transfers(servers)
     for trip in trips:

@@ -16,9 +16,11 @@ mod observer;
 mod ownership;
 mod progress;
 mod record;
+mod removal;
 mod run;
 mod runner;
 mod settings;
+mod slot;
 mod source;
 mod table;
 #[cfg(any(test, feature = "test-util"))]
@@ -41,5 +43,7 @@ pub use ownership::SourceOwner;
 pub use progress::{Confirmed, SourceLag, SourcePhase, SourceReporter};
 pub use runner::{SourceHandle, SourceReport, SourceState};
 pub use settings::SourceSettings;
+#[doc(hidden)]
+pub use slot::{ReplicationSlot, StoredSource};
 pub use source::Source;
 pub use table::{SourceTable, TableEventCounts};

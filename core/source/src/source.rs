@@ -11,6 +11,7 @@ use crate::causes;
 use crate::context::SourceContext;
 use crate::error::SourceError;
 use crate::finding::SourceFinding;
+use crate::slot::ReplicationSlot;
 use crate::table::SourceTable;
 
 /// A reader of another system, such as a Kafka topic or a PostgreSQL publication.
@@ -59,7 +60,7 @@ pub trait Source: Send + Sync + 'static {
     /// an operator resumes or resets it. Return the errors of the context unchanged.
     async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError>;
 
-    /// Releases what the source keeps in the other system, such as a replication slot. `sources reset` calls this while
+    /// Releases whatever in the other system would keep the source from starting over. `sources reset` calls this while
     /// the source is stopped, and then clears the position. It must succeed if there is nothing to release.
     ///
     /// # Errors
@@ -72,7 +73,12 @@ pub trait Source: Send + Sync + 'static {
     /// before. `position` is the former position, or the timeline if there is none. `has_late_writes` is set if a former
     /// owner may have overwritten newer values.
     #[doc(hidden)]
-    fn timeline_after_reset(&self, _position: &[u8], _has_late_writes: bool) -> Option<Bytes> {
+    fn timeline_after_reset(
+        &self,
+        _position: &[u8],
+        _timeline: &[u8],
+        _has_late_writes: bool,
+    ) -> Option<Bytes> {
         None
     }
 
@@ -115,6 +121,12 @@ pub trait Source: Send + Sync + 'static {
     /// Removes the evidence of one of the `findings`, whose cause ends when it is accepted. It is called between two runs.
     #[doc(hidden)]
     fn accept(&self, _finding: &SourceFinding, _position: &mut Bytes, _timeline: &mut Bytes) {}
+
+    /// Returns the replication slot that `sources remove` drops, if this type of source has one.
+    #[doc(hidden)]
+    fn slot(&self) -> Option<&dyn ReplicationSlot> {
+        None
+    }
 
     /// Returns the tables that a stored timeline lists.
     #[doc(hidden)]
@@ -162,8 +174,8 @@ macro_rules! forward_source {
                 (**self).reset().await
             }
 
-            fn timeline_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
-                (**self).timeline_after_reset(position, has_late_writes)
+            fn timeline_after_reset(&self, position: &[u8], timeline: &[u8], is_late: bool) -> Option<Bytes> {
+                (**self).timeline_after_reset(position, timeline, is_late)
             }
 
             fn divergence(&self, position: &[u8], timeline: &[u8]) -> Option<String> {
@@ -184,6 +196,10 @@ macro_rules! forward_source {
 
             fn accept(&self, finding: &SourceFinding, position: &mut Bytes, timeline: &mut Bytes) {
                 (**self).accept(finding, position, timeline);
+            }
+
+            fn slot(&self) -> Option<&dyn ReplicationSlot> {
+                (**self).slot()
             }
 
             fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {

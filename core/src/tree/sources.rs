@@ -40,6 +40,17 @@ impl SourceKeys {
         self.key(RECORD, site.as_str().as_bytes())
     }
 
+    /// Returns the prefix of the [records](Self::record) of all sources and sites.
+    pub fn records() -> Bytes {
+        [&SOURCE_KEYS[..], &[RECORD]].concat().into()
+    }
+
+    /// Returns the name of the source if `key` is a record of `site`.
+    pub fn name_in_record<'a>(key: &'a [u8], site: &ClusterId) -> Option<&'a str> {
+        let name = key.strip_prefix(&Self::records()[..])?.strip_suffix(site.as_str().as_bytes())?;
+        std::str::from_utf8(name.strip_suffix(&[0])?).ok()
+    }
+
     /// Returns the key in which `site` stores the timeline that its position belongs to.
     pub fn timeline(&self, site: &ClusterId) -> Bytes {
         self.key(TIMELINE, site.as_str().as_bytes())

@@ -114,6 +114,7 @@ const CLUSTER: Building = Building {
         "backup",
         "retirement",
         "isolation",
+        "lifecycle",
         "reload",
         "stopping",
         "site",

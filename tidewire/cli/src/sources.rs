@@ -5,7 +5,8 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 use tidewire_cluster::admin::AdminRequest;
 use tidewire_cluster::admin::sources::{
-    ListSources, PauseSource, ResetSource, ResumeSource, ResyncSource, SourceOwner, TakeOverSource,
+    ListSources, PauseSource, RemoveSource, ResetSource, ResumeSource, ResyncSource, SourceOwner,
+    TakeOverSource,
 };
 use tidewire_cluster::status::{SourceEventCounts, SourceStatus};
 use tidewire_cluster::terminal::CommandFailure;
@@ -25,7 +26,7 @@ pub enum SourcesCommand {
     Pause(SourceArgs),
     /// Resume a paused or halted source from its position
     Resume(SourceArgs),
-    /// Discard a source's position and its replication slot, if any, so that it starts over
+    /// Discard a source's position, so that it starts over; an intact replication slot stays, with its unread changes
     Reset(SourceArgs),
     /// Compare the tables of a PostgreSQL source with the tree, and write only the rows that differ; with mode = "changes",
     /// send all their rows again
@@ -39,6 +40,15 @@ pub enum SourcesCommand {
     },
     /// Make this site the owner of a source; the former owner becomes a standby
     Takeover(SourceArgs),
+    /// Stop a source, drop its replication slot and delete its position; its keys stay, and a standby drops no slot
+    Remove {
+        /// Leave the slot to another reader, such as Debezium; this needs no database
+        #[arg(long)]
+        keep_slot: bool,
+        /// The source
+        #[command(flatten)]
+        source: SourceArgs,
+    },
 }
 
 /// A source of a server.
@@ -68,6 +78,9 @@ pub fn run(command: &SourcesCommand, out: &mut dyn Write) -> Result<(), CommandF
             out,
         ),
         SourcesCommand::Takeover(args) => take_over(args, out),
+        SourcesCommand::Remove { keep_slot, source } => {
+            source.run(|source, tree| RemoveSource { source, tree, keep_slot: *keep_slot }, "removed", out)
+        }
     }
 }
 

@@ -59,6 +59,10 @@ pub use waiting::{ComesFrom, WaitingPins, WaitingStatus, WaitsFor};
 use crate::config::{Peer, TreeConfig};
 use crate::retirement::RetirementStatus;
 
+/// The state of a sink or source that is no longer configured, but still holds the log or a replication slot.
+#[doc(hidden)]
+pub const REMOVED: &str = "removed";
+
 /// The state of a site at one moment, as returned by [`Cluster::status`](crate::Cluster::status).
 ///
 /// # Examples
@@ -400,6 +404,7 @@ pub struct SinkStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destination: Option<String>,
     /// The sink's state: `starting`, `running`, `caught_up`, `backing_off`, `stalled`, `halted`, `paused` or `stopped`.
+    /// It is `removed` if the sink holds the log without being configured, or a program has yet to add it again.
     /// A sink with an owner can also be `standby` or `taking_over`.
     pub state: String,
     /// An explanation of the state, if it needs one.

@@ -107,15 +107,6 @@ fn log_reloaded(done: Reloaded) {
 }
 
 fn log_needs_restart(key: &str) {
-    // A restart would stop such a sink, but its position would still hold the log.
-    if let Some((tree, sink)) =
-        key.strip_prefix("sinks[").and_then(|rest| rest.strip_suffix(']')?.split_once('/'))
-    {
-        return tracing::warn!(
-            "a reload does not remove a sink that has left the file; unless you have done so, run `tidewire sinks \
-             remove {sink} --tree {tree}`"
-        );
-    }
     tracing::warn!(
         key,
         reason = config::restart_reason(key),

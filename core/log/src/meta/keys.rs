@@ -212,6 +212,9 @@ key_families! {
     SINK_RESTORED = "restored/{tree}/{sink}", Sink, AfterLog, Refuse;
     /// A [dead letter of the sink](#dead-letters-of-a-sink).
     SINK_DEAD_LETTER = "dead/{tree}/{sink}/{cursor...}", Sink, AfterLog, Refuse;
+    /// TOML: the `[[sources]]` sections with which a source may have created its replication slot, newest first. Present
+    /// from before its first start until the slot is dropped or given up.
+    SOURCE_SETTINGS = "source/{tree}/{source}", Never, AfterLog, Report;
     /// Present while the source is paused.
     SOURCE_PAUSED = "source-paused/{tree}/{source}", Tree, AfterLog, Opaque;
 }

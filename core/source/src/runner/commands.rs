@@ -5,8 +5,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::health::Ending;
-use tidewire_core::record::Mutation;
-use tidewire_core::tree::SourceKeys;
 use tokio::sync::oneshot;
 use tokio::time::{timeout, timeout_at};
 
@@ -14,12 +12,9 @@ use super::SourceShared;
 use super::status::SourceState;
 use super::supervisor::Supervisor;
 use crate::ownership::Ownership;
-use crate::record::SiteRecord;
 
 /// How long [`Source::reset`](crate::Source::reset) may take.
 const RESET_TIMEOUT: Duration = Duration::from_secs(30);
-/// The number of marks that one write deletes when a source is removed.
-const MARKS_AT_ONCE: usize = 500;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Command {
@@ -76,7 +71,9 @@ impl Supervisor {
             Command::Resync(table) => self.resync(table.as_deref()).await,
             Command::Accept(id) => self.accept(id).await,
             Command::TakeOver => self.take_over().await,
-            Command::Remove => self.remove().await,
+            Command::Remove => {
+                self.shared.host.remove(&self.shared.name, self.shared.settings.owner.as_ref()).await
+            }
             Command::Stop => Ok(()),
         };
         if matches!(command, Command::Remove | Command::Stop) && result.is_ok() {
@@ -137,7 +134,9 @@ impl Supervisor {
             .and_then(|(site, record)| record.position.clone().or_else(|| host.timeline(name, site)));
         let is_late = ownership.late_site().is_some();
         // The record itself has no position afterwards, so that older versions start over too.
-        let timeline = former.and_then(|former| source.timeline_after_reset(&former, is_late));
+        let timeline =
+            ownership.current().and_then(|(site, _)| host.timeline(name, site)).unwrap_or_default();
+        let timeline = former.and_then(|former| source.timeline_after_reset(&former, &timeline, is_late));
         let (record, writes) = (ownership.reset(epoch), host.change_timeline(name, timeline));
         host.replace_record(name, ownership.own_record(), Some(&record), writes.into_iter().collect())
             .await?;
@@ -187,38 +186,5 @@ impl Supervisor {
         let (tree, source) = (&self.shared.host.tree().identity().tree, &self.shared.name);
         tracing::info!(%tree, source, former_owner = %owner.site, epoch, "taking over a source");
         Ok(())
-    }
-
-    async fn remove(&mut self) -> Result<(), Error> {
-        let (SourceShared { host, name, .. }, ownership) = (&*self.shared, self.shared.ownership()?);
-        let own = ownership.own_record();
-        let is_last = ownership.heard.is_empty() && host.has_heard_from_all();
-        if ownership.owner().is_some() && !is_last {
-            if let Some(own) = own.filter(|own| !own.is_released) {
-                // Without the release, a successor only waits a few seconds longer.
-                let _released =
-                    self.store(&ownership, &SiteRecord { is_released: true, ..own.clone() }).await;
-            }
-            return Ok(());
-        }
-        let keys = SourceKeys::new(name);
-        loop {
-            let marks =
-                host.tree().fetch_page(&keys.mark(b""), None, (MARKS_AT_ONCE, usize::MAX)).await?.rows;
-            if marks.is_empty() {
-                break;
-            }
-            let deletes = marks.into_iter().map(|row| Mutation::delete(row.key)).collect();
-            host.replace_record(name, own, own, deletes).await?;
-        }
-        let others = ownership.shared_records().filter(|(site, _)| *site != host.here());
-        let timelines = ownership.shared_records().map(|(site, _)| keys.timeline(site));
-        let timelines = timelines.filter(|key| host.tree().local_value(key).is_some());
-        let others = others.map(|(site, _)| keys.record(site)).chain(timelines);
-        let others: Vec<Mutation> = others.map(Mutation::delete).chain(host.block_deletes(name)).collect();
-        if own.is_none() && others.is_empty() {
-            return Ok(());
-        }
-        host.replace_record(name, own, None, others).await
     }
 }

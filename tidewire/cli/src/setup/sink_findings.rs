@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use tidewire_cluster::config::SinkConfig;
+use tidewire_cluster::status::REMOVED;
 
 use super::findings::Finding;
 use super::member_files::members_file;
@@ -90,7 +91,12 @@ pub(super) fn notes(plan: &RepairPlan<'_>) -> Vec<String> {
 
 /// Also counts a sink of the configuration.
 fn has_sink(report: &SiteReport, sink: &SinkConfig) -> bool {
-    report.detailed.status.sinks.iter().any(|own| own.tree == sink.tree && own.name == sink.name)
+    report
+        .detailed
+        .status
+        .sinks
+        .iter()
+        .any(|own| own.tree == sink.tree && own.name == sink.name && own.state != REMOVED)
 }
 
 fn add_command(plan: &RepairPlan<'_>, site: &str, sink: &SinkConfig, to: &str) -> String {

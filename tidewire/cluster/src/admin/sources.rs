@@ -16,6 +16,16 @@ commands! {
         "The sources, with their state, lag and position."
     => Action::ListSources;
 
+    /// Remove a source
+    ///
+    /// The source stops, and its replication slot and its position are deleted. A standby drops no slot. The keys stay.
+    RemoveSource: Delete "/v1/admin/sources/{source}", Admin {
+        source: String = SOURCE,
+        tree: Option<String> = TREE_OF_SOURCE,
+        keep_slot: bool = Parameter::query("If true, leaves the replication slot to another reader, and needs no database."),
+    } -> AffectedSource, "The source was removed."
+    => AdminCommand::Source { name: source, tree, action: SourceAction::Remove { keep_slot } };
+
     /// Pause a source
     ///
     /// The source stays paused across restarts. The other system retains its changes in the meantime.
@@ -36,7 +46,7 @@ commands! {
 
     /// Discard the position of a source
     ///
-    /// The source releases what it keeps in the other system, such as a replication slot, and starts over. A paused
+    /// The source starts over. An intact replication slot stays, so that its unread changes are delivered. A paused
     /// source stays paused.
     ResetSource: Post "/v1/admin/sources/{source}/reset", Admin {
         source: String = SOURCE,

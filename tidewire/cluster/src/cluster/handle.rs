@@ -265,8 +265,7 @@ impl Cluster {
             self.watch_log_ends();
             self.retention().collect_while_memory_is_full();
             self.eviction().watch_eviction();
-            self.start_sinks().await?;
-            self.start_configured_sources().await?;
+            self.start_sinks_and_sources().await?;
             self.retirement().watch_retirements();
             self.repairs().start_scheduled_comparisons();
             self.interests().apply_pending_interests().await;
@@ -402,6 +401,7 @@ impl Cluster {
         self.0.partners.introduce(Some(&tree.identity().tree)).await?;
         self.0.links.connect(&self.0.random).await?;
         self.interests().watch_pending_interest(&tree.identity().tree);
+        self.list_removed_sinks(&tree.identity().tree).await;
         Ok(tree)
     }
 

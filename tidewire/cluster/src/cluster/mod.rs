@@ -42,6 +42,7 @@ mod directory_watch;
 mod findings;
 mod homes;
 mod isolation;
+mod lifecycle;
 mod log_ends;
 mod log_maintenance;
 mod meta_store;

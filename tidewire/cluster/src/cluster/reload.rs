@@ -25,8 +25,8 @@ impl Cluster {
     ///
     /// These changes take effect immediately:
     ///
-    /// - added, changed and removed peers and sources
-    /// - new trees, new transports, and new or changed sinks
+    /// - added, changed and removed peers, sinks and sources
+    /// - new trees and new transports
     /// - the `home`, `local_conditions`, `interest`, `canary` and `verify_every` settings of trees
     /// - `[limits]` and `[log]`, except for `max_record_bytes`, `pending_bytes`, `replay_save_interval` and `provider`
     /// - the trees' overrides of those settings, and the settings of log providers that are not in use yet
@@ -38,6 +38,8 @@ impl Cluster {
     ///
     /// # Errors
     /// - `Invalid` if the configuration is invalid. Nothing is changed.
+    /// - `Conflict` if a source would leave its replication slot behind. Nothing is changed, so call
+    ///   [`remove_source`](Self::remove_source) first.
     /// - Any error from opening a tree or adding a peer or sink. The earlier changes stay applied, and the next reload
     ///   continues with the rest.
     /// - `Conflict` if narrowing a tree's `interest` would remove data that no other site is known to have. All other changes are applied.
@@ -59,6 +61,7 @@ impl Cluster {
             }
             let mut config = self.with_created_trees(config)?;
             self.check_unlisted_sinks(&config).await?;
+            self.check_no_slot_is_abandoned(&config.sources)?;
             self.reload_node(&config).await?;
             let settings = self.reload_limits(&config);
             self.take_over_list(&mut config).await?;
@@ -94,10 +97,8 @@ impl Cluster {
                     done.trees.push(tree.name.clone());
                 }
             }
-            // In this order, an old source never runs together with a new sink, which could form a loop.
-            self.stop_outdated_sources(&config.sources, &mut next, &mut done).await?;
-            self.reload_sinks(&config.sinks, &mut next, &mut done).await?;
-            self.start_new_sources(&config.sources, &mut next, &mut done).await?;
+            self.apply_sinks_and_sources(&config, &mut done).await?;
+            let mut next = ClusterConfig::clone(&self.0.config());
             self.reload_flows(&config, &mut next, &mut done).await?;
             self.reload_interests(&config.trees, next, &mut done).await?;
             Ok(done)

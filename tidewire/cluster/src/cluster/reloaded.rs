@@ -13,7 +13,7 @@ pub struct Reloaded {
     pub freed_bytes: u64,
     /// The trees that were opened.
     pub trees: Vec<String>,
-    /// The sinks that were started or reconfigured, as `TREE/NAME`.
+    /// The sinks that were started, reconfigured or stopped, as `TREE/NAME`.
     pub sinks: Vec<String>,
     /// The sources that were started, reconfigured or stopped, as `TREE/NAME`.
     pub sources: Vec<String>,

@@ -7,7 +7,7 @@ use super::reloading::is_reloadable;
 
 /// Returns the keys that have changed and take effect only after a restart, in order.
 ///
-/// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, sources, new
+/// A reload can apply the following, so they are not listed: peers, new trees, sinks, sources, new
 /// transports, and the settings that are declared as `reloadable`. Access tokens are not listed either, because
 /// only `serve` uses them, and it reloads them itself.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
@@ -15,12 +15,7 @@ pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> 
     compare_transports(running, wanted, &mut keys);
     let (running, wanted) = (table(running), table(wanted));
     compare("", &running, &wanted, &mut keys);
-    compare_named("trees", &["name"], &running, &wanted, &mut keys);
-    // A reload applies the settings of a sink that is still listed, so only removed sinks are reported.
-    let gone = |key: &String| key.ends_with(']');
-    let mut sinks = Vec::new();
-    compare_named("sinks", &["tree", "name"], &running, &wanted, &mut sinks);
-    keys.extend(sinks.into_iter().filter(gone));
+    compare_trees(&running, &wanted, &mut keys);
     keys
 }
 
@@ -60,20 +55,16 @@ fn compare_transports(running: &ClusterConfig, wanted: &ClusterConfig, keys: &mu
     }
 }
 
-/// Compares the entries of a repeated section that both configurations have, and reports the removed entries.
-fn compare_named(section: &str, by: &[&str], running: &Table, wanted: &Table, keys: &mut Vec<String>) {
+/// Compares the trees that both configurations have, and reports the removed ones.
+fn compare_trees(running: &Table, wanted: &Table, keys: &mut Vec<String>) {
     let entries = |config: &Table| -> Vec<(String, Table)> {
-        let all = config.get(section).and_then(Value::as_array).cloned().unwrap_or_default();
-        let named = all.into_iter().filter_map(|entry| {
-            let Value::Table(entry) = entry else { return None };
-            let names: Vec<&str> = by.iter().filter_map(|key| entry.get(*key)?.as_str()).collect();
-            Some((names.join("/"), entry.clone()))
-        });
-        named.collect()
+        let all = config.get("trees").and_then(Value::as_array).into_iter().flatten();
+        all.filter_map(|tree| Some((tree.get("name")?.as_str()?.to_owned(), tree.as_table()?.clone())))
+            .collect()
     };
     let wanted = entries(wanted);
     for (name, running) in entries(running) {
-        let at = format!("{section}[{name}]");
+        let at = format!("trees[{name}]");
         match wanted.iter().find(|(other, _)| *other == name) {
             Some((_, wanted)) => compare(&at, &running, wanted, keys),
             None => keys.push(at),
@@ -150,13 +141,7 @@ mod tests {
         let keys = needs_restart(&running, &wanted);
         assert_eq!(
             keys,
-            [
-                "cluster.id",
-                "limits.max_record_bytes",
-                "listen.http",
-                "trees[orders].partitions",
-                "sinks[orders/out]"
-            ]
+            ["cluster.id", "limits.max_record_bytes", "listen.http", "trees[orders].partitions"]
         );
     }
 }

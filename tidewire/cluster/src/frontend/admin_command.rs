@@ -40,6 +40,11 @@ pub enum SourceAction {
     Reset,
     /// Makes this site the owner of the source.
     Takeover,
+    /// Stops the source, and deletes its position.
+    Remove {
+        /// Whether its replication slot stays, instead of being dropped.
+        keep_slot: bool,
+    },
 }
 
 /// An action on a peer.

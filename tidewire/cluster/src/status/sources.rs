@@ -18,7 +18,8 @@ pub struct SourceStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub upstream: Option<String>,
     /// The source's state: `starting`, `snapshot`, `running`, `waiting`, `backing_off`, `halted`, `paused` or `stopped`.
-    /// A source with an owner can also be `standby` or `taking_over`.
+    /// A source with an owner can also be `standby` or `taking_over`. It is `removed` if it no longer runs, but may
+    /// still have a replication slot.
     pub state: String,
     /// An explanation of the state, if it needs one.
     pub reason: Option<String>,

@@ -7,6 +7,7 @@ mod migrations;
 mod privileges;
 mod remedies;
 mod round_trips;
+mod slots;
 mod takeover;
 mod whole_database;
 

@@ -375,6 +375,7 @@ fn source_problem(source: &SourceStatus) -> Option<HealthProblem> {
     let (SourceStatus { name, tree, state, .. }, reason) = (source, source.problem.as_ref()?);
     let cause = match state.as_str() {
         "halted" => &causes::delivery::SOURCE_HALTED,
+        crate::status::REMOVED => &causes::delivery::SOURCE_REMOVED,
         // Each divergence is a problem of its own.
         _ if source.problem == source.divergence => return None,
         _ => &causes::delivery::SOURCE_STALLED,

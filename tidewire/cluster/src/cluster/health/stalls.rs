@@ -21,7 +21,7 @@ use crate::cluster::peers::link_status::link_subject;
 use crate::cluster::sinks::status::sink_letters_problem;
 use crate::record_text::records;
 use crate::status::{
-    Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject, SinkStatus, causes,
+    Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject, REMOVED, SinkStatus, causes,
 };
 
 /// The time between two samples.
@@ -438,6 +438,7 @@ fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<HealthProblem> {
     let SinkStatus { name, tree, state, .. } = sink;
     let cause = match (state.as_str(), &sink.reason) {
         ("paused", _) => &causes::delivery::PAUSED,
+        (REMOVED, _) => &causes::delivery::SINK_REMOVED,
         // Snapshot rows do not move the position. `unanswered_sink` reports a destination that stops responding.
         ("running", Some(_)) if sink.failures == 0 => return None,
         ("running", _) => &causes::delivery::STALLED,

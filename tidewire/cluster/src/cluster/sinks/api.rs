@@ -17,9 +17,6 @@ use super::selection::select_items;
 use crate::cluster::handle::Cluster;
 use crate::config::{self, SinkConfig};
 
-/// The time that a program has to add its sinks after a start, before a missing one causes a warning.
-const ADD_AGAIN_WITHIN: Duration = Duration::from_secs(60);
-
 impl Cluster {
     /// Starts delivering the changes of `tree` to `sink`, and creates the tree if needed. [`Tree::deliver_to`] is simpler.
     ///
@@ -106,7 +103,6 @@ impl Cluster {
             Box::pin(async move {
                 // A destination is a copy of the tree, so a second snapshot does it no harm.
                 let mut options = SinkOptions::default();
-                options.settings.expiry_deletes = true;
                 options.settings.on_position_lost = OnPositionLost::Resnapshot;
                 site.ok_or_else(Error::shutting_down)?
                     .add_sink_with(tree.as_str(), &name, sink, options)
@@ -313,16 +309,7 @@ impl Cluster {
     /// Returns `NotFound` if no tree has one, and `Conflict` if several do.
     #[doc(hidden)]
     pub fn tree_of_sink(&self, name: &str) -> Result<String, Error> {
-        let mut trees = self.0.sinks.named(&SinkName::new(name)?);
-        if trees.is_empty() {
-            // A sink that is no longer configured holds the log until it is removed.
-            let is_held = |tree: &TreeName| {
-                let idle =
-                    self.0.links.cursors(tree).map(|cursors| self.0.sinks.idle_consumers(tree, &cursors));
-                idle.is_ok_and(|idle| idle.iter().any(|sink| sink == name))
-            };
-            trees.extend(self.trees().iter().map(|tree| tree.identity().tree.clone()).filter(is_held));
-        }
+        let trees = self.0.sinks.named(&SinkName::new(name)?);
         match trees.as_slice() {
             [tree] => Ok(tree.to_string()),
             [] => Err(Error::new(ErrorKind::NotFound, format!("there is no sink {name}"))),
@@ -330,43 +317,6 @@ impl Cluster {
                 let names: Vec<String> = trees.iter().map(ToString::to_string).collect();
                 let said = format!("trees {} each have a sink {name}; specify the tree", names.join(", "));
                 Err(Error::new(ErrorKind::Conflict, said))
-            }
-        }
-    }
-
-    /// Starts the configured and stored sinks, and warns about registered sinks that are not running.
-    pub(in crate::cluster) async fn start_sinks(&self) -> Result<(), Error> {
-        for sink in &self.0.config().sinks {
-            self.forget_kept_sink(&sink.tree, &sink.name).await?;
-            match self.0.check_intact(&sink.tree) {
-                Ok(()) => self.start_sink(sink).await?,
-                Err(damage) => {
-                    let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
-                    self.show_unstarted(tree, name, &sink.kind, &damage).await;
-                }
-            }
-        }
-        self.recall_sinks().await?;
-        self.watch_missed_deletes();
-        let site = Arc::downgrade(&self.0);
-        self.0.tasks.spawn_until_stopped("look for sinks that were not added again", async move {
-            tokio::time::sleep(ADD_AGAIN_WITHIN).await;
-            site.upgrade().map(Self).inspect(Self::warn_of_idle_sinks);
-        });
-        Ok(())
-    }
-
-    fn warn_of_idle_sinks(&self) {
-        for tree in self.trees() {
-            let name = &tree.identity().tree;
-            let Ok(cursors) = self.0.links.cursors(name) else { continue };
-            for sink in self.0.sinks.idle_consumers(name, &cursors) {
-                tracing::warn!(
-                    tree = %name,
-                    sink,
-                    "a sink from an earlier run is not running but still holds the log; \
-                     add it again, or run `tidewire sinks remove {sink} --tree {name}`"
-                );
             }
         }
     }

@@ -1,5 +1,6 @@
 //! [`Sinks`]: runs the sinks that deliver the changes of each tree to external systems.
 
+mod added_keys;
 mod api;
 #[cfg(feature = "server")]
 mod dead_letters;
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::clock::WallClock;
-use tidewire_core::cursors::{Registry, SINK, consumer_of};
+use tidewire_core::cursors::{Registry, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, SinkName, TreeName};
 use tidewire_core::limits::{Limits, MemoryBound};
@@ -98,7 +99,7 @@ pub(super) struct Sinks {
     running: Mutex<SmallMap<SinkKey, SinkHandle>>,
     /// Whether each running sink starts a run even if its tree is idle.
     runs_while_idle: Mutex<SmallMap<SinkKey, bool>>,
-    /// The stored sinks that could not be started.
+    /// The sinks that hold the log without running.
     unstarted: Mutex<SmallMap<SinkKey, UnstartedSink>>,
     /// Since when a site that a sink depends on has been out of reach, by tree and site.
     unreachable: Mutex<SmallMap<(TreeName, String), Instant>>,
@@ -138,7 +139,7 @@ impl Sinks {
         (tree, cursors): (&Tree, Arc<Registry>),
         name: &str,
         mut sink: Box<dyn Sink>,
-        options: SinkOptions,
+        mut options: SinkOptions,
     ) -> Result<(), Error> {
         let SinkSettings { failover_after, owner, min_replicas, .. } = &options.settings;
         if failover_after.is_some()
@@ -152,6 +153,7 @@ impl Sinks {
             let said = format!("sink {name} of tree {} already exists; remove it first", place.0);
             return Err(Error::new(ErrorKind::Conflict, said));
         }
+        options.settings.fit_to(sink.as_ref());
         let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
         self.run(tree, prepared, sink);
@@ -167,7 +169,7 @@ impl Sinks {
         (tree, cursors): (&Tree, Arc<Registry>),
         name: &str,
         sink: Box<dyn Sink>,
-        options: SinkOptions,
+        mut options: SinkOptions,
         store: impl Future<Output = Result<(), Error>>,
     ) -> Result<(), Error> {
         let _one = self.changing.lock().await;
@@ -178,6 +180,7 @@ impl Sinks {
         if let Some(before) = &before {
             before.pause().await;
         }
+        options.settings.fit_to(sink.as_ref());
         let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
         store.await?;
@@ -250,8 +253,27 @@ impl Sinks {
         let is_stateless = sink.stateful().is_none() && !matches!(sink.kind(), "memory" | "destination");
         let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
         handle.findings().set_notice(&STATELESS, is_stateless, &[]);
+        self.running.lock().insert(place.clone(), handle);
         self.unstarted.lock().remove(&place);
-        self.running.lock().insert(place, handle);
+    }
+
+    /// Stops a sink, and keeps everything that it needs to resume. Returns whether it was running.
+    async fn suspend(&self, tree: &Tree, name: &SinkName) -> Result<bool, Error> {
+        let _one = self.changing.lock().await;
+        let place = (tree.identity().tree.clone(), name.clone());
+        let Ok(handle) = self.handle(&place.0, name) else { return Ok(false) };
+        handle.stop().await;
+        self.update_findings(&place, |_| ()).await?;
+        tree.report_sink(name, None);
+        self.forget_running(&place);
+        Ok(true)
+    }
+
+    /// Drops a sink from the memory of the site, and returns its handle if it had one.
+    fn forget_running(&self, place: &SinkKey) -> Option<SinkHandle> {
+        self.gaps.forget(place);
+        self.runs_while_idle.lock().remove(place);
+        self.running.lock().remove(place).inspect(SinkHandle::forget)
     }
 
     /// Removes a running or registered sink with its position and dead letters. Returns the log bytes retained only for
@@ -274,7 +296,6 @@ impl Sinks {
         // crash.
         let kept = kept_key(place.0.as_str(), place.1.as_str());
         self.meta.commit(vec![MetaChange::delete(kept)]).await?;
-        self.forget_unstarted(|key| *key == place);
         if let Some(handle) = &handle {
             handle.stop().await;
         }
@@ -282,13 +303,9 @@ impl Sinks {
         let freed = release(tree, cursors, &consumer).await?;
         let rest = KeyFamily::removals(self.meta.as_ref(), &place.0, Some(name)).await?;
         let _no_findings = self.gaps.storing_findings.lock().await;
-        self.gaps.forget(&place);
         self.meta.commit(rest).await?;
-        self.running.lock().remove(&place);
-        self.runs_while_idle.lock().remove(&place);
-        if let Some(handle) = handle {
-            handle.forget();
-        }
+        self.forget_unstarted(|key| *key == place);
+        self.forget_running(&place);
         Ok(freed)
     }
 
@@ -303,12 +320,9 @@ impl Sinks {
         let _one = self.changing.lock().await;
         self.forget_unstarted(|(of, _)| of == tree);
         for name in self.of_tree(tree) {
-            let place = (tree.clone(), name);
-            self.gaps.forget(&place);
-            let Some(handle) = self.running.lock().remove(&place) else { continue };
-            self.runs_while_idle.lock().remove(&place);
-            handle.stop().await;
-            handle.forget();
+            if let Some(handle) = self.forget_running(&(tree.clone(), name)) {
+                handle.stop().await;
+            }
         }
     }
 
@@ -453,28 +467,13 @@ impl Sinks {
                 &[("state", &status.state.name()), ("reason", &status.reason.unwrap_or_default())];
             troubles.push(cause.problem(ProblemSubject::of_tree(tree).sink(name), facts));
         }
-        for ((tree, name), UnstartedSink { reason, .. }) in &*self.unstarted.lock() {
+        for ((tree, name), sink) in self.unstarted.lock().iter().filter(|(_, sink)| !sink.is_removed) {
             let subject = ProblemSubject::of_tree(tree).sink(name);
-            troubles.push(causes::UNSTARTED.problem(subject, &[("reason", reason)]));
+            troubles.push(causes::UNSTARTED.problem(subject, &[("reason", &sink.reason)]));
         }
         troubles.extend(self.standing_notices());
         troubles.extend(self.unsaved_risk_problems());
         troubles
-    }
-
-    /// Sinks that are registered with a tree's log and do not run.
-    pub(super) fn idle_consumers(&self, tree: &TreeName, cursors: &Registry) -> Vec<String> {
-        let running = self.running.lock();
-        let registered = cursors
-            .stored()
-            .into_iter()
-            .filter_map(|(consumer, _)| consumer.strip_prefix(SINK).map(str::to_owned));
-        registered
-            .filter(|name| {
-                let name = SinkName::new(name);
-                name.is_ok_and(|name| !running.contains_key(&(tree.clone(), name)))
-            })
-            .collect()
     }
 }
 

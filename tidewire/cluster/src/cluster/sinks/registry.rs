@@ -10,8 +10,7 @@ use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::reloaded::Reloaded;
-use crate::config::{ClusterConfig, SinkConfig};
+use crate::config::SinkConfig;
 
 /// Returns the metadata key of a sink that was added at run time.
 pub(super) fn kept_key(tree: &str, name: &str) -> String {
@@ -19,53 +18,54 @@ pub(super) fn kept_key(tree: &str, name: &str) -> String {
 }
 
 impl Cluster {
-    /// Starts the sinks that are new in the configuration, and gives others their new settings.
-    pub(in crate::cluster) async fn reload_sinks(
-        &self,
-        wanted: &[SinkConfig],
-        next: &mut ClusterConfig,
-        done: &mut Reloaded,
-    ) -> Result<(), Error> {
-        for sink in wanted {
-            // The sinks of a damaged tree cannot start before the site restarts.
-            if self.0.is_damaged(&sink.tree) {
-                continue;
-            }
-            let same = |known: &SinkConfig| (&known.tree, &known.name) == (&sink.tree, &sink.name);
-            let known = next.sinks.iter().position(same);
-            // A listed sink that `sinks remove` has stopped returns, as it would at the next start.
-            let runs = self.0.sinks.handle(&TreeName::new(&sink.tree)?, &SinkName::new(&sink.name)?).is_ok();
-            if runs && known.is_some_and(|at| next.sinks[at] == *sink) {
-                continue;
-            }
-            let kept = self.0.meta.store().get(&kept_key(&sink.tree, &sink.name)).await?;
-            if known.is_some() || kept.is_some() {
-                let forget = async { self.forget_kept_sink(&sink.tree, &sink.name).await };
-                self.replace_sink(sink, forget).await?;
-            } else {
-                self.start_sink(sink).await?;
-            }
-            match known {
-                Some(at) => next.sinks[at] = sink.clone(),
-                None => next.sinks.push(sink.clone()),
-            }
-            done.sinks.push(format!("{}/{}", sink.tree, sink.name));
-            self.0.set_config(next.clone());
+    /// Starts a sink of the configuration, or gives a running one its new settings. Returns `false` if its tree is damaged.
+    pub(in crate::cluster) async fn start_listed_sink(&self, sink: &SinkConfig) -> Result<bool, Error> {
+        let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
+        let forget_kept = self.forget_kept_sink(&sink.tree, &sink.name);
+        if let Err(damage) = self.0.check_intact(&sink.tree) {
+            forget_kept.await?;
+            self.show_unstarted(tree, name, &sink.kind, Some(&damage)).await;
+            return Ok(false);
+        }
+        // A sink that a program has added is not replaced.
+        let is_replaced = self.0.sinks.handle(&tree, &name).is_ok()
+            && (self.0.config().sinks.iter().any(|known| known.is_same_sink(sink))
+                || self.0.meta.store().get(&kept_key(&sink.tree, &sink.name)).await?.is_some());
+        if is_replaced {
+            self.replace_sink(sink, forget_kept).await?;
+        } else {
+            forget_kept.await?;
+            self.start_sink(sink).await?;
+        }
+        Ok(true)
+    }
+
+    /// Stops a sink that has left the configuration. It keeps its position and dead letters.
+    pub(in crate::cluster) async fn stop_listed_sink(&self, sink: &SinkConfig) -> Result<(), Error> {
+        let (tree_name, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
+        let (tree, _) = self.tree_and_cursors(&tree_name)?;
+        if self.0.sinks.suspend(&tree, &name).await? {
+            self.forget_sink_gauges(&tree_name, &name);
+            self.show_unstarted(tree_name, name, &sink.kind, None).await;
         }
         Ok(())
     }
 
-    /// Returns the settings of the listed and the kept sinks.
-    pub(in crate::cluster) async fn running_sink_configs(&self) -> Result<Vec<SinkConfig>, Error> {
-        let kept = self.kept_sinks().await?;
-        // A listed sink stays in the running configuration after `sinks remove`.
-        let mut sinks = self.0.config().sinks.clone();
-        let running = self.0.sinks.status();
+    /// Returns the sinks of the configuration that run with its settings. Commands may have removed or replaced others.
+    pub(in crate::cluster) async fn running_listed_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
+        let (kept, mut sinks) = (self.kept_sinks().await?, self.0.config().sinks.clone());
+        let running = self.0.sinks.running.lock();
         sinks.retain(|sink| {
-            running.iter().any(|known| (&known.tree, &known.name) == (&sink.tree, &sink.name))
+            running.keys().any(|(tree, name)| tree.as_str() == sink.tree && name.as_str() == sink.name)
+                && !kept.iter().any(|other| other.is_same_sink(sink))
         });
-        sinks.extend(kept);
         Ok(sinks)
+    }
+
+    /// Returns the settings of the listed and the kept sinks.
+    #[cfg(feature = "server")]
+    async fn running_sink_configs(&self) -> Result<Vec<SinkConfig>, Error> {
+        Ok([self.running_listed_sinks().await?, self.kept_sinks().await?].concat())
     }
 
     /// Returns the settings of the kept sinks, as they were given.
@@ -84,7 +84,7 @@ impl Cluster {
     }
 
     /// Deletes a sink's stored settings, if any, because the configuration lists it.
-    pub(super) async fn forget_kept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
+    async fn forget_kept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         let (meta, key) = (self.0.meta.store(), kept_key(tree, name));
         if meta.get(&key).await?.is_some() {
             tracing::info!(
@@ -97,9 +97,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts the stored sinks. One that cannot start still holds the log, but does not affect the others.
-    pub(super) async fn recall_sinks(&self) -> Result<(), Error> {
+    /// Starts the kept sinks that are not listed. One that cannot start still holds the log, but does not affect the others.
+    pub(in crate::cluster) async fn recall_sinks(&self) -> Result<(), Error> {
         for (key, value) in self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await? {
+            if self.0.config().sinks.iter().any(|listed| kept_key(&listed.tree, &listed.name) == key) {
+                continue;
+            }
             let (place, sink) = (&key[keys::SINK_SETTINGS.prefix().len()..], stored(&value));
             let started = match &sink {
                 Some(sink) => self.start_kept(sink).await,
@@ -113,7 +116,7 @@ impl Cluster {
                 .and_then(|(tree, name)| Some((TreeName::new(tree).ok()?, SinkName::new(name).ok()?)));
             if let Some((tree, name)) = names {
                 let kind = sink.as_ref().map_or("unknown", |sink| sink.kind.as_str());
-                self.show_unstarted(tree, name, kind, &error).await;
+                self.show_unstarted(tree, name, kind, Some(&error)).await;
             }
         }
         Ok(())
@@ -133,7 +136,8 @@ mod orders {
 
     use super::*;
     use crate::admin::sinks::ConfiguredSink;
-    use crate::config::{ConfigError, sink_of, sink_with, with_secrets};
+    use crate::config::{ClusterConfig, ConfigError, sink_of, sink_with, with_secrets};
+    use crate::status::REMOVED;
 
     impl Cluster {
         /// Adds a sink and stores it across restarts.
@@ -162,7 +166,7 @@ mod orders {
                 if self.0.meta.store().commit(vec![MetaChange::delete(key)]).await.is_err() {
                     // The sink stays stored and will start next time, so show it in the status.
                     let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
-                    self.show_unstarted(tree, name, &sink.kind, &error).await;
+                    self.show_unstarted(tree, name, &sink.kind, Some(&error)).await;
                 }
                 return Err(error);
             }
@@ -239,7 +243,9 @@ mod orders {
 
         fn sink_is_there(&self, sink: &SinkConfig) -> bool {
             let running = self.status().sinks;
-            running.iter().any(|known| known.tree == sink.tree && known.name == sink.name)
+            running
+                .iter()
+                .any(|known| known.tree == sink.tree && known.name == sink.name && known.state != REMOVED)
         }
 
         /// Validates a sink together with the configured ones, and returns it with the paths of its secrets resolved.

@@ -14,7 +14,7 @@ use tidewire_core::transport::MemNetwork;
 use tidewire_core::tree::LogView;
 
 use super::*;
-use crate::config::OnPoison;
+use crate::config::{ClusterConfig, OnPoison};
 
 /// A process with its disk.
 struct Bench {
@@ -103,7 +103,8 @@ async fn a_sink_that_was_removed_stays_removed_wherever_the_process_ends() {
             removed += 1;
         } else if bench.on_poison().await.is_none() {
             // What it still holds is given up by the same order.
-            assert_eq!(bench.states(), Vec::<String>::new(), "{transactions}");
+            let holds_log = bench.meta.get("cursor/t/sink out").await.expect("readable").is_some();
+            assert_eq!(bench.states(), Vec::from_iter(holds_log.then_some("removed")), "{transactions}");
             drop(bench.cluster.remove_sink("t", "out").await);
             half += 1;
         } else {
@@ -226,4 +227,24 @@ async fn a_reload_starts_a_listed_sink_that_was_removed() {
         assert_eq!(bench.cluster.reload(config.clone()).await.expect("reloaded").sinks, ["t/listed"]);
         bench.cluster.remove_sink("t", "listed").await.expect("it runs");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sink_that_has_left_the_configuration_is_reported_once_it_holds_records_but_the_site_stays_ready() {
+    let bench = Bench::new().await;
+    bench.cluster.remove_sink("t", "out").await.expect("it runs");
+    let without = ClusterConfig::clone(&bench.cluster.0.config());
+    let mut sink = SinkConfig::new("listed", "t", "http");
+    sink.settings.insert("url".to_owned(), "http://127.0.0.1:7639/listed".into());
+    bench.cluster.reload(ClusterConfig { sinks: vec![sink], ..without.clone() }).await.expect("reloaded");
+    let done = bench.cluster.reload(without).await.expect("reloaded");
+    assert_eq!((done.sinks, done.needs_restart), (vec!["t/listed".to_owned()], Vec::new()));
+
+    bench.cluster.tree("t").await.expect("it is there").put("k", "v").await.expect("written");
+    tokio::time::sleep(Duration::from_secs(120)).await;
+    let causes: Vec<_> = bench.cluster.problems().into_iter().filter_map(|problem| problem.cause).collect();
+    assert_eq!((causes, bench.cluster.readiness()), (vec!["sink.removed".to_owned()], Ok(())));
+    bench.cluster.remove_sink("t", "listed").await.expect("it is listed");
+    assert_eq!((bench.states(), bench.cluster.problems()), Default::default());
+    bench.cluster.abort().await;
 }

@@ -187,10 +187,10 @@ impl Sinks {
 /// so that a new sink of that name follows its settings.
 pub(super) async fn withdraw(tree: &Tree, name: &SinkName, handle: Option<&SinkHandle>) {
     tree.report_sink(name, None);
-    let had_owner = handle.is_some_and(|handle| handle.ownership().is_some());
+    let may_have_owner = handle.is_none_or(|handle| handle.ownership().is_some());
     let is_elsewhere = tree.heard_sinks().iter().any(|(_, report)| report.sink == *name);
     let is_silent = tree.reports().sites().iter().any(|site| site.report.is_none());
-    if !had_owner || is_elsewhere || is_silent || tree.owner_key(name).is_none() {
+    if !may_have_owner || is_elsewhere || is_silent || tree.owner_key(name).is_none() {
         return;
     }
     if !matches!(timeout(WITHDRAWAL_TIMEOUT, tree.write_owner_key(name, None)).await, Ok(Ok(()))) {

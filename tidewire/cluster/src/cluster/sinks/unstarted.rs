@@ -1,8 +1,9 @@
-//! [`UnstartedSink`]: a stored sink that could not be started, but still has a position and dead letters.
+//! [`UnstartedSink`]: a sink that could not be started or has left the configuration, but still has a position and dead
+//! letters.
 
 use std::sync::Arc;
 
-use tidewire_core::cursors::{Registry, consumer_of};
+use tidewire_core::cursors::{Registry, SINK, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::sink::{Backlog, DeadLetters, SinkSeries, SinkState};
@@ -11,12 +12,14 @@ use tidewire_core::tree::{LogView, Tree};
 use super::status::sink_letters_reason;
 use super::{SinkKey, Sinks};
 use crate::cluster::handle::Cluster;
-use crate::status::{Lag, SinkStatus};
+use crate::status::{Lag, REMOVED, SinkStatus};
 
 #[derive(Clone)]
 pub(super) struct UnstartedSink {
     kind: String,
     pub(super) reason: String,
+    /// Whether it has no settings, as opposed to settings that do not work.
+    pub(super) is_removed: bool,
     /// The tree and the positions in its log, if the tree is open.
     source: Option<(Tree, Arc<Registry>)>,
     /// `None` if they cannot be read.
@@ -41,7 +44,7 @@ impl UnstartedSink {
             tree: tree.to_string(),
             kind: self.kind.clone(),
             destination: None,
-            state: SinkState::Halted.name().to_owned(),
+            state: if self.is_removed { REMOVED } else { SinkState::Halted.name() }.to_owned(),
             reason: Some(self.reason.clone()),
             lag: Lag { entries: backlog.entries, bytes: backlog.bytes, seconds },
             checkpoint: position.map(|position| position.to_string()),
@@ -92,23 +95,52 @@ impl Sinks {
 }
 
 impl Cluster {
-    /// Records a stored sink that could not be started, so that the status shows it.
-    pub(super) async fn show_unstarted(&self, tree: TreeName, name: SinkName, kind: &str, error: &Error) {
+    /// Lists the sinks that have a position in the log of a tree, and are not listed yet.
+    pub(in crate::cluster) async fn list_removed_sinks(&self, tree: &TreeName) {
+        let Ok(cursors) = self.0.links.cursors(tree) else { return };
+        for (consumer, _) in cursors.stored() {
+            let Some(Ok(name)) = consumer.strip_prefix(SINK).map(SinkName::new) else { continue };
+            let place = (tree.clone(), name);
+            let is_running = self.0.sinks.running.lock().contains_key(&place);
+            if !is_running && !self.0.sinks.unstarted.lock().contains_key(&place) {
+                self.show_unstarted(place.0, place.1, "unknown", None).await;
+            }
+        }
+    }
+
+    /// Lists a sink that does not run. Without an `error`, that is because it has no settings.
+    pub(super) async fn show_unstarted(
+        &self,
+        tree: TreeName,
+        name: SinkName,
+        kind: &str,
+        error: Option<&Error>,
+    ) {
         let sinks = &self.0.sinks;
         // No dead letters are added, so they need no room.
         let letters = DeadLetters::open(sinks.meta.clone(), &tree, &name, 0).await;
-        let reason = if self.0.is_damaged(tree.as_str()) {
-            format!("cannot start until the damaged tree {tree} is repaired")
-        } else {
-            format!("cannot start: {error}; change or remove it")
+        let reason = match error {
+            None => format!(
+                "it is no longer configured, but holds the log; put it back, or run `tidewire sinks remove {name} --tree \
+                 {tree}`"
+            ),
+            Some(_) if self.0.is_damaged(tree.as_str()) => {
+                format!("cannot start until the damaged tree {tree} is repaired")
+            }
+            Some(error) => format!("cannot start: {error}; change or remove it"),
         };
         let sink = UnstartedSink {
             kind: kind.to_owned(),
             reason,
+            is_removed: error.is_none(),
             source: self.tree_and_cursors(&tree).ok(),
             letters: letters.ok().map(Arc::new),
             series: sinks.metrics.sink(&tree, &name),
         };
-        sinks.unstarted.lock().insert((tree, name), sink);
+        // A program may have added the sink in the meantime.
+        let (running, place) = (sinks.running.lock(), (tree, name));
+        if !running.contains_key(&place) {
+            sinks.unstarted.lock().insert(place, sink);
+        }
     }
 }

@@ -85,13 +85,15 @@ impl Cluster {
         W: Future<Output = Result<T, Error>> + Send + 'static,
     {
         let key = (tree.to_owned(), name.to_owned());
-        self.0.sources.handle(&key)?;
+        if !self.0.sources.removed().contains(&key) {
+            self.0.sources.handle(&key)?;
+        }
         let done =
             self.0.tasks.finish(format!("{verb} source {name} of {tree}"), work(self.clone(), key)).await;
         done.map_err(|error| error.reworded(format!("cannot {verb} source {name}: {error}")))
     }
 
-    /// Stops a source and removes it from the status. Its position is kept, and it stays paused if it was, so it can be
+    /// Stops a source. Its position is kept, and it stays paused if it was, so it can be
     /// added again with other settings.
     ///
     /// # Errors
@@ -116,21 +118,68 @@ impl Cluster {
         })
     }
 
-    /// Stops a source and deletes its position, unless another site may have the source too. The keys that it has
-    /// written remain. So does anything that it keeps in the other system; pause and [reset](Self::reset_source) it
-    /// first to release that.
+    /// Stops a source, drops its replication slot, and deletes its position unless another site may have the source too.
+    /// The keys that it has written remain. A standby drops no slot, and neither does a source that never had its own.
+    ///
+    /// This also removes a source that is listed as `removed`. One that the configuration lists starts over at the next
+    /// reload.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such source, `Conflict` if this site cannot tell that the slot may be dropped,
+    /// and `Unavailable` if the database is unreachable or the position cannot be deleted. The source continues then.
+    pub async fn remove_source(&self, tree: &str, name: &str) -> Result<(), Error> {
+        self.remove_source_and_slot(tree, name, true).await
+    }
+
+    /// Like [`remove_source`](Self::remove_source), but leaves the replication slot to another reader, and needs no
+    /// database. The slot retains the database's log until it is read or dropped.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such source, and `Unavailable` if the position cannot be deleted.
-    pub async fn remove_source(&self, tree: &str, name: &str) -> Result<(), Error> {
-        self.finish_source_command("remove", (tree, name), async move |cluster, key| {
+    pub async fn remove_source_keeping_slot(&self, tree: &str, name: &str) -> Result<(), Error> {
+        self.remove_source_and_slot(tree, name, false).await
+    }
+
+    #[inline(never)]
+    pub(super) fn remove_source_and_slot<'a>(
+        &'a self,
+        tree: &'a str,
+        name: &'a str,
+        drops_slot: bool,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(self.finish_source_command("remove", (tree, name), async move |cluster, key| {
             let sources = &cluster.0.sources;
+            let _no_reload = cluster.0.lock_settings().await?;
             let _one = sources.changing.lock().await;
-            sources.handle(&key)?.remove().await?;
-            sources.running.lock().remove(&key);
-            Ok(cluster.0.meta.store().commit(vec![MetaChange::delete(paused_key(&key))]).await?)
-        })
-        .await
+            let Ok(handle) = sources.handle(&key) else { return cluster.end_source(&key, drops_slot).await };
+            let was_paused = cluster.0.meta.store().get(&paused_key(&key)).await?.is_some();
+            // The database does not drop a slot that is being read.
+            handle.pause().await?;
+            let removed = cluster.end_source(&key, drops_slot).await;
+            if removed.is_err() && !was_paused {
+                let _halted_or_stopped = handle.resume().await;
+            }
+            removed
+        }))
+    }
+
+    /// Removes a source that is paused or does not run. It is listed until the last step, so a failure can be retried.
+    async fn end_source(&self, key: &SourceKey, drops_slot: bool) -> Result<(), Error> {
+        let handle = self.0.sources.handle(key).ok();
+        if drops_slot && handle.as_ref().is_none_or(|handle| handle.source().slot().is_some()) {
+            let advise = |error: Error| {
+                error.reworded(format!("{error}; to leave the slot as it is, use --keep-slot"))
+            };
+            self.drop_slot(key).await.map_err(advise)?;
+        }
+        if let Some(handle) = handle {
+            handle.remove().await?;
+            self.0.sources.running.lock().remove(key);
+        } else if let Ok((host, owner)) = self.host_and_owner(key) {
+            host.remove(&key.1, owner.as_ref()).await?;
+        }
+        self.0.meta.store().commit(vec![MetaChange::delete(paused_key(key))]).await?;
+        self.replace_sections(key, Vec::new()).await
     }
 
     /// Pauses a source on this site. It stays paused until it is resumed, even across restarts. The other system has to
@@ -162,15 +211,20 @@ impl Cluster {
         .await
     }
 
-    /// Releases what a source keeps in the other system and clears its position, so that it starts over. The tree keeps
-    /// its keys, and a paused source stays paused.
+    /// Clears the position of a source, so that it starts over. The tree keeps its keys, and a paused source stays paused.
+    /// A replication slot is dropped only if it cannot be read, or is in a database that the source no longer reads.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such source, and `Conflict` on a standby. Also fails if the other system is
     /// unreachable, or if the tree takes no writes.
     pub async fn reset_source(&self, tree: &str, name: &str) -> Result<(), Error> {
         self.finish_source_command("reset", (tree, name), async move |cluster, key| {
-            cluster.0.sources.handle(&key)?.reset().await
+            let handle = cluster.0.sources.handle(&key)?;
+            {
+                let _one = cluster.0.sources.changing.lock().await;
+                cluster.drop_former_slot(&key).await?;
+            }
+            handle.reset().await
         })
         .await
     }
@@ -192,7 +246,11 @@ impl Cluster {
     /// Returns the status of each source on this site, sorted by tree and name.
     pub fn sources(&self) -> Vec<SourceStatus> {
         let (running, now_ms) = (self.0.sources.running.lock().clone(), self.0.clock.wall_millis());
-        running.into_iter().map(|(key, handle)| status_of(key, &handle, self.id(), now_ms)).collect()
+        let running = running.into_iter().map(|(key, handle)| status_of(key, &handle, self.id(), now_ms));
+        let removed = self.0.sources.removed().into_iter().map(|key| self.removed_status(key));
+        let mut all: Vec<SourceStatus> = running.chain(removed).collect();
+        all.sort_by(|left, right| (&left.tree, &left.name).cmp(&(&right.tree, &right.name)));
+        all
     }
 
     /// Returns the name of the only tree that has a source called `name`.
@@ -201,9 +259,9 @@ impl Cluster {
     /// Returns `NotFound` if no tree has one, and `Conflict` if several do.
     #[cfg(feature = "server")]
     pub(in crate::cluster) fn tree_of_source(&self, name: &str) -> Result<String, Error> {
-        let running = self.0.sources.running.lock();
+        let keys = self.0.sources.keys();
         let trees: Vec<&str> =
-            running.keys().filter(|(_, source)| source == name).map(|(tree, _)| &**tree).collect();
+            keys.iter().filter(|(_, source)| source == name).map(|(tree, _)| &**tree).collect();
         match trees[..] {
             [tree] => Ok(tree.to_owned()),
             [] => Err(Error::new(ErrorKind::NotFound, format!("there is no source {name}"))),

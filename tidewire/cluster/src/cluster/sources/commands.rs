@@ -5,7 +5,7 @@ use tidewire_core::error::Error;
 
 use crate::admin::AdminRequest;
 use crate::admin::sources::{
-    AffectedSource, PauseSource, ResetSource, ResumeSource, SourceOwner, TakeOverSource,
+    AffectedSource, PauseSource, RemoveSource, ResetSource, ResumeSource, SourceOwner, TakeOverSource,
 };
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::SourceAction;
@@ -29,6 +29,10 @@ impl Cluster {
             SourceAction::Reset => {
                 self.reset_source(&tree, name).await.map(|()| ResetSource::respond(source))
             }
+            SourceAction::Remove { keep_slot } => self
+                .remove_source_and_slot(&tree, name, !keep_slot)
+                .await
+                .map(|()| RemoveSource::respond(source)),
             SourceAction::Takeover => {
                 let takeover = self.take_over_source(&tree, name).await?;
                 Ok(TakeOverSource::respond(SourceOwner {

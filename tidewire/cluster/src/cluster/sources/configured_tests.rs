@@ -276,3 +276,35 @@ async fn an_unavailable_check_of_a_source_is_only_a_notice() {
     assert_eq!(site.cluster.status().health.state, HealthState::Ok);
     site.cluster.abort().await;
 }
+
+/// Stores a position like that of a PostgreSQL source, as release 0.6 did without storing the section.
+struct FormerPostgresSource;
+
+#[async_trait::async_trait]
+impl Source for FormerPostgresSource {
+    async fn run(&self, ctx: &mut SourceContext) -> Result<(), SourceError> {
+        let mut batch = tidewire_source::SourceBatch::new();
+        batch.put("a", "v");
+        batch.set_position(&b"pg\x01"[..]);
+        ctx.write(batch).await?;
+        std::future::pending().await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_postgres_position_without_a_section_is_listed_until_its_slot_is_given_up() {
+    let site = TestSite::open(&[]).await;
+    site.cluster.add_source("t", "in", FormerPostgresSource).await.expect("the source is added");
+    site.wait_for_key("a").await;
+    site.cluster.stop_source("t", "in").await.expect("it runs");
+    site.cluster.reload(config(&[])).await.expect("the reload succeeds");
+    assert_eq!(site.status().state, "removed");
+    assert!(site.reasons().contains("sources remove in --tree t --keep-slot"), "{}", site.reasons());
+
+    let error = site.cluster.remove_source("t", "in").await.expect_err("the slot is not known");
+    assert_eq!(error.kind(), ErrorKind::Conflict, "{error}");
+    site.run(SourceAction::Remove { keep_slot: true }).await;
+    site.cluster.reload(config(&[])).await.expect("the reload succeeds");
+    assert_eq!((site.cluster.sources().len(), site.reasons()), (0, String::new()));
+    site.cluster.abort().await;
+}

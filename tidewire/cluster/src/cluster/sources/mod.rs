@@ -7,6 +7,7 @@ mod configured;
 #[cfg(all(test, feature = "server"))]
 mod configured_tests;
 pub(super) mod metrics;
+mod slots;
 mod takeover;
 
 use std::time::Duration;
@@ -23,6 +24,7 @@ use tidewire_source::{SourceHandle, SourceHost, SourceState, SourceTable, TableE
 
 use crate::cluster::findings::{Accepting, FindingSource};
 use crate::cluster::handle::Cluster;
+use crate::config::SourceConfig;
 use crate::status::{HealthProblem, SourceEventCounts, SourceStatus, SourceTableStatus, causes};
 
 /// How long a stopping site waits for the writes that its sources have in flight.
@@ -36,6 +38,9 @@ type SourceKey = (String, String);
 pub(super) struct Sources {
     hosts: Mutex<SmallMap<TreeName, SourceHost>>,
     running: Mutex<SmallMap<SourceKey, SourceHandle>>,
+    /// The stored sections of each source that may have a replication slot, newest first. There are none for a source
+    /// of which only the position is left.
+    sections: Mutex<SmallMap<SourceKey, Vec<SourceConfig>>>,
     /// Held while a source is added, stopped, paused or resumed, so that its stored state matches the running one.
     changing: tokio::sync::Mutex<()>,
 }
@@ -62,8 +67,28 @@ impl Sources {
     }
 
     fn handle(&self, key: &SourceKey) -> Result<SourceHandle, Error> {
-        let missing = || Error::new(ErrorKind::NotFound, format!("tree {} has no source {}", key.0, key.1));
-        self.running.lock().get(key).cloned().ok_or_else(missing)
+        let handle = self.running.lock().get(key).cloned();
+        handle.ok_or_else(|| {
+            let message = if self.sections.lock().contains_key(key) {
+                format!("source {} of tree {} is not running; `tidewire sources list` says why", key.1, key.0)
+            } else {
+                format!("tree {} has no source {}", key.0, key.1)
+            };
+            Error::new(ErrorKind::NotFound, message)
+        })
+    }
+
+    /// Returns the sources that do not run, but may have a replication slot.
+    fn removed(&self) -> Vec<SourceKey> {
+        let (running, sections) = (self.running.lock(), self.sections.lock());
+        sections.keys().filter(|key| !running.contains_key(*key)).cloned().collect()
+    }
+
+    /// Returns the running and the removed sources.
+    fn keys(&self) -> Vec<SourceKey> {
+        let mut keys = self.removed();
+        keys.extend(self.running.lock().keys().cloned());
+        keys
     }
 
     /// Returns the names of the sources of a tree.
@@ -105,6 +130,10 @@ impl Sources {
         self.running.lock().retain(|(of, _), _| of != tree.as_str());
         self.hosts.lock().remove(tree);
     }
+}
+
+fn key_of(source: &SourceConfig) -> SourceKey {
+    (source.tree.clone(), source.name.clone())
 }
 
 fn paused_key((tree, name): &SourceKey) -> String {

@@ -28,6 +28,7 @@ impl Cluster {
     /// # Errors
     /// - `NotFound` if there is no such tree.
     /// - `Conflict` if the configuration lists the tree, or needs it for another setting.
+    /// - `Conflict` if a source of the tree has a replication slot.
     /// - `Conflict` if the tree has a sink or a source, or a peer lacks part of its log, unless `force` is set.
     /// - `Unavailable` if the deletion cannot be recorded or a batch across trees is stuck, or `Busy` if another
     ///   settings change takes too long. The tree still exists in these cases.
@@ -64,6 +65,7 @@ impl TreeCatalog<'_> {
         {
             return Err(self.cluster.no_tree(text));
         }
+        self.cluster.check_tree_has_no_slot(text)?;
         let needs = self.needs_of(name).await?;
         if !force && !needs.is_empty() {
             let said = format!(

@@ -41,6 +41,11 @@ causes! {
         message: STALLED.message,
         remedy: "run `tidewire sinks resume {sink} --tree {tree}`",
     }
+    /// The sink is no longer configured, so the log grows. See `docs/connect/sinks.md#removing-a-sink`.
+    SINK_REMOVED = "sink.removed", SINK_STALLED {
+        message: "sink {sink} ({tree}) is no longer configured, but holds the log with {records} pending",
+        remedy: "put it back, or run `tidewire sinks remove {sink} --tree {tree}`",
+    }
     /// The sink is still starting.
     SLOW_START = "sink.slow_start", SINK_STALLED {
         message: STALLED.message,
@@ -111,6 +116,12 @@ causes! {
     SOURCE_STALLED = "source.stalled", SOURCE_STALLED {
         message: "source {source} ({tree}): {reason}",
         remedy: "`tidewire sources list` shows how far it is behind",
+    }
+    /// The source no longer runs, so its replication slot retains the database's log. See
+    /// `docs/connect/sources.md#removing-a-source`.
+    SOURCE_REMOVED = "source.removed", SOURCE_STALLED {
+        message: "source {source} ({tree}): {reason}",
+        remedy: "act soon, because a slot retains the database's log until its disk is full",
     }
     /// A retry cannot fix the source's error. It keeps its position. See `docs/connect/sources.md`.
     SOURCE_HALTED = "source.halted", SOURCE_HALTED {

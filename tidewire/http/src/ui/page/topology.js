@@ -5,7 +5,7 @@ import { bytes, count, many, moment, span } from './words.js';
 
 const LEVELS = {
   caught_up: 'good', working: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
-  backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet',
+  backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet', removed: 'warn',
   standby: 'good', taking_over: 'warn', snapshot: 'busy', silent: 'bad', writing: 'busy', reading_bundles: 'busy',
   current: 'good', copying: 'busy', comparing: 'busy', stale: 'bad', left_out: 'warn', overdue: 'bad', away: 'quiet', connected: 'good',
 };
