@@ -82,14 +82,6 @@ causes! {
                   are no longer reported",
         remedy: "run `tidewire sources resync {source} --tree {tree}`",
     }
-    /// Rows that one transaction inserted and deleted never arrived, which matters for an outbox. See
-    /// `docs/connect/postgres-source.md#outbox-tables`.
-    TRANSIENT_ROWS = "postgres_source.transient_rows", SOURCE_DISCARDED_ROWS {
-        message: "source {source} ({tree}): rows of {tables} were inserted and deleted in one transaction, so only their \
-                  deletes arrived",
-        remedy: "set on_transient_row to \"deliver\" if readers need such rows, or else to \"skip\", and reload the \
-                 configuration",
-    }
     /// A migration before an upgrade may have left rows outdated or missing. See `docs/operate/upgrades.md`.
     UNKNOWN_HISTORY = "postgres_source.unknown_history", LOSS_CHECK_UNAVAILABLE {
         message: "source {source} ({tree}): release 0.3 copied {tables} and kept no record of columns and partitions, so a \
@@ -103,10 +95,10 @@ causes! {
                   is pending",
         remedy: "wait; it starts once the server's open write transactions have ended",
     }
-    /// The tree keeps the keys of a dropped, renamed or unpublished table.
+    /// The tree keeps the keys of a dropped or unpublished table, or of one whose name an unpublished table has taken.
     LEFTOVER_KEYS = "postgres_source.leftover_keys", LOSS_CHECK_UNAVAILABLE {
         message: "source {source} ({tree}): the keys under {prefixes} are no longer updated, because their table was dropped, \
-                  renamed or unpublished",
+                  replaced or unpublished",
         remedy: "delete them, or publish the table again under its old name",
     }
 }

@@ -184,6 +184,17 @@ impl SourceContext {
         Ok(())
     }
 
+    /// Like [`write`](Self::write), for batches that should become visible together. They do unless they exceed the
+    /// room in one group of the log.
+    #[doc(hidden)]
+    pub async fn write_together(&mut self, batches: Vec<SourceBatch>) -> Result<(), SourceError> {
+        batches.iter().try_for_each(|batch| self.queue.limits.check_batch(batch))?;
+        tokio::task::coop::consume_budget().await;
+        self.queue.wait_for_room().await;
+        batches.into_iter().for_each(|batch| self.queue.push_batch(batch));
+        Ok(())
+    }
+
     /// Waits until all queued batches are durable and visible on this site. Cancel-safe.
     ///
     /// # Errors

@@ -45,6 +45,11 @@ impl SourceObserver {
         SiteRecord::decode(record)?.active
     }
 
+    /// Returns the position in a record.
+    pub fn position_of(record: Bytes) -> Option<Bytes> {
+        SiteRecord::decode(record)?.position
+    }
+
     /// Returns the number of batches with changes that a site has written. Each record raises it by at most one.
     pub fn batches(&self, site: &ClusterId) -> u64 {
         self.0.records.get(site).map_or(0, |record| record.batches)

@@ -208,7 +208,7 @@ impl Source for KafkaSource {
         TopicPosition::describe(position)
     }
 
-    fn timeline_after_reset(&self, position: &[u8], has_late_writes: bool) -> Option<Bytes> {
+    fn timeline_after_reset(&self, position: &[u8], _: &[u8], has_late_writes: bool) -> Option<Bytes> {
         (self.config.start == KafkaStart::Earliest)
             .then(|| TopicPosition::after_reset(position, has_late_writes))?
     }

@@ -21,7 +21,8 @@ use super::standbys::{Rights, StandbyMode};
 use super::tables::{Column, KeyColumn, TABLES, Table};
 use super::values::{Scalar, ValueKind};
 use super::{
-    PostgresSourceConfig, PostgresSourceMode, RESET_ADVICE, connection_error, server_error, timed_out,
+    PostgresSourceConfig, PostgresSourceMode, RESET_ADVICE, connection_error, is_undecodable, server_error,
+    timed_out,
 };
 use crate::connection::{MAY_EMIT_MESSAGES, MAY_LOCK};
 use crate::definitions::definitions_sql;
@@ -42,6 +43,11 @@ const SLOT: &str = "
            active_pid, coalesce(wal_status = 'lost', false), coalesce(confirmed_flush_lsn, '0/0')::text
     FROM pg_replication_slots WHERE slot_name = $1";
 
+/// Decodes the slot up to its first published transaction or message, without moving it.
+const PEEK: &str = "
+    SELECT FROM pg_logical_slot_peek_binary_changes($1, NULL, 1, 'proto_version', '1', 'messages', 'true',
+                                                    'publication_names', $2) LIMIT 1";
+
 const TYPE: &str = "
     SELECT typbasetype, CASE WHEN typoutput = 'array_out'::regproc THEN typelem ELSE 0::oid END,
            (SELECT ascii(item.typdelim::text) FROM pg_type item WHERE item.oid = t.typelem),
@@ -52,13 +58,21 @@ pub(super) struct Slot {
     /// Whether it is a permanent `pgoutput` slot of this database.
     pub(super) is_suitable: bool,
     pub(super) active_pid: Option<i32>,
-    is_lost: bool,
+    pub(super) is_lost: bool,
     pub(super) confirmed: Lsn,
+}
+
+/// The start of a slot's unread changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Backlog {
+    Empty,
+    Readable,
+    Unreadable,
 }
 
 pub(super) struct Catalog<'a> {
     client: Connection,
-    config: &'a PostgresSourceConfig,
+    pub(super) config: &'a PostgresSourceConfig,
     /// The server's version, such as 150004.
     version: i32,
     /// The statement that lets the user replicate, for use in advice.
@@ -382,6 +396,29 @@ impl<'a> Catalog<'a> {
         Ok(Some(Slot { is_suitable: row.get(0), active_pid: row.get(1), is_lost: row.get(2), confirmed }))
     }
 
+    /// Returns the names of all publications of the database.
+    pub(super) async fn publications(&self) -> Result<Vec<String>, SourceError> {
+        Ok(self.query_one("SELECT ARRAY(SELECT pubname::text FROM pg_publication)").await?.get(0))
+    }
+
+    /// Looks for an unread change of `publications` in the slot, which no process may be using.
+    pub(super) async fn backlog(&self, publications: &[String]) -> Result<Backlog, SourceError> {
+        let names = publications.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(",");
+        let parameters: [(&(dyn ToSql + Sync), Type); 2] =
+            [(&self.config.slot, Type::NAME), (&names, Type::TEXT)];
+        self.limited(async {
+            match self.client.run(self.client.query_typed(PEEK, &parameters)).await {
+                Ok(rows) if rows.is_empty() => Ok(Backlog::Empty),
+                Ok(_) => Ok(Backlog::Readable),
+                Err(error) if error.code().is_some_and(|state| is_undecodable(state.code())) => {
+                    Ok(Backlog::Unreadable)
+                }
+                Err(error) => Err(error),
+            }
+        })
+        .await
+    }
+
     /// Returns the slot once no process uses it.
     pub(super) async fn released_slot(&self) -> Result<Option<Slot>, SourceError> {
         let deadline = Instant::now() + SLOT_RELEASE_TIME;
@@ -401,10 +438,13 @@ impl<'a> Catalog<'a> {
         }
     }
 
-    /// Waits until the slot is free, checks that it has all changes after `position`, and returns whether it exists.
-    pub(super) async fn wait_for_slot(&self, position: Option<&Position>) -> Result<bool, SourceError> {
+    /// Waits until the slot is free, checks that it has all changes after `position`, and returns it.
+    pub(super) async fn wait_for_slot(
+        &self,
+        position: Option<&Position>,
+    ) -> Result<Option<Slot>, SourceError> {
         let slot = self.released_slot().await?;
-        self.check(slot.as_ref(), position).map(|()| slot.is_some())
+        self.check(slot.as_ref(), position).map(|()| slot)
     }
 
     /// Checks that the slot has all changes after `position`.

@@ -18,7 +18,7 @@ use super::wire::{self, ReplicationConnection};
 use super::{OnLargeRow, Session};
 
 /// The number and the size of the keys that are read from the tree at a time.
-const PAGE: (usize, usize) = (1_000, 4 << 20);
+pub(super) const PAGE: (usize, usize) = (1_000, 4 << 20);
 /// The least and the greatest number of keys that one pass looks for.
 const PASS_KEYS: (u64, u64) = if cfg!(test) { (5_000, 5_000) } else { (250_000, 32_000_000) };
 /// The free memory that a pass needs for each key. A hash has 16 bytes, and the rest is left for the tree.

@@ -28,10 +28,10 @@ pub enum PostgresSourceMode {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum OnTransientRow {
-    /// Store only the delete, and name the table in a notice.
+    /// Store the row with the rest of its transaction, and delete it in the next batch.
     #[default]
-    Report,
-    /// Store the row and then the delete. This splits the transaction.
+    Auto,
+    /// Like `Auto`, but treat every table as one of events, and report any deleted row that a copy has missed.
     Deliver,
     /// Store only the delete.
     Skip,
@@ -90,7 +90,7 @@ settings! {
         pub first_copy: bool = true,
         /// Text to put in front of every key. Empty by default.
         pub key_prefix: String = String::new(),
-        /// For rows that one transaction inserts and deletes: "report" (default), "deliver" or "skip".
+        /// For rows that one transaction inserts and deletes: "auto" (default) delivers them, "deliver" also reports every row that a copy misses, and "skip" does neither.
         pub on_transient_row: OnTransientRow = OnTransientRow::default(),
         /// After a migration that changes existing rows: "auto" (default), "report" or "resync".
         pub on_migration: OnMigration = OnMigration::default(),

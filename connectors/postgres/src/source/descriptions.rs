@@ -36,10 +36,14 @@ impl Descriptions {
             .is_some_and(|known| (known.server, known.oid) == (self.server, table.oid))
     }
 
-    /// Returns the prefixes of the tables that were dropped, renamed or unpublished.
-    pub(super) fn removed_prefixes(&self) -> Vec<String> {
-        let removed = self.by_prefix.values().filter(|table| table.state == TableState::Removed);
-        removed.map(|table| table.prefix.clone()).collect()
+    /// Returns whether any table has been described with this prefix.
+    pub(super) fn has_prefix(&self, prefix: &str) -> bool {
+        self.by_prefix.contains_key(prefix)
+    }
+
+    /// Returns the tables that were dropped, renamed or unpublished.
+    pub(super) fn removed(&self) -> impl Iterator<Item = &TableDescription> {
+        self.by_prefix.values().filter(|table| table.state == TableState::Removed)
     }
 
     /// Describes a table from the catalog. It inherits the history of the same table under another name, and that of

@@ -2,7 +2,7 @@
 //!
 //! The caller stores the findings ahead of the batch that has caused them, so a crash cannot lose one.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 use tidewire_core::tree::Tree;
@@ -10,6 +10,7 @@ use tidewire_source::{SourceContext, SourceError};
 
 use super::PATIENCE;
 use super::catalog::Catalog;
+use super::copy::renames;
 use super::fingerprints::{
     CHANGES_UNREAD, COLUMNS_CHANGED, Fingerprint, LEFT_OUT, PARTITION_ATTACHED, UNCOPIED, UNDELIVERED,
 };
@@ -35,8 +36,8 @@ pub(super) struct CatalogLook {
 
 #[derive(Default)]
 pub(super) struct DriftWatch {
-    /// The keys of the rows that the unwritten batch inserts.
-    pub(super) inserted: HashSet<Bytes>,
+    /// The rows that the unwritten batch inserts, with their last values.
+    pub(super) inserted: HashMap<Bytes, Bytes>,
     /// The last commit at which the stream has shown a new table or new columns. An earlier look is out of date for it.
     surprises: BTreeMap<u32, Lsn>,
     /// The prefixes of removed tables that have no keys left. A run does not scan their tombstones twice.
@@ -84,7 +85,7 @@ async fn adopt_null_columns(
 
 impl DriftWatch {
     async fn has_rows(&self, ctx: &mut SourceContext, table: &Table) -> Result<bool, SourceError> {
-        let is_pending = self.inserted.iter().any(|key| key.starts_with(table.prefix.as_bytes()));
+        let is_pending = self.inserted.keys().any(|key| key.starts_with(table.prefix.as_bytes()));
         Ok(is_pending || has_stored_rows(ctx, table).await?)
     }
 
@@ -182,23 +183,33 @@ impl DriftWatch {
             unread += usize::from(is_unread);
             is_unread && unread <= MAX_UNREAD_TABLES
         });
-        self.find_leftovers((ctx, ledger), &look.tables).await?;
+        self.find_leftovers((ctx, ledger), catalog, &look.tables).await?;
         ledger.describe(catalog, &checked).await
     }
 
-    /// Notes the removed tables that still have keys. Their descriptions outlast a reset, so the notice does too.
+    /// Deletes the old keys of renamed tables, and notes the other removed tables that still have keys. Their
+    /// descriptions outlast a reset, so the notice does too.
     async fn find_leftovers(
         &mut self,
         (ctx, ledger): (&mut SourceContext, &mut Ledger),
+        catalog: &Catalog<'_>,
         published: &[Table],
     ) -> Result<(), SourceError> {
         let mut leftovers = Vec::new();
-        for prefix in ledger.descriptions.removed_prefixes() {
+        for old in ledger.descriptions.removed() {
+            let prefix = old.prefix.clone();
             // After a change of `key_prefix`, an old prefix can cover the keys of a current table.
-            if leftovers.len() == MAX_LEFTOVERS
-                || self.cleared.contains(&prefix)
+            if self.cleared.contains(&prefix)
                 || published.iter().any(|table| table.prefix.starts_with(&prefix))
             {
+                continue;
+            }
+            if Box::pin(renames::is_superseded(catalog, ledger, old, published)).await? {
+                Box::pin(renames::delete_rows(ctx, ledger, old)).await?;
+                self.cleared.insert(prefix);
+                continue;
+            }
+            if leftovers.len() == MAX_LEFTOVERS {
                 continue;
             }
             if !ledger.stored.leftovers.contains(&prefix) {

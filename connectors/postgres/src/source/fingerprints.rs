@@ -15,13 +15,11 @@ use super::wire::Cursor;
 use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
 use crate::causes;
 
-/// The findings about a table are a set of these bits.
+/// The findings about a table are a set of these bits. Earlier releases also stored 16 and 1024, which are ignored.
 pub(super) const COLUMNS_CHANGED: u16 = 1;
 const PARTITION_REMOVED: u16 = 2;
 pub(super) const PARTITION_ATTACHED: u16 = 4;
 pub(super) const CHANGES_UNREAD: u16 = 8;
-/// Release 0.4 stores this in place of [`TRANSIENT_ROWS`] for a table that looks like an outbox.
-const OUTBOX: u16 = 16;
 /// The table waits for a comparison, and its changes are applied until then.
 pub(super) const RESYNC: u16 = 32;
 /// The table waits for a copy, and its changes are skipped until then.
@@ -30,8 +28,6 @@ pub(super) const LEFT_OUT: u16 = 128;
 pub(super) const LARGE_ROWS: u16 = 256;
 /// An operator has asked for the comparison, which may therefore replace changes that cannot be applied.
 pub(super) const REQUESTED: u16 = 512;
-/// A row was inserted and deleted in one transaction.
-pub(super) const TRANSIENT_ROWS: u16 = 1024;
 /// In a table of events, an insert was skipped in favor of a copy that the stream has not reached yet.
 pub(super) const SKIPPED_INSERT: u16 = 2048;
 /// In a table of events, rows may have been inserted and deleted again before the copy.
@@ -90,7 +86,7 @@ fn hash_labels(shape: &TableShape, count: u32) -> u32 {
 impl Fingerprint {
     /// Returns the fingerprint of a new copy. That does not bring back the rows of an outbox.
     pub(super) fn renewed(&self, shape: &TableShape) -> Self {
-        let findings = self.findings & (OUTBOX | TRANSIENT_ROWS | UNDELIVERED);
+        let findings = self.findings & UNDELIVERED;
         let (name, estimated_rows) = (self.name.clone(), self.estimated_rows);
         let mut new = Self { name, findings, estimated_rows, occurrence: self.occurrence, ..Self::default() };
         new.update(shape);
@@ -422,9 +418,6 @@ impl Fingerprints {
             known.state() == TableState::Current && known.findings & LARGE_ROWS != 0
         });
         add(&causes::UNKNOWN_HISTORY, &|known| known.findings & UNKNOWN_HISTORY != 0);
-        if config.on_transient_row == OnTransientRow::Report {
-            add(&causes::TRANSIENT_ROWS, &|known| known.findings & (OUTBOX | TRANSIENT_ROWS) != 0);
-        }
         findings
     }
 }

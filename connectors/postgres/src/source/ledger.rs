@@ -7,12 +7,13 @@ use tidewire_core::error::Error;
 use tidewire_source::{SourceContext, SourceError, SourceFinding};
 
 use super::catalog::Catalog;
+use super::changes::CopyRequests;
 use super::descriptions::Descriptions;
 use super::fingerprints::{
     CHANGES_UNREAD, Fingerprint, Fingerprints, LEFT_OUT, MISSED_ROWS, PRECAUTION, REQUESTED, RESYNC,
     SKIPPED_INSERT, STALE, UNCOPIED, UNDELIVERED, UNKNOWN_HISTORY,
 };
-use super::position::{CopiedTable, Lsn, Position, fingerprint};
+use super::position::{CopiedTable, Lsn, PartialTransaction, Position, fingerprint};
 use super::revisions::Revisions;
 use super::tables::{self, Column, Table};
 use super::timeline::{TIMELINE_BYTES, Timeline};
@@ -78,7 +79,7 @@ impl StoredTables {
 
     /// Fails only if a newer version has written the bytes. Tables that cannot be decoded count as [damage](Self::damage).
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, SourceError> {
-        if bytes.is_empty() {
+        if bytes.is_empty() || CopyRequests::is_format_of(bytes) {
             return Ok(Self::default());
         }
         let timeline = Timeline::decode(bytes)?;
@@ -290,21 +291,31 @@ impl Ledger {
         }
     }
 
-    /// Moves the position to a snapshot from which all `tables` are copied. If they hold events, the stream
-    /// is still read to find the missed ones. That is impossible for a new publication, so those tables are reported.
+    /// Moves the position to a snapshot from which all `tables` are copied. If they may hold events, the stream
+    /// is still read to find the missed ones. That is impossible for a new publication, so tables of events are reported.
     pub(super) fn skip_to(&mut self, snapshot: Lsn, tables: &[&Table], on_transient_row: OnTransientRow) {
         let publication = tables.first().map_or(self.stored.publication, |table| table.publication);
+        let can_read = self.has_position && !tables.is_empty() && self.stored.publication == publication;
+        if can_read && on_transient_row != OnTransientRow::Skip {
+            return;
+        }
         if self.has_position && on_transient_row == OnTransientRow::Deliver {
             for table in tables {
-                if self.stored.publication == publication {
-                    return;
-                }
                 self.entry(table).findings |= MISSED_ROWS;
                 self.entry(table).occurrence = 0;
             }
         }
         self.stored.publication = publication;
         self.position = Position { system: self.position.system, lsn: snapshot, ..Position::default() };
+    }
+
+    /// Takes `start` as the first position. The changes of `tables` are applied from there until their comparison.
+    pub(super) fn start_before_comparison(&mut self, start: Position, tables: &[Table]) {
+        let copied = tables.iter().map(|table| table.copied_at(Lsn::default())).collect();
+        (self.position, self.has_position) = (Position { tables: copied, ..start }, true);
+        for table in tables {
+            self.entry(table).findings = RESYNC | REQUESTED;
+        }
     }
 
     /// Decides what to do with each of the `published` tables, and returns those that the run reads.
@@ -326,7 +337,7 @@ impl Ledger {
                 if revised.contains(&table.oid) {
                     self.entry(table).compare_as_precaution();
                 }
-                if !self.entry(table).has_shape() {
+                if !self.entry(table).has_shape() && !self.is_requested(table.oid) {
                     self.entry(table).findings |= UNKNOWN_HISTORY;
                 }
             }
@@ -414,6 +425,16 @@ impl Ledger {
         self.position.encode(self.announced)
     }
 
+    /// Returns a position from which the unwritten changes of the transaction at `commit` are applied a second time.
+    pub(super) fn position_within(&self, commit: Lsn) -> Bytes {
+        let mut position = self.position.clone();
+        let stored = position.partial.filter(|partial| partial.commit == commit);
+        position.partial = stored.or(Some(PartialTransaction { commit, changes: 0 }));
+        // The large values in the tree are then newer than the changes.
+        position.reread_at = position.reread_at.max(Lsn(commit.0 + 1));
+        position.encode(self.is_format_2.then_some(false))
+    }
+
     /// Stores the tables and their descriptions with the position, unless nothing about them has changed. Storing a
     /// position without need would count as progress, and a copy that always fails would never back off.
     pub(super) async fn store(&mut self, ctx: &mut SourceContext) -> Result<(), SourceError> {
@@ -474,12 +495,12 @@ mod tests {
     fn stored_findings_of_discarded_rows_are_notices_unless_every_row_is_wanted() {
         let (mut config, mut stored) =
             (PostgresSourceConfig::new("postgres://db/shop", "p", "s"), StoredTables::default());
-        // Release 0.4 stores 16 for a table that looks like an outbox.
-        for (oid, findings) in [(7, CHANGES_UNREAD), (8, 16)] {
+        // Earlier releases store these bits for a table whose transient rows they have discarded.
+        for (oid, findings) in [(7, CHANGES_UNREAD), (8, 16), (9, 1024)] {
             stored.fingerprints.0.entry(oid).or_default().findings = findings;
         }
         for (setting, expected) in [
-            (OnTransientRow::Report, &[causes::DISCARDED_TABLE, causes::TRANSIENT_ROWS][..]),
+            (OnTransientRow::Auto, &[causes::DISCARDED_TABLE][..]),
             (OnTransientRow::Skip, &[causes::DISCARDED_TABLE]),
             (OnTransientRow::Deliver, &[causes::REMOVED_TABLE]),
         ] {

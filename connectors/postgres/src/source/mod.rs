@@ -6,6 +6,7 @@
 
 mod catalog;
 mod changes;
+mod claims;
 mod compare;
 mod config;
 mod copy;
@@ -18,6 +19,7 @@ mod oversized;
 mod pgoutput;
 mod position;
 mod preflight;
+mod removal;
 mod revisions;
 mod rows;
 mod shapes;
@@ -44,6 +46,7 @@ use tidewire_source::{Source, SourceContext, SourceError, SourceFinding, SourceR
 
 use self::catalog::Catalog;
 use self::changes::{CopyRequests, EventCounts, EventPosition};
+use self::claims::slot::Impasse;
 pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig, PostgresSourceMode};
 use self::fingerprints::Fingerprint;
 use self::ledger::{Ledger, StoredTables};
@@ -76,6 +79,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 pub struct PostgresSource {
     config: PostgresSourceConfig,
     snapshot_wait: Arc<SnapshotWait>,
+    impasse: Arc<Impasse>,
     event_counts: Arc<Mutex<EventCounts>>,
 }
 
@@ -85,7 +89,12 @@ impl PostgresSource {
     /// # Errors
     /// Returns one problem for each invalid setting.
     pub fn new(config: PostgresSourceConfig) -> Result<Self, InvalidSettings> {
-        Ok(Self { config: config.validate()?, snapshot_wait: Arc::default(), event_counts: Arc::default() })
+        Ok(Self {
+            config: config.validate()?,
+            snapshot_wait: Arc::default(),
+            impasse: Arc::default(),
+            event_counts: Arc::default(),
+        })
     }
 
     fn sends_events(&self) -> bool {
@@ -129,6 +138,10 @@ impl Source for PostgresSource {
         *timeline = stored.encode();
     }
 
+    fn slot(&self) -> Option<&dyn tidewire_source::ReplicationSlot> {
+        Some(self)
+    }
+
     fn tables(&self, timeline: &[u8]) -> Vec<SourceTable> {
         let stored = StoredTables::decode(timeline).unwrap_or_default();
         let mut tables: Vec<_> = stored.fingerprints.0.values().map(Fingerprint::status).collect();
@@ -138,8 +151,8 @@ impl Source for PostgresSource {
         tables
     }
 
-    fn timeline_after_reset(&self, former: &[u8], _has_late_writes: bool) -> Option<Bytes> {
-        self.sends_events().then(|| CopyRequests::after_reset(former).encode())
+    fn timeline_after_reset(&self, former: &[u8], timeline: &[u8], _has_late_writes: bool) -> Option<Bytes> {
+        Some(claims::slot::timeline_after_reset(&self.config, former, timeline))
     }
 
     fn timeline_for_resync(&self, timeline: &[u8], table: Option<&str>) -> Result<Bytes, Error> {
@@ -166,8 +179,13 @@ impl Source for PostgresSource {
         let mut ledger = Ledger::load(ctx, config, system)?;
         let published = catalog.tables().await?;
         let revisions = catalog.revisions(&published).await?;
-        let has_slot = catalog.wait_for_slot(stored.as_ref()).await?;
+        let slot = catalog.wait_for_slot(stored.as_ref()).await?;
+        // Until there is a position, the timeline holds the claim to the slot and any reset.
+        let mut requests = CopyRequests::decode(ctx.timeline().unwrap_or_default()).unwrap_or_default();
+        let was_reset = stored.is_none() && requests.reset > 0;
+        claims::keys::check_unclaimed(ctx, &ledger, &published, was_reset).await?;
         if stored.is_none() {
+            claims::slot::claim((config, &catalog), ctx, &mut requests, slot.is_some()).await?;
             preflight::check_first_copy(&catalog, &published).await?;
             ledger.stored.publication = catalog.publication_hash().await?;
         }
@@ -187,12 +205,16 @@ impl Source for PostgresSource {
             catalog: &catalog,
             standbys: &standbys,
             snapshot_wait: &self.snapshot_wait,
+            impasse: &self.impasse,
             published: &published,
             tables: &tables,
             removed: &removed,
             revisions: &revisions,
         };
-        Box::pin(copy::copy_new_tables(session, ctx, &mut ledger, has_slot)).await?;
+        if let Some(slot) = slot.as_ref().filter(|_| was_reset) {
+            Box::pin(claims::slot::resume_rows(session, (ctx, &mut ledger), slot, requests.former)).await?;
+        }
+        Box::pin(copy::copy_new_tables(session, ctx, &mut ledger, slot.is_some())).await?;
         let is_copied = tables.iter().all(|table| ledger.position.table(table.oid).is_some());
         if is_copied && tables.iter().any(|table| ledger.is_due(table.oid)) {
             Box::pin(copy::resync_tables(session, ctx, &mut ledger)).await?;
@@ -201,7 +223,7 @@ impl Source for PostgresSource {
     }
 
     async fn reset(&self) -> Result<(), SourceError> {
-        Catalog::connect(&self.connector()?, &self.config).await?.drop_slot().await
+        claims::slot::drop_unless_intact(&self.config, &self.connector()?, &self.impasse).await
     }
 }
 
@@ -213,6 +235,7 @@ struct Session<'a> {
     catalog: &'a Catalog<'a>,
     standbys: &'a Standbys<'a>,
     snapshot_wait: &'a SnapshotWait,
+    impasse: &'a Impasse,
     /// The published tables when the run started. Each of these lists is ordered by OID.
     published: &'a [Table],
     /// The published tables that are not left out.
@@ -298,6 +321,12 @@ fn server_error(code: &str, message: &str) -> SourceError {
         )),
         _ => SourceError::retry(message),
     }
+}
+
+/// Returns whether an error of logical decoding occurs again at the same change: invalid data, a publication that did
+/// not exist at the time, or publications that cannot be combined.
+fn is_undecodable(code: &str) -> bool {
+    code.starts_with("22") || matches!(code, "42704" | "0A000")
 }
 
 fn timed_out(timeout: Duration) -> SourceError {

@@ -80,13 +80,17 @@ pub(super) async fn follow(
     });
     let look = PendingLook::default();
     let writer = TransactionWriter::new(session, ctx, ledger);
-    tokio::select! {
+    let result = tokio::select! {
         // The changes come last, so that a long backlog cannot starve the other two.
         biased;
         Err(error) = send_status(&mut connection.writer, confirmed, session.standbys) => Err(error),
         Err(error) = watch_publication(session, &reporter, &progress, &look) => Err(error),
         result = apply_changes(&mut connection.reader, writer, session.standbys, &progress, &look) => result,
+    };
+    if connection.reader.has_undecodable_change {
+        session.impasse.note(ledger.position.lsn);
     }
+    result
 }
 
 /// Starts the stream at `lsn`, with or without logical messages.

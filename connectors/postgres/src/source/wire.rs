@@ -42,7 +42,14 @@ impl ReplicationConnection {
     pub(super) fn new(socket: Box<dyn Socket>, max_message: usize) -> Self {
         let (reader, writer) = tokio::io::split(socket);
         let buffer = BytesMut::new();
-        let reader = MessageReader { socket: reader, buffer, max_message, timeout: None, is_stream: false };
+        let reader = MessageReader {
+            socket: reader,
+            buffer,
+            max_message,
+            timeout: None,
+            is_stream: false,
+            has_undecodable_change: false,
+        };
         Self { reader, writer: MessageWriter(writer) }
     }
 
@@ -114,6 +121,8 @@ pub(super) struct MessageReader {
     pub(super) timeout: Option<Duration>,
     /// Whether the data is a replication stream, and not the rows of a copy.
     pub(super) is_stream: bool,
+    /// Whether the server has reported a change that it can never decode.
+    pub(super) has_undecodable_change: bool,
 }
 
 impl MessageReader {
@@ -140,6 +149,7 @@ impl MessageReader {
                 (NOTICE_RESPONSE | PARAMETER_STATUS, _) => {}
                 (ERROR_RESPONSE, body) => {
                     let (code, message) = parse_error(&body);
+                    self.has_undecodable_change = super::is_undecodable(&code);
                     return Err(server_error(&code, &message));
                 }
                 message => return Ok(message),

@@ -265,7 +265,8 @@ impl SourceRig {
     }
 
     /// Replaces the tree by one that has only `writes`, like that of a successor that has not received the rest.
-    pub(crate) async fn rewind(&mut self, writes: &[Arc<SourceWrite>]) {
+    #[doc(hidden)]
+    pub async fn rewind(&mut self, writes: &[Arc<SourceWrite>]) {
         self.stop().await;
         self.site.disk = MemDisk::new();
         self.reopen().await;

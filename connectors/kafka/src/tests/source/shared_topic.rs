@@ -105,8 +105,8 @@ impl Source for WithLateWrites {
         self.0.run(ctx).await
     }
 
-    fn timeline_after_reset(&self, position: &[u8], _: bool) -> Option<Bytes> {
-        self.0.timeline_after_reset(position, true)
+    fn timeline_after_reset(&self, position: &[u8], timeline: &[u8], _: bool) -> Option<Bytes> {
+        self.0.timeline_after_reset(position, timeline, true)
     }
 }
 

@@ -24,7 +24,7 @@ use super::catalog::{Catalog, Slot};
 use super::position::fingerprint;
 use super::revisions::Revisions;
 use super::standbys::Standbys;
-use super::{PostgresSource, RESET_ADVICE, Session, preflight};
+use super::{PostgresSource, RESET_ADVICE, Session, claims, preflight};
 
 /// The time between two looks at a slot that another program still uses.
 const SLOT_INTERVAL: Duration = Duration::from_millis(250);
@@ -33,7 +33,7 @@ const SLOT_INTERVAL: Duration = Duration::from_millis(250);
 /// New names have no position, so they start at the slot and check the topics, as the first switch did.
 const SWITCH_ADVICE: &str = "if you went back to Debezium, and it has sent those changes to the same topics, you need \
                              no copy: give the source and its sink new names, set first_copy = false, restart, \
-                             and remove the former sink";
+                             and remove the former sink, and the former source with --keep-slot";
 
 pub(super) async fn run(source: &PostgresSource, ctx: &mut SourceContext) -> Result<(), SourceError> {
     ctx.position().as_deref().map(EventPosition::decode).transpose()?;
@@ -49,6 +49,7 @@ pub(super) async fn run(source: &PostgresSource, ctx: &mut SourceContext) -> Res
         catalog: &catalog,
         standbys: &standbys,
         snapshot_wait: &source.snapshot_wait,
+        impasse: &source.impasse,
         published: &[],
         tables: &[],
         removed: &[],
@@ -85,14 +86,14 @@ async fn find_start(sender: &mut EventSender<'_>, system: u64) -> Result<bool, S
     let committed = sender.writer.position().as_deref().map(EventPosition::decode).transpose()?;
     sender.requests.last = sender.requests.last.max(committed.as_ref().map_or(0, EventPosition::begun));
     let mut has_slot = true;
-    if let Some(position) = committed.filter(|position| position.begun() >= sender.requests.reset) {
+    if let Some(position) = committed.clone().filter(|position| position.begun() >= sender.requests.reset) {
         catalog.check_server(Some(&position.in_stream())).await?;
         sender.position = position;
         resume(sender).await?;
     } else {
         sender.position.timeline.system = system;
         sender.position.plan_copy(&sender.requests, config.first_copy);
-        has_slot = start_anew(sender).await?;
+        has_slot = start_anew(sender, committed).await?;
     }
     let publication = fingerprint([config.publication.as_str()]);
     if std::mem::replace(&mut sender.position.publication, publication) != publication {
@@ -147,7 +148,11 @@ async fn resume(sender: &mut EventSender<'_>) -> Result<(), SourceError> {
 }
 
 /// Lets the sink check all tables, and then starts at the slot if there is one. Returns whether there is.
-async fn start_anew(sender: &mut EventSender<'_>) -> Result<bool, SourceError> {
+/// `former` is the position from before a reset.
+async fn start_anew(
+    sender: &mut EventSender<'_>,
+    former: Option<EventPosition>,
+) -> Result<bool, SourceError> {
     let (Session { config, catalog, .. }, reporter) = (sender.session, sender.ctx.reporter());
     let mut tables = catalog.tables().await?;
     sender.announce(&tables).await?;
@@ -164,6 +169,11 @@ async fn start_anew(sender: &mut EventSender<'_>) -> Result<bool, SourceError> {
     reporter.set_problem(None);
     catalog.check(slot.as_ref(), None)?;
     if sender.position.copy.is_some() {
+        // Release 0.6 stored no claim, but listed the tables just before it created the slot.
+        if sender.requests.slot.is_none() && !sender.requests.tables.is_empty() {
+            sender.requests.claim(config);
+        }
+        claims::slot::claim((config, catalog), sender.ctx, &mut sender.requests, slot.is_some()).await?;
         // This mode needs no key, so it leaves no table out.
         tables.iter_mut().for_each(|table| table.problem = None);
         preflight::check_first_copy(catalog, &tables).await?;
@@ -175,7 +185,20 @@ async fn start_anew(sender: &mut EventSender<'_>) -> Result<bool, SourceError> {
         )));
     }
     match &slot {
-        Some(slot) => sender.position.lsn = slot.confirmed,
+        Some(slot) => {
+            sender.position.lsn = slot.confirmed;
+            if let Some(former) = former
+                && claims::slot::continues(
+                    sender.session,
+                    sender.ctx,
+                    slot,
+                    (&former.in_stream(), former.timeline),
+                )
+                .await?
+            {
+                sender.position = EventPosition { copy: sender.position.copy.take(), ..former };
+            }
+        }
         // Nothing can be streamed without a slot, so the snapshot waits as long as it must.
         None => sender.session.snapshot_wait.note_success(),
     }

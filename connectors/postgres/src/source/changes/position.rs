@@ -13,7 +13,9 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_source::{SourceError, SourceTable};
 
 use super::counts::EventCounts;
-use crate::source::position::{Lsn, PartialTransaction, Position};
+use crate::source::PostgresSourceConfig;
+use crate::source::claims::slot::FormerPosition;
+use crate::source::position::{Lsn, PartialTransaction, Position, fingerprint};
 use crate::source::tables::TableName;
 use crate::source::timeline::Timeline;
 
@@ -76,7 +78,7 @@ impl EventPosition {
     }
 
     /// Returns the part that the checks of the server and the slot need.
-    pub(super) fn in_stream(&self) -> Position {
+    pub(in crate::source) fn in_stream(&self) -> Position {
         Position { system: self.timeline.system, lsn: self.lsn, partial: self.partial, ..Position::default() }
     }
 
@@ -111,16 +113,21 @@ impl EventPosition {
     }
 }
 
-/// The contents of the timeline's key: the published tables, and the numbers of the last commands.
+/// The contents of the timeline's key: the published tables, and the numbers of the last commands. A source of rows
+/// stores it too, until it has a position.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::source) struct CopyRequests {
     /// The highest number that has been used.
     pub(super) last: u64,
-    pub(super) reset: u64,
+    pub(in crate::source) reset: u64,
     /// The last request for all tables, which may be the reset.
     pub(super) all: u64,
     pub(super) tables: BTreeMap<u32, ListedTable>,
+    /// A hash of the name of the slot that the source has [claimed](crate::source::claims::slot).
+    pub(super) slot: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(in crate::source) former: Option<FormerPosition>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -144,9 +151,23 @@ impl CopyRequests {
 
     /// Returns the requests after a reset. `former` is the stored position, or else the former requests.
     pub(in crate::source) fn after_reset(former: &[u8]) -> Self {
-        let used = EventPosition::decode(former).map(|position| position.begun());
-        let last = next_number(used.unwrap_or_else(|_| Self::decode(former).unwrap_or_default().last));
-        Self { last, reset: last, all: last, tables: BTreeMap::new() }
+        let requests = Self::decode(former).unwrap_or_default();
+        let last =
+            next_number(EventPosition::decode(former).map_or(requests.last, |position| position.begun()));
+        Self { last, reset: last, all: last, tables: BTreeMap::new(), ..requests }
+    }
+
+    pub(in crate::source) fn is_format_of(bytes: &[u8]) -> bool {
+        bytes.starts_with(TIMELINE_FORMAT_2)
+    }
+
+    pub(in crate::source) fn claim(&mut self, config: &PostgresSourceConfig) {
+        self.slot = Some(fingerprint([config.slot.as_str()]));
+    }
+
+    /// Returns whether the configured slot belongs to the source, even if that has no position.
+    pub(in crate::source) fn claims(&self, config: &PostgresSourceConfig) -> bool {
+        self.slot == Some(fingerprint([config.slot.as_str()]))
     }
 
     /// Adds a request for one table or all.

@@ -15,7 +15,7 @@ use crate::source::position::{Lsn, PartialTransaction};
 use crate::source::snapshot_wait::SNAPSHOT_PROBLEM;
 use crate::source::stream::{CATALOG_INTERVAL, ENDED, send_status, start_replication};
 use crate::source::wire::{self, MessageReader, malformed};
-use crate::source::{RESET_ADVICE, server_error};
+use crate::source::{RESET_ADVICE, is_undecodable, server_error};
 
 /// The time for which a block waits for more events, and the pause before another look at an empty socket. The server
 /// sends each message separately, and being woken for each would cost more than handling it.
@@ -188,7 +188,12 @@ impl EventStream<'_, '_> {
     fn check_report(&self, tag: u8, body: &[u8]) -> Result<(), SourceError> {
         let ((code, message), config) = (wire::parse_error(body), self.sender.session.config);
         let is_error = tag == wire::ERROR_RESPONSE;
-        if code == (if is_error { "42704" } else { "55000" }) && message.contains(&config.publication) {
+        let lacks_publication =
+            code == (if is_error { "42704" } else { "55000" }) && message.contains(&config.publication);
+        if lacks_publication || is_error && is_undecodable(&code) {
+            self.sender.session.impasse.note(self.sender.position.lsn);
+        }
+        if lacks_publication {
             return Err(SourceError::halt(format!(
                 "publication {:?} did not exist when the next changes of replication slot {} were made, so they cannot \
                  be read; use the publication that the slot was read with, or let Debezium read past this one's \

@@ -5,6 +5,7 @@
 //! table is compared there. A snapshot cannot outlive its connection, so after a crash the unfinished tables start over.
 //! If open transactions prevent a snapshot, the tables stay due, and the stream starts a new run once those have ended.
 
+pub(super) mod renames;
 pub(super) mod table_reader;
 
 use std::time::Duration;
@@ -20,7 +21,7 @@ use super::shapes::TableShape;
 use super::snapshot_wait::SNAPSHOT_PROBLEM;
 use super::tables::Table;
 use super::wire::{ReplicationConnection, malformed};
-use super::{PATIENCE, Session, preflight, report_if_slow, stream};
+use super::{PATIENCE, Session, claims, preflight, report_if_slow, stream};
 use crate::names::quote_identifier;
 
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(2);
@@ -63,6 +64,11 @@ pub(super) async fn copy_new_tables(
         }
         ledger.has_position = true;
         ledger.store(ctx).await?;
+        // Another source may have claimed the same keys in the meantime. At least one of the two sees the other's claim.
+        ctx.flush().await?;
+        let first_copies: Vec<_> =
+            tables.iter().copied().filter(|table| !ledger.entry(table).has_shape()).collect();
+        claims::keys::check_other_sources(ctx, &first_copies)?;
         ctx.reporter().set_warning(warning);
         let result = read_tables(session, &mut connection, (ctx, ledger), &tables, &look).await;
         finish(ctx, ledger, result).await

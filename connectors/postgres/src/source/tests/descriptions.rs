@@ -4,6 +4,7 @@ use tidewire_connectors_base::internal::{
     ColumnDescription, TableDescription, TableState, TypeDescription, TypeKind,
 };
 use tidewire_core::health::problem_kinds::LOSS_CHECK_UNAVAILABLE;
+use tidewire_core::record::Kind;
 use tidewire_source::testing::SourceRig;
 
 use super::changes::PUBLISH_ALL;
@@ -90,7 +91,7 @@ async fn needs_stores_each_row_follows_its_description_and_former_names_outlast_
     let (mut tables, mut rows) = (Vec::new(), 0);
     for write in writes(&rig).await {
         tables.extend(write.descriptions);
-        for change in write.changes {
+        for change in write.changes.into_iter().filter(|change| change.kind == Kind::Set) {
             let table = tables.iter().rfind(|table| change.key.starts_with(table.prefix.as_bytes())).unwrap();
             let (row, column): (serde_json::Value, _) =
                 (serde_json::from_slice(&change.value).unwrap(), &table.columns[5]);
@@ -115,7 +116,7 @@ async fn needs_stores_the_keys_of_removed_tables_give_a_notice_until_they_are_de
     ))
     .await;
     let rig = database.start().await;
-    database.run("DROP TABLE a, c; ALTER TABLE b RENAME TO d").await;
+    database.run("DROP TABLE a, b, c").await;
     rig.wait_until("the notice names the tables with keys", |rig| {
         rig.report().text_of(LOSS_CHECK_UNAVAILABLE).is_some_and(|notice| notice.contains("under a/, b/ are"))
     })
@@ -124,5 +125,41 @@ async fn needs_stores_the_keys_of_removed_tables_give_a_notice_until_they_are_de
         rig.tree().delete(key).await.unwrap();
     }
     rig.wait_until("the notice ends", |rig| rig.report().text_of(LOSS_CHECK_UNAVAILABLE).is_none()).await;
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_renamed_table_loses_its_old_keys_unless_another_table_has_the_name() {
+    let create =
+        |name: &str| format!("CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1);");
+    let tables = ["a", "b", "c", "d"].map(create).concat();
+    let database = Database::new(&format!("{tables} CREATE PUBLICATION p FOR TABLE a, b, c, d")).await;
+    let mut rig = database.start().await;
+    // Only the new `b` is published, and a view is no table.
+    database
+        .run(&format!(
+            "CREATE SCHEMA s; ALTER TABLE a SET SCHEMA s; CREATE VIEW a AS TABLE s.a; ALTER TABLE b RENAME TO b2;
+             ALTER TABLE c RENAME TO c2; {} {} ALTER PUBLICATION p ADD TABLE b; DROP TABLE d",
+            create("b"),
+            create("c")
+        ))
+        .await;
+    let wait_for_keys = async |rig: &SourceRig, keys: &[&str]| {
+        rig.wait_until("the keys are right, and the notice names the leftovers", |rig| {
+            let notice = rig.report().text_of(LOSS_CHECK_UNAVAILABLE).unwrap_or_default();
+            notice.contains("under c/, d/ are") && rig.contents().into_keys().eq(keys.iter().copied())
+        })
+        .await;
+    };
+    wait_for_keys(&rig, &["b/1", "b2/1", "c/1", "c2/1", "d/1", "s.a/1"]).await;
+    let keys: Vec<_> = rig.history().await.into_iter().map(|(key, _)| key).collect();
+    assert!(keys.iter().position(|key| key == "s.a/1") < keys.iter().rposition(|key| key == "a/1"));
+
+    // A client may use the old name afterwards.
+    rig.tree().put("a/own", "").await.unwrap();
+    database.run("ALTER TABLE s.a RENAME TO last").await;
+    rig.start(database.source()).await;
+    wait_for_keys(&rig, &["a/own", "b/1", "b2/1", "c/1", "c2/1", "d/1", "s.last/1"]).await;
     database.finish(rig).await;
 }

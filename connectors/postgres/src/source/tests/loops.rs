@@ -49,6 +49,20 @@ async fn needs_stores_a_sink_of_the_same_tree_halts_the_source_until_its_table_i
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_reset_gets_past_the_changes_of_a_removed_sink() {
+    let database =
+        Database::new(&format!("{ITEMS} {COPIES} CREATE PUBLICATION p FOR TABLE items, copies")).await;
+    let mut rig = database.start().await;
+    start_sink(&database, &rig, true).await;
+    assert_halts(&rig, "remove the sink and run `tidewire sources reset`").await;
+    rig.reset().await;
+    database.run("INSERT INTO items VALUES (1, 0)").await;
+    database.wait_until_equal(&rig, &["items"]).await;
+    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_rows_may_pass_through_several_tables_but_not_return_to_one() {
     let tables = "CREATE TABLE first (key text PRIMARY KEY, version bigint, value text);
                   CREATE TABLE second (LIKE first INCLUDING ALL); CREATE PUBLICATION p FOR TABLE first, second";
@@ -63,7 +77,7 @@ async fn needs_stores_rows_may_pass_through_several_tables_but_not_return_to_one
         let (tasks, random) = (Tasks::new(Threads::Inline), Random::from_seed(1));
         let start = log.end();
         let mut ctx = SinkContext::new("out", tree.clone(), Arc::new(log.clone()), start, tasks, random);
-        ctx.tree = "other".parse().unwrap();
+        (ctx.tree, ctx.restart.is_accepted) = ("other".parse().unwrap(), true);
         database.run("DROP TABLE IF EXISTS tidewire_sinks").await;
         let mut sink = PostgresSink::new(config).unwrap();
         sink.resume(&ctx).await.unwrap();

@@ -189,37 +189,6 @@ async fn needs_stores_an_upgrade_adopts_the_catalog_and_reports_later_migrations
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_transient_rows_are_a_notice_until_they_are_delivered() {
-    let tables = "CREATE TABLE signals (id int PRIMARY KEY); CREATE TABLE outbox (id int PRIMARY KEY);";
-    let mut database = Database::new(&format!("{ITEMS} {tables} {PUBLISH_ALL}")).await;
-    let mut rig = database.start().await;
-    database.run("INSERT INTO items VALUES (1, 0); DELETE FROM items; INSERT INTO items VALUES (2, 0)").await;
-    // It makes no difference how the table is named, or whether the transaction leaves a row in it.
-    database.run("INSERT INTO signals VALUES (0), (1); DELETE FROM signals WHERE id = 1").await;
-    database.run("INSERT INTO outbox VALUES (0), (1); DELETE FROM outbox WHERE id = 1").await;
-    database
-        .run("INSERT INTO signals VALUES (1); DELETE FROM signals WHERE id = 1; UPDATE items SET n = 1")
-        .await;
-    database.wait_until_equal(&rig, &["items", "outbox", "signals"]).await;
-    // The notice outlasts a restart.
-    rig.start(database.source()).await;
-    for table in ["items", "outbox", "signals"] {
-        assert!(wait_for_discarded(&rig, table).await.contains("on_transient_row"));
-    }
-
-    database.config.on_transient_row = OnTransientRow::Deliver;
-    rig.start(database.source()).await;
-    let event = "INSERT INTO outbox VALUES (2); DELETE FROM outbox;";
-    database.run(&format!("{event} {event} UPDATE items SET n = 2")).await;
-    database.wait_until_equal(&rig, &["items", "signals"]).await;
-    let events = rig.history().await.into_iter().filter(|(key, value)| key == "outbox/2" && value.is_some());
-    assert_eq!((events.count(), rig.report().divergence), (2, None));
-    assert_eq!(rig.report().text_of(SOURCE_DISCARDED_ROWS), None);
-    database.finish(rig).await;
-}
-
-#[tokio::test]
-#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_dropped_table_is_reported_while_many_others_wait_for_their_copy() {
     let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
     let mut rig = database.start().await;
@@ -345,10 +314,8 @@ async fn needs_stores_rows_deleted_before_a_copy_are_no_loss_by_default() {
     let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL}")).await;
     let mut rig = database.start().await;
     rig.stop().await;
-    database
-        .run("CREATE TABLE outbox (id int PRIMARY KEY); INSERT INTO outbox VALUES (1); DELETE FROM outbox")
-        .await;
-    database.run("INSERT INTO items VALUES (1, 0)").await;
+    database.run("CREATE TABLE outbox (id int PRIMARY KEY); INSERT INTO outbox VALUES (1)").await;
+    database.run("DELETE FROM outbox; INSERT INTO items VALUES (1, 0)").await;
     rig.start(database.source()).await;
     database.wait_until_equal(&rig, &["items", "outbox"]).await;
     assert_eq!(rig.report().divergence, None);

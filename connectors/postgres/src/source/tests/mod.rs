@@ -3,6 +3,7 @@
 mod advice;
 mod automatic;
 mod changes;
+mod claims;
 mod consistency;
 mod database;
 mod descriptions;
@@ -15,5 +16,6 @@ mod migrations;
 mod parsing;
 mod recovery;
 mod resync;
+mod transient;
 mod urls;
 mod values;

@@ -29,6 +29,12 @@ async fn needs_stores_an_existing_slot_loses_no_change_with_or_without_a_first_c
         pipe.interrupt("DELETE FROM t WHERE id = 1").await;
         pipe.deliver_until(async |pipe| pipe.tables.len() == 2).await;
         assert!(pipe.changes.is_empty() && pipe.sink.progress().position.is_empty());
+        if first_copy {
+            pipe.expect_halt("has unread changes").await;
+            pipe.start().await;
+            pipe.expect_halt("first_copy = false").await;
+            pipe.rig.reset().await;
+        }
         pipe.expect(expected).await;
         pipe.settle().await;
         pipe.finish().await;
@@ -137,6 +143,8 @@ async fn needs_stores_the_stream_continues_while_a_copy_waits_for_a_transaction(
     let other = pipe.database.second_connection().await;
     other.batch_execute("BEGIN; INSERT INTO t VALUES (1)").await.unwrap();
     pipe.interrupt("INSERT INTO t VALUES (2)").await;
+    pipe.expect_halt("has unread changes").await;
+    pipe.rig.reset().await;
     pipe.expect(&["c t 2,-"]).await;
     other.batch_execute("COMMIT").await.unwrap();
     pipe.expect(&["c t 1,-", "r t 1,-", "r t 2,-"]).await;
@@ -159,5 +167,39 @@ async fn needs_stores_the_stream_continues_while_a_copy_lacks_a_slot() {
     pipe.expect(&["c t 1,-"]).await;
     pipe.database.run("SELECT pg_drop_replication_slot('s2')").await;
     pipe.expect(&["r t 1,-"]).await;
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_reset_sends_each_undelivered_event_once_and_then_the_rows() {
+    let mut pipe = Pipe::streaming(&format!("{TABLE} {PUBLISH}")).await;
+    // The slot keeps the first event although it is delivered.
+    pipe.rig.hold_confirmations(true);
+    pipe.database.run("INSERT INTO t VALUES (1)").await;
+    pipe.expect(&["c t 1,-"]).await;
+    pipe.rig.stop().await;
+    pipe.database.run("INSERT INTO t VALUES (2); DELETE FROM t WHERE id = 2").await;
+    pipe.rig.reset().await;
+    pipe.start().await;
+    pipe.expect(&["c t 2,-", "d t 2,-", "r t 1,-"]).await;
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_reset_gets_past_changes_that_cannot_be_read() {
+    let mut pipe = Pipe::streaming(&format!("{TABLE} {PUBLISH}")).await;
+    pipe.rig.hold_confirmations(true);
+    pipe.database.run("INSERT INTO t VALUES (1)").await;
+    pipe.expect(&["c t 1,-"]).await;
+    pipe.rig.stop().await;
+    for sql in ["DROP PUBLICATION p", "INSERT INTO t VALUES (2)"] {
+        pipe.database.run(sql).await;
+    }
+    pipe.interrupt(PUBLISH).await;
+    pipe.expect_halt("did not exist when").await;
+    pipe.rig.reset().await;
+    pipe.expect(&["r t 1,-", "r t 2,-"]).await;
     pipe.finish().await;
 }

@@ -1,5 +1,7 @@
 //! [`TransactionWriter`]: turns each transaction of the stream into a batch, or into several if it is too large.
 
+mod transient;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,8 +13,9 @@ use tidewire_connectors_base::internal::{Hop, Lineage};
 use tidewire_source::{SourceBatch, SourceContext, SourceError};
 use tokio::time::Instant;
 
+use self::transient::{SkippedInserts, TransientRows};
 use super::drift::{CatalogLook, DriftWatch};
-use super::fingerprints::{LARGE_ROWS, MISSED_ROWS, SKIPPED_INSERT, TRANSIENT_ROWS};
+use super::fingerprints::{LARGE_ROWS, MISSED_ROWS, SKIPPED_INSERT};
 use super::ledger::Ledger;
 use super::pgoutput::{Relation, RowChange};
 use super::position::{Lsn, PartialTransaction, fingerprint};
@@ -46,6 +49,7 @@ struct Transaction {
     checked: Option<u32>,
     /// The relation that was described last, unless a change has arrived since.
     described: Option<u32>,
+    skipped_inserts: SkippedInserts,
 }
 
 pub(super) struct TransactionWriter<'a> {
@@ -59,6 +63,7 @@ pub(super) struct TransactionWriter<'a> {
     transaction: Transaction,
     is_in_transaction: bool,
     batch: SourceBatch,
+    transient_rows: TransientRows,
     buffer: Vec<u8>,
     lineage: Arc<Lineage>,
     drift: DriftWatch,
@@ -85,6 +90,7 @@ impl<'a> TransactionWriter<'a> {
             transaction: Transaction::default(),
             is_in_transaction: false,
             batch: SourceBatch::new(),
+            transient_rows: TransientRows::default(),
             buffer: Vec::new(),
         }
     }
@@ -116,7 +122,7 @@ impl<'a> TransactionWriter<'a> {
         let is_needed =
             self.ledger.has_changed_consistency() || is_due && self.ledger.position.lsn > self.written;
         if is_needed {
-            self.write_batch().await?;
+            self.write_batch(Vec::new()).await?;
         }
         Ok(is_needed)
     }
@@ -159,6 +165,7 @@ impl<'a> TransactionWriter<'a> {
             Mark::Via(hops) => self.transaction.via.extend(hops),
             Mark::Table { tree, oid } if tree == own_tree => {
                 if let Some(table) = self.wanted_table(oid).filter(|table| !table.has_left) {
+                    self.session.impasse.note(self.lsn());
                     return Err(self.loop_through(table));
                 }
             }
@@ -169,6 +176,10 @@ impl<'a> TransactionWriter<'a> {
 
     /// Skipping the sink's changes would not do, because it also overwrites newer rows with older ones from the tree.
     fn check_no_loop(&mut self, table: &Table) -> Result<(), SourceError> {
+        self.trace_hops(table).inspect_err(|_| self.session.impasse.note(self.lsn()))
+    }
+
+    fn trace_hops(&mut self, table: &Table) -> Result<(), SourceError> {
         if self.transaction.checked.replace(table.oid) == Some(table.oid) {
             return Ok(());
         }
@@ -207,9 +218,10 @@ impl<'a> TransactionWriter<'a> {
 
     pub(super) async fn commit(&mut self, end: Lsn) -> Result<(), SourceError> {
         self.is_in_transaction = false;
+        let leading = self.take_leading_batches();
         self.advance(end);
         if self.transaction.has_parts || !self.batch.is_empty() || self.ledger.has_changed_consistency() {
-            self.write_batch().await?;
+            self.write_batch(leading).await?;
         }
         Ok(())
     }
@@ -246,16 +258,20 @@ impl<'a> TransactionWriter<'a> {
                 _ => Box::pin(self.adopt_relation(table)).await?,
             };
             let (is_insert, is_delete) = (change.is_insert, change.new.is_none());
-            match layout {
-                Some(layout) if layout.has_key(&change) => self.apply(&layout, change).await?,
-                _ if self.ledger.may_resync(table.oid, Some(&self.relations[&table.oid].0.columns)) => {
-                    self.abandon(table).await?
+            if let Some(layout) = layout.filter(|layout| layout.has_key(&change)) {
+                self.apply(&layout, change).await?;
+            } else {
+                let relation = &self.relations[&table.oid].0;
+                self.transaction.skipped_inserts.follow(relation, &change);
+                if self.ledger.may_resync(table.oid, Some(&relation.columns)) {
+                    self.abandon(table).await?;
+                } else {
+                    self.abandon_or_fail(table, table.key_changed()).await?;
                 }
-                _ => self.abandon_or_fail(table, table.key_changed()).await?,
             }
             // The change at which a table is abandoned is skipped too.
             if self.ledger.position.table(table.oid).is_none()
-                && self.note_undelivered(table.oid, is_insert, is_delete)
+                && self.note_undelivered(table.oid, (is_insert, is_delete), false)
             {
                 self.store_tables().await?;
             }
@@ -276,32 +292,38 @@ impl<'a> TransactionWriter<'a> {
             return Ok(());
         }
         let Some((relation, _)) = self.relations.get(&oid) else { return Ok(()) };
+        let is_transient =
+            change.is_some_and(|change| self.transaction.skipped_inserts.follow(relation, change));
         let is_first = self.ledger.position.table(oid).is_none()
             && self.drift.note_uncopied(self.ledger, self.session.catalog, relation, commit).await?;
         let (is_insert, is_delete) =
             change.map_or((false, true), |change| (change.is_insert, change.new.is_none()));
-        if self.note_undelivered(oid, is_insert, is_delete) || is_first {
+        if self.note_undelivered(oid, (is_insert, is_delete), is_transient) || is_first {
             self.store_tables().await?;
         }
         Ok(())
     }
 
-    /// Notes a skipped change to a table of events, and returns whether that is a new finding. A copy lacks
-    /// the rows that were deleted before it. The insert and the delete may arrive in different runs.
-    fn note_undelivered(&mut self, oid: u32, is_insert: bool, is_delete: bool) -> bool {
+    /// Notes a skipped change, and returns whether that is a new finding. A copy lacks the rows that were deleted before
+    /// it. That is a loss if the row `is_transient`. In a table of events, it is one even if the insert and the delete
+    /// arrive in different runs.
+    fn note_undelivered(
+        &mut self,
+        oid: u32,
+        (is_insert, is_delete): (bool, bool),
+        is_transient: bool,
+    ) -> bool {
         // A change after the copy is skipped only if the table is gone and another one has its name.
         let is_replaced =
             self.ledger.position.table(oid).is_some_and(|copied| copied.copied_at <= self.transaction.commit);
         let Some(known) = self.ledger.stored.fingerprints.0.get_mut(&oid) else { return false };
-        if self.session.config.on_transient_row != OnTransientRow::Deliver {
-            return false;
-        }
         let before = known.findings;
-        if is_insert {
-            known.findings |= if is_replaced { MISSED_ROWS } else { SKIPPED_INSERT };
-        } else if is_delete && before & SKIPPED_INSERT != 0 {
-            known.findings |= MISSED_ROWS;
-        }
+        known.findings |= match self.session.config.on_transient_row {
+            OnTransientRow::Auto if is_transient => MISSED_ROWS,
+            OnTransientRow::Deliver if is_insert && !is_replaced => SKIPPED_INSERT,
+            OnTransientRow::Deliver if is_insert || is_delete && before & SKIPPED_INSERT != 0 => MISSED_ROWS,
+            _ => 0,
+        };
         if known.findings != before {
             // All rows that one copy misses are one occurrence, so that the tables are not stored again for each row.
             known.occurrence = 0;
@@ -413,16 +435,13 @@ impl<'a> TransactionWriter<'a> {
         // A key that is too long was never stored.
         if let Some(old_key) = removed.filter(|key| key.len() <= limits.key_bytes) {
             // A row that moves to another key still counts as inserted.
-            is_insert = self.drift.inserted.remove(&old_key);
-            if is_insert && added.is_none() {
-                match self.session.config.on_transient_row {
-                    OnTransientRow::Deliver => self.write_part().await?,
-                    OnTransientRow::Report if self.ledger.findings(table) & TRANSIENT_ROWS == 0 => {
-                        self.ledger.entry(layout.table).findings |= TRANSIENT_ROWS;
-                        self.store_tables().await?;
-                    }
-                    OnTransientRow::Report | OnTransientRow::Skip => {}
-                }
+            let inserted = self.drift.inserted.remove(&old_key);
+            is_insert = inserted.is_some();
+            let is_delivered =
+                added.is_none() && self.session.config.on_transient_row != OnTransientRow::Skip;
+            if let Some(value) = inserted.filter(|_| is_delivered) {
+                self.transient_rows.defer_delete(old_key, value);
+                return Ok(());
             }
             // If the key changed, keep the delete and the put in one batch whenever they fit into one.
             let put_bytes = added.as_ref().map_or(0, |(key, value)| 2 * key.len() + value.len() + 256);
@@ -437,8 +456,11 @@ impl<'a> TransactionWriter<'a> {
                 self.write_part().await?;
             }
             if is_insert {
-                self.drift.inserted.insert(key.clone());
+                self.drift.inserted.insert(key.clone(), value.clone());
+            } else if let Some(inserted) = self.drift.inserted.get_mut(&key) {
+                inserted.clone_from(&value);
             }
+            self.transient_rows.reuse_key(&key);
             if self.batch_tables.last() != Some(&table) {
                 self.batch_tables.push(table);
             }
@@ -523,12 +545,28 @@ impl<'a> TransactionWriter<'a> {
     /// Stores a position before the current change, even if no other change precedes it.
     async fn split(&mut self) -> Result<(), SourceError> {
         let Transaction { commit, handled, .. } = self.transaction;
+        let leading = self.take_leading_batches();
         self.ledger.position.partial = Some(PartialTransaction { commit, changes: handled });
         self.transaction.has_parts = true;
-        self.write_batch().await
+        self.write_batch(leading).await
     }
 
-    async fn write_batch(&mut self) -> Result<(), SourceError> {
+    /// If there are transient rows, returns the batches that store them, and leaves only their deletes in `batch`.
+    ///
+    /// The position of those batches is inside the transaction, so the copy of a database does not publish them. It is
+    /// before their changes, so a run that finds them without the deletes applies those changes again.
+    fn take_leading_batches(&mut self) -> Vec<SourceBatch> {
+        let mut leading = self.transient_rows.take_batches(&mut self.batch);
+        if !leading.is_empty() {
+            let position = self.ledger.position_within(self.transaction.commit);
+            for batch in &mut leading {
+                batch.set_position(position.clone()).mark_partial();
+            }
+        }
+        leading
+    }
+
+    async fn write_batch(&mut self, mut leading: Vec<SourceBatch>) -> Result<(), SourceError> {
         // What was read from a table can come from a later transaction, which a crash or a failover could still undo.
         if self.ledger.position.reread_at > self.written {
             Box::pin(self.session.standbys.wait_until_durable(self.ledger.position.reread_at)).await?;
@@ -544,6 +582,10 @@ impl<'a> TransactionWriter<'a> {
             batch.mark_partial();
         }
         self.written = self.ledger.position.lsn;
-        self.ctx.write(batch).await
+        if leading.is_empty() {
+            return self.ctx.write(batch).await;
+        }
+        leading.push(batch);
+        self.ctx.write_together(leading).await
     }
 }
