@@ -75,7 +75,7 @@ fn a_stream_in_the_way_and_a_cut_dump_are_reported() {
 
     run(&new, &["streams", "delete", "mail"]);
     std::fs::write(file, dump.split_inclusive('\n').take(2).collect::<String>()).expect("written");
-    let (code, said) = new.tidewire(&["load", TREE, file]);
+    let (code, said) = new.tidewire(&["load", TREE, file, "--allow-loss"]);
     assert!(code == Some(2) && said.contains("ends before the last line of the stream"), "{said}");
     std::fs::write(file, &dump).expect("written");
     run(&new, &["load", TREE, file, "--from-line", "3"]);

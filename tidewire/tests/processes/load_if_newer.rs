@@ -34,7 +34,7 @@ fn dumps_are_merged_by_version_and_a_repeat_changes_nothing() {
 
     load(&format!("{both}{}\n", r#"{"key":"unversioned","value":"v"}"#), 2, "nothing was written");
     load(&format!("{both}{}\n", r#"{"op":"stream_end","stream":"s"}"#), 2, "--keys-only");
-    load(both.trim_end().rsplit_once('\n').expect("several lines").0, 2, "lacks its last line");
+    load(both.trim_end().rsplit_once('\n').expect("several lines").0, 2, "lacks its end");
     load(&both, 0, "2 keys written to t and 2 skipped");
     load(&both, 0, "0 keys written to t and 4 skipped");
     let found: Vec<_> = target.api().scan().iter().map(|(key, value)| format!("{key}={value}")).collect();

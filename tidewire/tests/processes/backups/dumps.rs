@@ -73,7 +73,7 @@ fn a_filtered_dump_of_a_backup_undoes_a_mistake_and_keeps_later_writes() {
     let (all, file) = (dump(&server, TREE), server.dir().join("undo.jsonl"));
     let orders: String = all.split_inclusive('\n').filter(|line| line.contains(r#""key":"order-"#)).collect();
     std::fs::write(&file, orders).expect("written");
-    run(&server, &["load", TREE, text(&file)]);
+    run(&server, &["load", TREE, text(&file), "--allow-loss"]);
     assert_eq!(Vec::from_iter(server.api().scan().into_values()), ["paid", "8"]);
 }
 
