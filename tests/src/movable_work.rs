@@ -83,7 +83,7 @@ fn stream(cluster: &Cluster, tree: &Tree, path: &str, appends: &WriteTally) -> O
 }
 
 fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Option<PendingWork> {
-    let info = tree.consumer(name).info().ok()??;
+    let info = tree.consumer(name).local_info().ok()??;
     // A pause has a timer of its own, because a worker cannot complete an item at the moment of a resume.
     let suffix = if matches!(info.state, ConsumerState::Paused(_)) { " (paused)" } else { "" };
     let home = info.home;

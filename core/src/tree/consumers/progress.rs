@@ -16,9 +16,19 @@ impl Consumer {
     /// Returns the options and state of the consumer, or `None` if it does not exist.
     ///
     /// # Errors
-    /// Returns `Conflict` if the consumer was written by a newer version of Tidewire, and `NotFound` if the tree was
-    /// deleted.
+    /// Returns `Unavailable` if the tree is known to be incomplete, `Conflict` if the consumer was written by a newer
+    /// version of Tidewire, and `NotFound` if the tree was deleted.
     pub fn info(&self) -> Result<Option<ConsumerInfo>, Error> {
+        self.tree.check_complete()?;
+        self.local_info()
+    }
+
+    /// Like [`info`](Self::info), for Tidewire's own work, which also looks at an incomplete tree.
+    ///
+    /// # Errors
+    /// Fails like [`info`](Self::info), except for an incomplete tree.
+    #[doc(hidden)]
+    pub fn local_info(&self) -> Result<Option<ConsumerInfo>, Error> {
         self.current().describe()
     }
 

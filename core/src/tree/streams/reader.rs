@@ -164,9 +164,9 @@ impl StreamReader {
     /// Returns `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader's position no
     /// longer exists, because it was trimmed, or because the stream was deleted or restored from an older copy. Start a
     /// new reader. In a key stream, the same error reports a key that was deleted or has expired. Returns `NotFound` if
-    /// the tree was deleted, and `Unavailable` if the merge of a seed takes too long. If the item is on disk and cannot
-    /// be read, returns `Corrupt` or `Unavailable`, and the next call tries the same item again. Returns `Unavailable`
-    /// once the site has stopped.
+    /// the tree was deleted, and `Unavailable` if it is known to be incomplete or the merge of a seed takes too long. If the
+    /// item is on disk and cannot be read, returns `Corrupt` or `Unavailable`, and the next call tries the same item again.
+    /// Returns `Unavailable` once the site has stopped.
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
             self.stream.tree.check_open()?;
@@ -215,6 +215,7 @@ impl StreamReader {
     /// # Errors
     /// Fails like [`next`](Self::next).
     pub fn take(&mut self) -> Result<Option<StreamItem>, Error> {
+        self.stream.tree.check_complete()?;
         let Some(item) = self.peek()? else { return Ok(None) };
         Ok(Some(self.pass(item.read()?)))
     }
@@ -225,6 +226,7 @@ impl StreamReader {
     /// Fails like [`next`](Self::next).
     pub async fn fetch(&mut self) -> Result<Option<StreamItem>, Error> {
         tokio::task::consume_budget().await;
+        self.stream.tree.check_complete()?;
         let Some(mut item) = self.peek()? else {
             self.ahead = FetchedValues::default();
             return Ok(None);

@@ -3,7 +3,7 @@
 mod random_faults;
 
 use tidewire_cluster::config::TreeConfig;
-use tidewire_cluster::{Condition, ErrorKind};
+use tidewire_cluster::{Condition, ErrorKind, StreamStart};
 use tidewire_core::limits::Limits;
 use tidewire_core::record::Interest;
 use tidewire_tests::{World, virtual_time};
@@ -59,6 +59,10 @@ fn a_new_site_that_has_heard_of_data_stays_closed_until_it_has_it_or_an_operator
             assert_eq!(created.map_err(|error| error.kind()), Err(ErrorKind::Unavailable));
             let tree = world.tree(1);
             assert!(tree.stream("mail").info().is_err() && tree.streams("", None, 1).is_err());
+            let mut reader = tree.stream("mail").read(StreamStart::Beginning).expect("a reader");
+            assert!(
+                reader.take().is_err() && reader.fetch().await.is_err() && tree.consumer("c").info().is_err()
+            );
             world.tree(1).put("plain", "v").await.expect("a plain write needs no data");
 
             if gives_up {

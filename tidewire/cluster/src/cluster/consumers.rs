@@ -42,7 +42,7 @@ pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>)
     for (name, streams, webhook) in tree.consumer_admin().stuck_consumers(NAMED_CONSUMERS) {
         // A worker that hangs in another stream is a problem of its own.
         let is_backing_off = || {
-            let info = tree.consumer(&*name).info().ok().flatten();
+            let info = tree.consumer(&*name).local_info().ok().flatten();
             info.is_some_and(|info| matches!(info.state, ConsumerState::BackingOff { .. }))
         };
         stalled.retain(|it| {
@@ -68,7 +68,7 @@ fn is_down(tree: &Tree, home: &str) -> bool {
 
 pub(super) fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
     let describe = |(name, reason): (String, String)| {
-        let home = tree.consumer(&*name).info().ok().flatten().map(|info| info.home).unwrap_or_default();
+        let home = tree.consumer(&*name).local_info().ok().flatten().map(|info| info.home).unwrap_or_default();
         let cause =
             if is_down(tree, &home) { &causes::PAUSED_WITHOUT_HOME } else { &causes::CONSUMER_PAUSED };
         let subject = ProblemSubject::of_tree(&tree.identity().tree).consumer(name);
@@ -105,7 +105,7 @@ pub(super) fn trace_consumers(tree: &Tree, key: &[u8]) -> Vec<DeliveryTrace> {
 }
 
 fn trace_consumer(consumer: &Consumer, path: &str, item: StreamPosition) -> Option<DeliveryTrace> {
-    let (info, progress) = (consumer.info().ok()??, consumer.stream(path).ok()?);
+    let (info, progress) = (consumer.local_info().ok()??, consumer.stream(path).ok()?);
     let stuck = info.stuck_streams.into_iter().find(|stream| stream.path == path);
     // The number of a position that was rolled back says nothing about the items of a later epoch.
     let has_passed =

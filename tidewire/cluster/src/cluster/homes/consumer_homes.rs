@@ -222,7 +222,7 @@ impl Cluster {
         }
         let tree_name = &tree.identity().tree;
         let describe = |consumer: Consumer| {
-            let (name, info) = (consumer.name(), consumer.info().ok()??);
+            let (name, info) = (consumer.name(), consumer.local_info().ok()??);
             let has_work = info.state != ConsumerState::Idle || !info.stuck_streams.is_empty();
             (has_work && self.0.links.is_sealed(&info.home)).then_some(())?;
             let subject = ProblemSubject::of_tree(tree_name).consumer(name);
@@ -248,5 +248,5 @@ fn check_options(tree: &Tree, to: &str, is_selected: impl Fn(&str, &Source) -> b
 
 fn home_of(tree: &Tree, name: &str) -> Result<String, Error> {
     let missing = || Error::new(ErrorKind::NotFound, format!("there is no consumer {name:?}"));
-    Ok(tree.consumer(name).info()?.ok_or_else(missing)?.home)
+    Ok(tree.consumer(name).local_info()?.ok_or_else(missing)?.home)
 }
