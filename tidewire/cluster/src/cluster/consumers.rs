@@ -68,7 +68,8 @@ fn is_down(tree: &Tree, home: &str) -> bool {
 
 pub(super) fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
     let describe = |(name, reason): (String, String)| {
-        let home = tree.consumer(&*name).local_info().ok().flatten().map(|info| info.home).unwrap_or_default();
+        let home =
+            tree.consumer(&*name).local_info().ok().flatten().map(|info| info.home).unwrap_or_default();
         let cause =
             if is_down(tree, &home) { &causes::PAUSED_WITHOUT_HOME } else { &causes::CONSUMER_PAUSED };
         let subject = ProblemSubject::of_tree(&tree.identity().tree).consumer(name);
