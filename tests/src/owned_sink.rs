@@ -69,7 +69,9 @@ impl SharedSink {
 
     /// Returns the status of the sink on a site, if the site runs and has it.
     pub fn status(&self, site: &Site) -> Option<SinkStatus> {
-        site.cluster()?.status().sinks.into_iter().find(|sink| sink.name == self.name)
+        // After a start, the sink is listed as removed until it is added again.
+        let mut sinks = site.cluster()?.status().sinks.into_iter();
+        sinks.find(|sink| sink.name == self.name && sink.state != "removed")
     }
 
     /// Returns the index of the highest owner that any running site knows, if that site runs and knows it too.
