@@ -67,30 +67,47 @@ async fn restart_with_prefixes(world: &mut World, destination: &MemDestination, 
 }
 
 #[test]
-fn existing_keys_under_an_added_prefix_are_reported_until_they_are_delivered_or_left_out() {
+fn existing_keys_under_an_added_prefix_are_delivered_once() {
     virtual_time(async {
         let (mut world, destination) = (started(1).await, MemDestination::new());
         for key in ["eu/1", "us/1", "za/1"] {
             world.tree(0).put(key, "v").await.expect("written");
         }
+        for (prefixes, expected) in [
+            (&["eu/"][..], &["eu/1"][..]),
+            (&["e", "unused/"], &["eu/1"]),
+            (&["eu/", "us/"], &["eu/1", "us/1"]),
+            (&["eu/", "us/"], &["eu/1", "us/1"]),
+            (&[], &["eu/1", "us/1", "za/1"]),
+            (&[], &["eu/1", "us/1", "za/1"]),
+        ] {
+            restart_with_prefixes(&mut world, &destination, prefixes).await;
+            assert_eq!(keys_in(&destination), expected, "{prefixes:?}");
+            demand_healthy(&world, 0);
+        }
+    });
+}
+
+#[test]
+fn the_keys_under_an_added_prefix_wait_for_a_paused_sink_across_restarts() {
+    virtual_time(async {
+        let (mut world, destination) = (started(1).await, MemDestination::new());
+        for key in ["eu/1", "us/1"] {
+            world.tree(0).put(key, "v").await.expect("written");
+        }
         restart_with_prefixes(&mut world, &destination, &["eu/"]).await;
-        restart_with_prefixes(&mut world, &destination, &["e", "unused/"]).await;
-        demand_healthy(&world, 0);
+        world.cluster(0).pause_sink("t", "out").await.expect("paused");
         for _ in 0..2 {
             restart_with_prefixes(&mut world, &destination, &["eu/", "us/"]).await;
-            world.cluster(0).demand_problem(problem_kinds::SINK_INCOMPLETE, &["sinks reset out"]);
         }
-        world.cluster(0).reset_sink("t", "out", Start::Beginning).await.expect("reset");
-        sleep(2 * SECOND).await;
-        assert!(destination.changes().iter().any(|change| change.key == "us/1"));
-        demand_healthy(&world, 0);
-
-        restart_with_prefixes(&mut world, &destination, &[]).await;
-        assert!(world.cluster(0).has_problem(problem_kinds::SINK_INCOMPLETE));
-        world.cluster(0).accept_sink("t", "out").await.expect("accepted");
-        restart_with_prefixes(&mut world, &destination, &[]).await;
-        demand_healthy(&world, 0);
+        world.cluster(0).resume_sink("t", "out").await.expect("resumed");
+        sleep(5 * SECOND).await;
+        assert_eq!(keys_in(&destination), ["eu/1", "us/1"]);
     });
+}
+
+fn keys_in(destination: &MemDestination) -> Vec<bytes::Bytes> {
+    destination.changes().into_iter().map(|change| change.key).collect()
 }
 
 #[test]
@@ -114,7 +131,7 @@ fn prefixes_that_cannot_be_stored_at_the_start_of_a_sink_are_stored_later() {
             world.sites[0].meta_faults().expect("allowed").heal();
             sleep(90 * SECOND).await;
             restart_with_prefixes(&mut world, &destination, &["eu/", "us/"]).await;
-            world.cluster(0).demand_problem(problem_kinds::SINK_INCOMPLETE, &["sinks reset out"]);
+            assert!(keys_in(&destination).iter().any(|key| key == "us/1"));
         });
     }
     assert!(added > 0);

@@ -270,11 +270,8 @@ fn one_accepted_risk_stays_ended_after_a_restart_and_a_takeover_while_another_re
 fn each_loss_that_an_older_release_has_stored_is_accepted_singly() {
     virtual_time(async {
         let risk = "\n\n\nunshared_state\tcannot check\treset\t1";
-        let prefixes = "prefixes = [\"other/\"]";
-        let mut world =
-            upgraded_world(&[("prefixes", prefixes), ("deletes", ""), ("shared", "cart"), ("marks", risk)])
-                .await;
-        let causes = ["sink.added_prefixes", "sink.missed_deletes", "sink.shared_row", "sink.unshared_state"];
+        let mut world = upgraded_world(&[("deletes", ""), ("shared", "cart"), ("marks", risk)]).await;
+        let causes = ["sink.missed_deletes", "sink.shared_row", "sink.unshared_state"];
         for remaining in (0..=causes.len()).rev() {
             world.kill_and_start(0).await;
             add_sink(&world, 0, false).await;

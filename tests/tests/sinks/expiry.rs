@@ -1,4 +1,4 @@
-//! A sink with `expiry_deletes` keeps its destination equal to the tree while values expire.
+//! By default, a sink keeps its destination equal to the tree while values expire.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,12 +10,6 @@ use tidewire_tests::{SharedSink, World, forgetful, values};
 use tokio::time::sleep;
 
 use super::owners::{SINK, TREE, cluster, owned_by_a, put, scenario, seconds};
-
-fn deleting() -> SharedSink {
-    let mut sink = owned_by_a();
-    sink.options.settings.expiry_deletes = true;
-    sink
-}
 
 async fn put_expiring(world: &World, at: usize, key: &str, millis: u64) {
     let options = PutOptions { ttl: Some(Duration::from_millis(millis)) };
@@ -44,7 +38,7 @@ fn expired_in_memory(world: &World) -> Vec<u64> {
 
 #[test]
 fn an_expired_value_is_deleted_unless_it_was_overwritten_or_extended() {
-    scenario(&forgetful(), deleting, async |world, sink| {
+    scenario(&forgetful(), owned_by_a, async |world, sink| {
         for key in ["expires", "overwritten", "extended", "persisted"] {
             put_expiring(world, 1, key, 10_000).await;
         }
@@ -69,7 +63,7 @@ fn an_expired_value_is_deleted_unless_it_was_overwritten_or_extended() {
 
 #[test]
 fn a_value_counts_as_expired_only_after_its_latest_deadline() {
-    scenario(&forgetful(), deleting, async |world, _| {
+    scenario(&forgetful(), owned_by_a, async |world, _| {
         for key in ["expires", "extended", "persisted"] {
             put_expiring(world, 0, key, 10_000).await;
         }
@@ -90,7 +84,7 @@ fn a_value_counts_as_expired_only_after_its_latest_deadline() {
 
 #[test]
 fn a_value_that_arrives_after_its_deadline_is_delivered_as_a_delete() {
-    scenario(&forgetful(), deleting, async |world, sink| {
+    scenario(&forgetful(), owned_by_a, async |world, sink| {
         put(world, 1, "late", "old").await;
         seconds(3).await;
         world.isolate(1);
@@ -105,7 +99,7 @@ fn a_value_that_arrives_after_its_deadline_is_delivered_as_a_delete() {
 
 #[test]
 fn a_standby_keeps_what_expired_while_the_owner_was_paused_and_deletes_it() {
-    scenario(&forgetful(), deleting, async |world, sink| {
+    scenario(&forgetful(), owned_by_a, async |world, sink| {
         put_expiring(world, 0, "before", 1_000).await;
         put_expiring(world, 0, "during", 30_000).await;
         seconds(15).await;
@@ -126,7 +120,7 @@ fn a_standby_keeps_what_expired_while_the_owner_was_paused_and_deletes_it() {
 
 #[test]
 fn removing_the_sink_releases_the_expired_values() {
-    scenario(&forgetful(), deleting, async |world, _| {
+    scenario(&forgetful(), owned_by_a, async |world, _| {
         put_expiring(world, 0, "k", 10_000).await;
         seconds(3).await;
         cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
@@ -139,7 +133,7 @@ fn removing_the_sink_releases_the_expired_values() {
 
 #[test]
 fn the_destination_ends_equal_to_the_tree_through_crashes_partitions_and_takeovers() {
-    scenario(&forgetful(), deleting, async |world, sink| {
+    scenario(&forgetful(), owned_by_a, async |world, sink| {
         let any_site = |world: &World| usize::try_from(world.random.below(3)).expect("small");
         for _ in 0..12 {
             if world.random.chance(0.4) {
@@ -172,7 +166,7 @@ fn the_destination_ends_equal_to_the_tree_through_crashes_partitions_and_takeove
 
 #[test]
 fn a_value_with_a_shortened_deadline_is_deleted_without_waiting_for_other_sites() {
-    scenario(&forgetful(), deleting, async |world, sink| {
+    scenario(&forgetful(), owned_by_a, async |world, sink| {
         for key in ["expires", "persisted"] {
             put(world, 0, key, "v").await;
         }
@@ -193,7 +187,7 @@ fn a_value_with_a_shortened_deadline_is_deleted_without_waiting_for_other_sites(
 
 #[test]
 fn the_deadlines_that_additions_imply_reach_a_sink_only_if_they_take_effect() {
-    scenario(&forgetful(), deleting, async |world, sink| {
+    scenario(&forgetful(), owned_by_a, async |world, sink| {
         seconds(3).await;
         let tree = world.tree(0);
         for key in ["emptied", "expiring"] {

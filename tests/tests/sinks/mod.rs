@@ -17,6 +17,7 @@ mod owners;
 mod readers;
 mod resend;
 mod resolved;
+mod restores;
 mod seeded_sinks;
 mod shared_keys;
 mod standby_position;

@@ -236,15 +236,12 @@ pub(super) fn put_expiring(server: &Server, key: &str, seconds: &str) {
 }
 
 #[test]
-fn a_value_that_expires_while_the_server_is_down_is_deleted_by_the_sinks_that_ask_for_it() {
+fn a_value_that_expires_while_the_server_is_down_is_deleted_except_in_an_archive() {
     let (mut server, webhook) = (Server::new("a"), Webhook::start());
     let sinks = [
-        format!(
-            "[[sinks]]\nname = 'hook'\ntree = '{TREE}'\ntype = 'http'\nurl = '{}'\nexpiry_deletes = true\n",
-            webhook.url
-        ),
-        file_sink(&server, "deletes", "expiry_deletes = true\nkey_prefixes = ['session']"),
-        file_sink(&server, "keeps", ""),
+        format!("[[sinks]]\nname = 'hook'\ntree = '{TREE}'\ntype = 'http'\nurl = '{}'\n", webhook.url),
+        file_sink(&server, "deletes", "key_prefixes = ['session']"),
+        file_sink(&server, "keeps", "expiry_deletes = false"),
     ];
     server.configure(&[], &sinks.concat());
     server.start();

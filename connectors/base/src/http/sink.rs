@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::Version;
-use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
+use tidewire_core::sink::{LossCheck, Sink, SinkContext, StatefulSink};
 use tokio::time::Instant;
 
 use super::config::HttpConfig;
@@ -159,6 +159,10 @@ impl StatefulSink for HttpSink {
     fn state(&self) -> Bytes {
         let has_delivered = self.is_known || self.run.as_ref().is_some_and(|run| run.has_delivered);
         if has_delivered { self.identity() } else { Bytes::new() }
+    }
+
+    fn loss_check(&self) -> LossCheck {
+        LossCheck::Impossible
     }
 
     fn is_checked_without_listing(&self) -> bool {

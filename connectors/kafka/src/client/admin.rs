@@ -13,13 +13,14 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use super::login::admin_connection::AdminConnection;
 use super::lookup::SLICE;
 use super::sharing::caller::CallerHandle;
+use super::topic_settings::{COMPACT, PROGRESS, TopicContents, TopicSettings};
 use super::{faults, properties};
 use crate::config::KafkaConfig;
 
-/// The setting that the progress topic needs, so that its last record never expires.
-const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
-/// Segments of 16 MiB, so that the progress topic is compacted soon. This only saves disk space.
-const SMALL_SEGMENTS: (&str, &str) = ("segment.bytes", "16777216");
+/// The replicas of a new topic, if there are that many brokers.
+const REPLICAS: usize = 3;
+/// The replication factor that leaves the choice to the brokers.
+const BROKERS_DEFAULT: i32 = -1;
 
 /// How long tombstones are assumed to last if a compacted topic has no setting for that. It is short, so that a source
 /// examines its gaps unless it has kept up.
@@ -73,6 +74,31 @@ impl Admin {
             #[cfg(feature = "kafka-full")]
             Self::Connection(connection) => {
                 connection.borrow_mut().topic_settings(topic).map_err(|error| error.to_string())
+            }
+        }
+    }
+
+    /// Returns the replication factor for a new topic, unless the brokers' default is known to be as high.
+    fn raised_replication(&self) -> Option<i32> {
+        let wanted = |brokers: usize| i32::try_from(brokers.min(REPLICAS)).ok().filter(|count| *count > 1);
+        match self {
+            Self::Client(client) => {
+                // Naming a topic could create it with the brokers' defaults.
+                let metadata = client.inner().fetch_metadata(None, CREATION_TIME).ok();
+                let Some(brokers) = metadata.as_ref().map(|metadata| metadata.brokers()) else {
+                    return wanted(REPLICAS);
+                };
+                let (wanted, resource) = (wanted(brokers.len())?, ResourceSpecifier::Broker(brokers[0].id()));
+                let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
+                let described = futures::executor::block_on(client.describe_configs([&resource], &options));
+                let default = described.into_iter().flatten().flatten().find_map(|broker| {
+                    broker.get("default.replication.factor")?.value.as_ref()?.parse::<i32>().ok()
+                });
+                default.is_none_or(|default| default < wanted).then_some(wanted)
+            }
+            #[cfg(feature = "kafka-full")]
+            Self::Connection(connection) => {
+                wanted(connection.borrow_mut().count_brokers().unwrap_or(REPLICAS))
             }
         }
     }
@@ -240,18 +266,26 @@ pub(crate) fn connect_early(config: &KafkaConfig, topic: &str, caller: &CallerHa
 ///
 /// # Errors
 /// Fails if the brokers refuse or do not respond.
-pub(crate) fn create(config: &KafkaConfig, topics: &[&str], caller: &CallerHandle) -> Result<(), SinkError> {
+pub(crate) fn create(
+    config: &KafkaConfig,
+    topics: &[&str],
+    contents: TopicContents,
+    caller: &CallerHandle,
+) -> Result<(), SinkError> {
     let partitions = config.partitions.map_or(-1, |count| i32::try_from(count).unwrap_or(i32::MAX));
-    let new = topics.iter().map(|topic| {
-        let mut new = NewTopic::new(topic, partitions, replication(config));
-        if config.has_events() && !config.topic_config.contains_key(COMPACT.0) {
-            // The brokers may compact by default, which removes events and rejects those without a key.
-            new = new.set(COMPACT.0, "delete");
-        }
-        config.topic_config.iter().fold(new, |new, (name, value)| new.set(name, value))
-    });
-    let new: Vec<_> = new.collect();
-    with_admin(config, caller, |admin| request_in_parts(admin, &new))?.map_err(|(topic, error)| match error {
+    let choices = contents.settings(config);
+    let create = |admin: &Admin| {
+        first_accepted(admin, config, choices, |replicas, defaults| {
+            let mut settings: BTreeMap<&str, &str> = defaults.iter().copied().collect();
+            settings.extend(config.topic_config.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+            let new = topics.iter().map(|topic| {
+                let new = NewTopic::new(topic, partitions, TopicReplication::Fixed(replicas));
+                settings.iter().fold(new, |new, (name, value)| new.set(name, value))
+            });
+            request_in_parts(admin, &new.collect::<Vec<_>>())
+        })
+    };
+    with_admin(config, caller, create)?.map_err(|(topic, error)| match error {
         KafkaError::AdminOp(Code::InvalidConfig) if !config.topic_config.is_empty() => {
             let names: Vec<&str> = config.topic_config.keys().map(String::as_str).collect();
             let message = format!(
@@ -259,6 +293,13 @@ pub(crate) fn create(config: &KafkaConfig, topics: &[&str], caller: &CallerHandl
                 names.join(", ")
             );
             SinkError::new(SinkErrorKind::Config, message)
+        }
+        error if is_refusal(&error) && choices.len() > 1 => {
+            let what = format!(
+                "topic {topic} so that it keeps every key (if keys may expire from it, set \
+                 topic_config = {{ \"cleanup.policy\" = \"delete\" }})"
+            );
+            faults::not_created(&what, &error)
         }
         error => faults::not_created(&format!("topic {topic}"), &error),
     })
@@ -273,14 +314,11 @@ pub(crate) fn create_progress(
     topic: &str,
     caller: &CallerHandle,
 ) -> Result<(), SinkError> {
-    let compacted = || NewTopic::new(topic, 1, replication(config)).set(COMPACT.0, COMPACT.1);
-    let create = |admin: &Admin| match request(admin, &[compacted().set(SMALL_SEGMENTS.0, SMALL_SEGMENTS.1)])
-    {
-        // Hosted brokers often limit the segment size, or do not let clients set it.
-        Err((_, KafkaError::AdminOp(Code::PolicyViolation | Code::InvalidConfig | Code::InvalidRequest))) => {
-            request(admin, &[compacted()])
-        }
-        other => other,
+    let create = |admin: &Admin| {
+        first_accepted(admin, config, PROGRESS, |replicas, settings| {
+            let new = NewTopic::new(topic, 1, TopicReplication::Fixed(replicas));
+            request(admin, &[settings.iter().fold(new, |new, (name, value)| new.set(name, value))])
+        })
     };
     with_admin(config, caller, create)?.map_err(|(_, error)| {
         let what = format!("the progress topic {topic} with one partition and cleanup.policy=compact");
@@ -288,8 +326,32 @@ pub(crate) fn create_progress(
     })
 }
 
-fn replication(config: &KafkaConfig) -> TopicReplication<'static> {
-    TopicReplication::Fixed(config.replication.map_or(-1, i32::from))
+/// Calls `create` with a replication factor and each choice of settings, until the brokers accept one. The last resort
+/// is their own replication factor, which a hosted service may insist on.
+fn first_accepted(
+    admin: &Admin,
+    config: &KafkaConfig,
+    choices: &[TopicSettings],
+    create: impl Fn(i32, TopicSettings) -> Result<(), (String, KafkaError)>,
+) -> Result<(), (String, KafkaError)> {
+    let factors = match config.replication {
+        Some(given) => vec![given.into()],
+        None => admin.raised_replication().into_iter().chain([BROKERS_DEFAULT]).collect(),
+    };
+    let mut result = Ok(());
+    for (replicas, settings) in factors.iter().flat_map(|factor| choices.iter().map(move |it| (*factor, *it)))
+    {
+        result = create(replicas, settings);
+        if !result.as_ref().is_err_and(|(_, error)| is_refusal(error)) {
+            break;
+        }
+    }
+    result
+}
+
+/// Whether the brokers may accept a topic with other settings.
+fn is_refusal(error: &KafkaError) -> bool {
+    matches!(error, KafkaError::AdminOp(Code::PolicyViolation | Code::InvalidConfig | Code::InvalidRequest))
 }
 
 /// Makes a request with the caller's admin client, which is kept unless the request fails.

@@ -19,6 +19,7 @@ use super::login::{OAuthLogin, TokenResult};
 use super::lookup::{self, TopicLookup};
 use super::sharing::caller::CallerHandle;
 use super::timestamps::offsets_at;
+use super::topic_settings::TopicContents;
 use super::{admin, faults, properties};
 use crate::config::KafkaConfig;
 
@@ -111,7 +112,7 @@ impl MailboxProducer {
                 TopicLookup::Partitions(_) => break,
                 TopicLookup::Missing => {
                     let (_waiting, caller) = CallerHandle::new();
-                    admin::create(config, &[&config.topic], &caller)?;
+                    admin::create(config, &[&config.topic], TopicContents::Bundles, &caller)?;
                     break;
                 }
                 TopicLookup::Unsettled(code) if attempt == LOOKUPS => {

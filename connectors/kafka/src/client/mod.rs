@@ -20,4 +20,5 @@ pub(crate) mod sharing;
 pub(crate) mod slowdown;
 pub(crate) mod source_consumer;
 mod timestamps;
+pub(crate) mod topic_settings;
 pub(crate) mod transactions;

@@ -221,10 +221,6 @@ settings! {
         pub schema_registry: Option<SchemaRegistryConfig> = None,
         /// A file with the schema of the values, for those formats. Without it, the schema is derived from `columns`.
         pub schema_file: Option<PathBuf> = None,
-        /// Whether to reject every value that violates the JSON Schema in `schema_file`. By default, only a wrong
-        /// structure is rejected, and other violations are logged.
-        #[serde(skip_serializing_if = "std::ops::Not::not")]
-        pub strict_schema: bool = false,
         #[doc = format_option!(exclude_fields)]
         pub exclude_fields: Vec<String> = Vec::new(),
         #[doc = format_option!(mask_fields)]
@@ -243,11 +239,12 @@ settings! {
         /// The partition count of a topic that the sink creates, 1 to 10,000. Defaults to the brokers' setting.
         #[bounds(between(1_u32, 10_000))]
         pub partitions: Option<u32> = None,
-        /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting.
+        /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting, but at
+        /// least 3, or their number if there are fewer.
         #[bounds(between(1_u16, 100))]
         pub replication: Option<u16> = None,
-        /// Kafka's settings for a topic that the sink creates, such as `cleanup.policy`. An existing topic is not
-        /// changed.
+        /// Kafka's settings for a topic that the sink creates, such as `cleanup.policy`. By default, a topic of keys is
+        /// compacted. An existing topic is not changed.
         #[serde(deserialize_with = "plain_values")]
         pub topic_config: BTreeMap<String, String> = BTreeMap::new(),
         /// The compression of batches: "none" (default), "lz4", "snappy" or "zstd".

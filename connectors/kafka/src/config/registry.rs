@@ -54,10 +54,6 @@ impl SchemaRegistryConfig {
 /// Validates the settings that concern the registry and the schema.
 pub(crate) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
     let format = config.format().format;
-    if config.strict_schema && (format != FormatName::JsonSchema || config.schema_file.is_none()) {
-        problems
-            .push(("strict_schema", "applies only to the format \"json_schema\" with schema_file".into()));
-    }
     let has_avro_events = config.has_events() && config.schema_registry.is_some();
     if !format.needs_registry() && !has_avro_events {
         let given = [

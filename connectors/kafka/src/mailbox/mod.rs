@@ -35,7 +35,8 @@ pub struct KafkaMailboxConfig {
     pub address: String,
     /// A comma-separated list of `host:port` broker addresses.
     pub brokers: String,
-    /// The replication factor of a topic that is created. Defaults to the brokers' setting.
+    /// The replication factor of a topic that is created. Defaults to the brokers' setting, but at least 3, or their
+    /// number if there are fewer.
     #[serde(default)]
     pub replication: Option<u16>,
     /// The size of the largest message, which the topic must accept. Defaults to 900 KiB.

@@ -43,12 +43,13 @@ use tidewire_connectors_base::internal::ColumnGuard;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
-use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
+use tidewire_core::sink::{LossCheck, OwnerRecord, Sink, SinkContext, StatefulSink};
 use tokio::time::Instant;
 
 use self::guarantee::GuaranteeMemory;
 use self::guarantee::ownership::read_owner;
 use self::run::KafkaRun;
+use self::topics::key_page::Listing;
 use self::topics::placement::PlacementMemory;
 use self::watch::TopicWatch;
 use crate::audit::awaited_ends::AwaitedEnds;
@@ -151,6 +152,16 @@ impl KafkaSink {
         (self.watch.as_mut(), self.run.as_mut().expect("a run begins with resume"))
     }
 
+    /// Returns the next page of keys, or the first one if `anew` is set.
+    async fn list(&mut self, anew: bool, listing: Listing) -> Result<Vec<(Bytes, Version)>, SinkError> {
+        let run = self.run.as_mut().expect("a run begins with resume");
+        let keys = run.keys(anew.then_some(listing), &mut self.listing_ends).await;
+        if keys.as_ref().map_or_else(|error| error.kind() == SinkErrorKind::Config, Vec::is_empty) {
+            self.listing_ends.clear();
+        }
+        keys
+    }
+
     /// Refines an error. If the sink is fenced repeatedly while it holds its lease, a duplicate is running.
     fn judge<T>(&mut self, answer: Result<T, SinkError>) -> Result<T, SinkError> {
         answer.map_err(|error| {
@@ -201,10 +212,13 @@ impl Sink for KafkaSink {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         self.guard = ColumnGuard::of_keys(&self.config.format(), self.config.source.as_deref(), ctx);
         let (audit, mut placement) = (self.audit.clone(), self.placement.clone());
+        let checks_writes =
+            !self.config.is_exactly_once() && (!self.memory.has_checked_writes || ctx.restart.is_examining);
         let run = self.new_run(ctx);
-        let position = run.resume(audit.clone(), &mut placement).await;
+        let position = run.resume(audit.clone(), &mut placement, checks_writes).await;
         self.watch = Some(TopicWatch::new(run.context(), audit));
         self.placement = placement;
+        self.memory.has_checked_writes |= position.is_ok();
         self.judge(position)
     }
 
@@ -260,12 +274,19 @@ impl StatefulSink for KafkaSink {
     }
 
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        let run = self.run.as_mut().expect("a run begins with resume");
-        let keys = run.keys(after.is_none(), &mut self.listing_ends).await;
-        if keys.as_ref().map_or_else(|error| error.kind() == SinkErrorKind::Config, Vec::is_empty) {
-            self.listing_ends.clear();
+        self.list(after.is_none(), Listing::Live).await
+    }
+
+    async fn deleted_keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
+        self.list(after.is_none(), Listing::Deleted).await
+    }
+
+    fn loss_check(&self) -> LossCheck {
+        // The source of a restored site may have forgotten that a hidden column was renamed, so an operator must look.
+        if self.config.has_events() && self.config.format().hides_fields() {
+            return LossCheck::Unknown;
         }
-        keys
+        LossCheck::Versions
     }
 
     fn stores_owner(&self) -> bool {

@@ -13,9 +13,10 @@ use tidewire_core::tree::Outlook;
 use super::context::RunContext;
 use super::guarantee::exactly_once::ExactlyOnce;
 use super::guarantee::late::LateWatch;
-use super::guarantee::{Guarantee, GuaranteeMemory};
+use super::guarantee::{Guarantee, GuaranteeMemory, lost_writes};
 use super::messages::{Messages, Pipeline};
 use super::output::Output;
+use super::topics::key_page::Listing;
 use super::topics::placement::PlacementMemory;
 use super::topics::recognition::inherit_state;
 use crate::audit::awaited_ends::AwaitedEnds;
@@ -43,6 +44,7 @@ impl KafkaRun {
         &mut self,
         audits: Arc<TopicAudits>,
         placement: &mut Option<PlacementMemory>,
+        checks_writes: bool,
     ) -> Result<Option<Cursor>, SinkError> {
         let has_delivered = self.pipeline.late.begin(&mut self.pipeline.out);
         self.recognise(audits).await?;
@@ -52,6 +54,9 @@ impl KafkaRun {
             check_keeps_items(&out.run.ctx, &out.run.config, &out.run.topic).await?;
         }
         let position = guarantee.resume(out).await?;
+        if checks_writes {
+            lost_writes::check(out).await?;
+        }
         if let Messages::Events(events) = &mut self.messages {
             events.resume(&mut self.pipeline)?;
         }
@@ -120,7 +125,7 @@ impl KafkaRun {
     /// Returns some of the keys that the topics hold for this tree. Change events have none.
     pub(crate) async fn keys(
         &mut self,
-        anew: bool,
+        anew: Option<Listing>,
         awaited: &mut BTreeMap<Arc<str>, AwaitedEnds>,
     ) -> Result<Vec<(Bytes, Version)>, SinkError> {
         if let Messages::Events(_) = self.messages {
@@ -128,7 +133,7 @@ impl KafkaRun {
         }
         let Pipeline { out, guarantee, .. } = &mut self.pipeline;
         guarantee.connect(out).await?;
-        if anew {
+        if anew.is_some() {
             self.messages.read_tables(out)?;
         }
         out.topics.keys(&out.run, anew, awaited).await

@@ -10,7 +10,8 @@ use tidewire_source::Source as _;
 use super::scripted_broker::{Mishap, Script, ScriptedBroker, TopicSettings, connect, impatient};
 use crate::client::admin;
 use crate::client::sharing::caller::CallerHandle;
-use crate::{KafkaConfig, KafkaDelivery, KafkaSource, KafkaSourceConfig};
+use crate::client::topic_settings::TopicContents;
+use crate::{KafkaConfig, KafkaDelivery, KafkaSource, KafkaSourceConfig, ValueFormat};
 
 fn with_progress(broker: &ScriptedBroker, delivery: KafkaDelivery) -> KafkaConfig {
     KafkaConfig { progress_topic: Some("progress".into()), delivery, ..broker.config() }
@@ -31,9 +32,83 @@ fn more_partitions_than_one_request_may_create_take_several() {
         let config =
             KafkaConfig { partitions, topic_config: settings(&[("retention.ms", "1")]), ..broker.config() };
         let (_token, caller) = CallerHandle::new();
-        let refusal = admin::create(&config, &names, &caller).err().map(|error| error.to_string());
+        let refusal =
+            admin::create(&config, &names, TopicContents::Keys, &caller).err().map(|error| error.to_string());
         assert_eq!(refusal.map(|text| text.contains("topic t0: ")), is_forbidden.then_some(true));
         assert_eq!(broker.script.lock().topics.len(), if is_forbidden { 0 } else { names.len() });
+    }
+}
+
+/// Creates the topic `orders`, and returns its settings.
+fn create(broker: &ScriptedBroker, config: &KafkaConfig, contents: TopicContents) -> TopicSettings {
+    let (_token, caller) = CallerHandle::new();
+    admin::create(config, &["orders"], contents, &caller).unwrap();
+    broker.script.lock().topics.remove("orders").unwrap()
+}
+
+#[test]
+fn a_new_topic_keeps_every_key_with_the_settings_that_the_brokers_allow() {
+    let (compact, delete) = (("cleanup.policy", "compact"), ("cleanup.policy", "delete"));
+    let (history, tombstones) =
+        (("min.compaction.lag.ms", "604800000"), ("delete.retention.ms", "604800000"));
+    let (any_age, any_size) = (("retention.ms", "-1"), ("retention.bytes", "-1"));
+    for (forbidden, value, given, expected) in [
+        (None, ValueFormat::Value, &[][..], &[compact, history, tombstones][..]),
+        (Some(history.0), ValueFormat::Value, &[], &[compact, tombstones]),
+        (Some(tombstones.0), ValueFormat::Value, &[], &[compact]),
+        (Some(compact.0), ValueFormat::Value, &[], &[any_age]),
+        (None, ValueFormat::Json, &[], &[delete, any_age, any_size]),
+        (None, ValueFormat::Value, &[(history.0, "5")], &[compact, (history.0, "5"), tombstones]),
+        (None, ValueFormat::Value, &[(any_age.0, "5")], &[(any_age.0, "5")]),
+        (None, ValueFormat::Value, &[delete], &[delete]),
+    ] {
+        let forbidden_setting = forbidden.map(|name| (name, RD_KAFKA_RESP_ERR_POLICY_VIOLATION));
+        let broker = ScriptedBroker::start(Script { forbidden_setting, ..Script::default() });
+        let config = KafkaConfig { value, topic_config: settings(given), ..broker.config() };
+        assert_eq!(
+            create(&broker, &config, TopicContents::Keys),
+            settings(expected),
+            "{forbidden:?} {given:?}"
+        );
+    }
+    let broker = ScriptedBroker::start(Script::default());
+    assert_eq!(create(&broker, &broker.config(), TopicContents::Events), settings(&[delete]));
+    assert_eq!(create(&broker, &broker.config(), TopicContents::Bundles), settings(&[]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn brokers_that_keep_no_topic_forever_get_one_only_on_request() {
+    let forbidden_setting = Some(("retention.ms", RD_KAFKA_RESP_ERR_POLICY_VIOLATION));
+    let broker = ScriptedBroker::start(Script { forbidden_setting, ..Script::default() });
+    let config = KafkaConfig { value: ValueFormat::Json, ..broker.config() };
+    let error = connect(config.clone()).await.unwrap_err().to_string();
+    assert!(error.contains(r#"topic_config = { "cleanup.policy" = "delete" }"#), "{error}");
+    connect(KafkaConfig { topic_config: settings(&[("cleanup.policy", "delete")]), ..config }).await.unwrap();
+}
+
+#[test]
+fn a_new_topic_has_three_replicas_if_there_are_enough_brokers() {
+    for (other_brokers, default, given, fixes_replication, expected) in [
+        (0, "1", None, false, -1),
+        (1, "1", None, false, 2),
+        (4, "1", None, false, 3),
+        (4, "hidden", None, false, 3),
+        (4, "4", None, false, -1),
+        (1, "3", None, false, -1),
+        (4, "1", Some(1), false, 1),
+        (4, "1", None, true, -1),
+    ] {
+        // The script describes a broker like a topic with its ID.
+        let described = settings(&[("default.replication.factor", default)]);
+        let topics = (1..=5).map(|id| (id.to_string(), described.clone())).collect();
+        let broker =
+            ScriptedBroker::start(Script { topics, other_brokers, fixes_replication, ..Script::default() });
+        let config = KafkaConfig { replication: given, ..broker.config() };
+        assert_eq!(create(&broker, &config, TopicContents::Keys).len(), 3);
+        assert_eq!(broker.script.lock().replication.take(), Some(expected), "{other_brokers} {default}");
+        let (_token, caller) = CallerHandle::new();
+        admin::create_progress(&config, "progress", &caller).unwrap();
+        assert_eq!(broker.script.lock().replication, Some(expected));
     }
 }
 

@@ -261,9 +261,16 @@ async fn needs_kafka_a_token_that_the_brokers_refuse_is_reported_and_retried() {
     let mut errors =
         vec![connect(config.clone()).await.unwrap_err(), connect(with_reader).await.unwrap_err()];
     errors.push(
-        blocking(move || admin::create(&config, &["oauth-refused"], &CallerHandle::new().1))
-            .await
-            .unwrap_err(),
+        blocking(move || {
+            admin::create(
+                &config,
+                &["oauth-refused"],
+                crate::client::topic_settings::TopicContents::Keys,
+                &CallerHandle::new().1,
+            )
+        })
+        .await
+        .unwrap_err(),
     );
     for error in errors {
         let text = error.to_string();

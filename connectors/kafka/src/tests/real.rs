@@ -9,7 +9,7 @@ use tidewire_core::sink::Sink;
 use tidewire_core::tree::LogView;
 use tidewire_core::units::HumanDuration;
 
-use super::reader::read;
+use super::reader::{read, read_committed};
 use super::real_brokers::Brokers;
 use super::world::World;
 use crate::partitioner::partition_of;
@@ -121,4 +121,55 @@ async fn needs_kafka_a_new_topic_gets_the_settings_of_topic_config() {
     for (name, value) in settings {
         assert_eq!(brokers.topic_setting(name).await.as_deref(), Some(value));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_new_topic_rebuilds_the_tree_after_the_brokers_have_removed_what_they_may() {
+    let (world, brokers) = (World::new(), Brokers::given("cleaned"));
+    put(&world, 0, 150);
+    world.log.push(&[Mutation::delete("key-0"), Mutation::delete_range("key-2", "key-5")]);
+    let mut sink = world.started(KafkaConfig { partitions: Some(1), ..brokers.config() }).await;
+    let mut feed = world.log.feed(world.beginning());
+    hand_over(&world, &mut sink, &mut feed).await;
+    sink.sync().await.unwrap();
+    let policy = brokers.topic_setting("cleanup.policy").await.unwrap();
+    for name in ["min.compaction.lag.ms", "delete.retention.ms"] {
+        assert_eq!(brokers.topic_setting(name).await.as_deref(), Some("604800000"));
+    }
+    // Let the weeks pass at once.
+    let periods = ["min.compaction.lag.ms", "delete.retention.ms", "retention.ms", "segment.ms"];
+    let others = [("cleanup.policy", policy.as_str()), ("min.cleanable.dirty.ratio", "0")];
+    brokers.alter_topic(&[&periods.map(|name| (name, "1"))[..], &others].concat()).await;
+    let kept = (1..50).map(|at| (format!("key-{at}"), Some((100 + at).to_string().into_bytes())));
+    let kept: Vec<_> = kept.filter(|(key, _)| !("key-2".."key-5").contains(&key.as_str())).collect();
+    for round in 0.. {
+        // Only closed segments are cleaned, and a new message closes one.
+        world.log.put("filler", 1);
+        hand_over(&world, &mut sink, &mut feed).await;
+        sink.sync().await.unwrap();
+        let messages = read_committed(&brokers.address, &brokers.topic, 1).into_iter();
+        let left = messages.map(|message| (message.key.unwrap(), message.value));
+        let left: Vec<_> = left.filter(|(key, _)| key != "filler").collect();
+        if left.len() <= kept.len() {
+            assert_eq!(left, kept);
+            break;
+        }
+        assert!(round < 240, "{} messages remain", left.len());
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    sink.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_an_existing_topic_keeps_its_settings() {
+    let (world, brokers) = (World::new(), Brokers::given("existing"));
+    brokers.create_topic(1, &[]).await;
+    put(&world, 0, 10);
+    let mut sink = world.started(brokers.config()).await;
+    hand_over(&world, &mut sink, &mut world.log.feed(world.beginning())).await;
+    sink.sync().await.unwrap();
+    sink.close().await.unwrap();
+    assert_eq!(brokers.topic_setting("cleanup.policy").await.as_deref(), Some("delete"));
 }

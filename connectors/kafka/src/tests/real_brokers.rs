@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::BufMut as _;
 use rdkafka::ClientConfig;
 use rdkafka::admin::{
-    AdminClient, AdminOptions, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication,
+    AdminClient, AdminOptions, AlterConfig, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication,
 };
 use rdkafka::client::DefaultClientContext;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
@@ -122,6 +122,15 @@ impl Brokers {
             }
             assert!(round < 600, "the ACL has no effect");
             tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Replaces all settings of the topic.
+    pub(super) async fn alter_topic(&self, settings: &[(&str, &str)]) {
+        let altered = AlterConfig::new(ResourceSpecifier::Topic(&self.topic));
+        let altered = settings.iter().fold(altered, |altered, (name, value)| altered.set(name, value));
+        for answer in self.admin.alter_configs([&altered], &self.options).await.unwrap() {
+            answer.unwrap();
         }
     }
 

@@ -62,6 +62,12 @@ pub(super) struct Script {
     pub(super) mishap: Option<(Api, Mishap, u32)>,
     /// Every partition has two more replicas, on brokers that are down, and so refuses messages.
     pub(super) lacks_replicas: bool,
+    /// How many further brokers the metadata lists, all at the same address.
+    pub(super) other_brokers: i32,
+    /// Whether a policy refuses any replication factor but the default.
+    pub(super) fixes_replication: bool,
+    /// The replication factor of the last topic that was created.
+    pub(super) replication: Option<i16>,
 }
 
 /// A connection, with or without TLS.
@@ -175,10 +181,13 @@ impl Script {
     }
 
     fn metadata(&self, mut request: Bytes, port: u16, response: &mut Vec<u8>) {
-        put_numbers(response, &[1, 1]); // One broker, and its ID.
-        put_text(response, "127.0.0.1");
-        response.put_i32(port.into());
-        put_text(response, "rack");
+        response.put_i32(1 + self.other_brokers);
+        for id in 0..=self.other_brokers {
+            response.put_i32(1 + id);
+            put_text(response, "127.0.0.1");
+            response.put_i32(port.into());
+            put_text(response, "rack");
+        }
         put_text(response, "cluster");
         let count = request.get_i32().max(0);
         put_numbers(response, &[1, count]); // The controller, and the number of topics.
@@ -203,21 +212,25 @@ impl Script {
         for _ in 0..count {
             let name = get_text(&mut request);
             partitions += Some(request.get_i32()).filter(|count| *count > 0).unwrap_or(DEFAULT_PARTITIONS);
-            request.advance(2 + 4); // Replication and assignments.
+            let replication = request.get_i16();
+            request.advance(4); // Assignments.
             let settings: TopicSettings =
                 (0..request.get_i32()).map(|_| (get_text(&mut request), get_text(&mut request))).collect();
-            topics.push((name, settings));
+            topics.push((name, replication, settings));
         }
         let code =
             if partitions > MOST_PARTITIONS { Code::RD_KAFKA_RESP_ERR_POLICY_VIOLATION as i16 } else { code };
         put_numbers(response, &[0, count]); // No throttling.
-        for (name, settings) in topics {
+        for (name, replication, settings) in topics {
+            let is_refused = self.fixes_replication && replication != -1;
+            let code = if is_refused { Code::RD_KAFKA_RESP_ERR_POLICY_VIOLATION as i16 } else { code };
             let forbidden = self.forbidden_setting.filter(|(setting, _)| settings.contains_key(*setting));
             let code = forbidden.map_or(code, |(_, code)| code as i16);
             put_text(response, &name);
             response.put_i16(code);
             put_text(response, "");
             if code == OK {
+                self.replication = Some(replication);
                 self.topics.insert(name, self.imposed_settings.clone().unwrap_or(settings));
             }
         }

@@ -26,7 +26,7 @@ use tidewire_connectors_base::InvalidSettings;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
-use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
+use tidewire_core::sink::{LossCheck, OwnerRecord, Sink, SinkContext, StatefulSink};
 
 pub use self::config::PostgresSinkConfig;
 use self::database::{Attempts, DatabaseRun};
@@ -186,6 +186,10 @@ impl StatefulSink for PostgresSink {
         run.report_unlisted_rows();
         run.delete_hidden(&listed);
         Ok(listed)
+    }
+
+    fn loss_check(&self) -> LossCheck {
+        LossCheck::OwnWrites
     }
 
     fn stores_owner(&self) -> bool {

@@ -10,11 +10,11 @@ const START_OVER: &str = "on the sink's owner, run `tidewire sinks reset {sink} 
                           the destination first if it cannot list its keys, as a file or a webhook cannot";
 
 causes! {
-    /// The existing keys under an added prefix were not delivered. See `docs/connect/sinks.md#delivered-changes`.
+    /// The existing keys under an added prefix could not be delivered. See `docs/connect/sinks.md#delivered-changes`.
     ADDED_PREFIXES = "sink.added_prefixes", SINK_INCOMPLETE {
         ends: Ending::OnAccept,
-        message: "sink {sink} ({tree}) has not delivered the existing keys that its key_prefixes used to exclude",
-        remedy: "deliver them with `tidewire sinks reset {sink} --tree {tree} --to beginning`",
+        message: "sink {sink} ({tree}) cannot deliver the existing keys that its key_prefixes used to exclude: {error}",
+        remedy: "correct the destination, or overwrite or delete the key; the sink tries again every minute",
     }
     /// The earlier items of added streams were not delivered. See
     /// `docs/connect/stream-sinks.md#what-the-destination-receives`.
@@ -78,7 +78,7 @@ causes! {
         message: "sink {sink} ({tree}) {message}",
         remedy: "{remedy}, or leave it as it is",
     }
-    /// After a restore, an at-least-once destination may keep writes that no site has.
+    /// After a restore, a destination that its sink cannot read may keep writes that no site has.
     RESTORED = "sink.restored", LOSS_CHECK_UNAVAILABLE {
         ends: Ending::OnAccept,
         message: "sink {sink} ({tree}) was restored from a backup, and cannot tell whether its destination has writes that the \

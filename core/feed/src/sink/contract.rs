@@ -94,6 +94,8 @@ pub struct SinkRestart {
     pub is_accepted: bool,
     /// The site knew the sink before the present lease, so it may have delivered without reaching a checkpoint.
     pub was_known: bool,
+    /// The run only asks whether the destination has a write of this site that the log lacks, and delivers nothing.
+    pub is_examining: bool,
 }
 
 impl SinkContext {

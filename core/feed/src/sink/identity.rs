@@ -19,10 +19,11 @@ use super::pump::worker::PumpWorker;
 use super::resnapshot::OnPositionLost;
 use super::runner::restored_log::RestoredLog;
 use super::runner::state::RunnerState;
+use super::stateful::LossCheck;
 use crate::cursors::{Registry, StoredSink, consumer_of};
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Cursor, FeedError};
-use crate::id::{Epoch, SinkName};
+use crate::id::{Epoch, SinkInstance, SinkName};
 use crate::limits::MAX_SINK_STATE_BYTES;
 use crate::meta::{MetaChange, MetaStore};
 
@@ -62,6 +63,8 @@ pub(super) struct PositionLost {
     pub(super) emptied: bool,
     /// Whether the sink itself has asked for a snapshot, which is no cause for a warning.
     pub(super) is_requested: bool,
+    /// The next instance of the sink, unless any will do.
+    pub(super) instance: Option<SinkInstance>,
 }
 
 impl PumpWorker {
@@ -90,6 +93,7 @@ impl PumpWorker {
             is_from_snapshot: self.known.resnapshot,
             is_accepted: self.known.unseen,
             was_known: self.identity.as_ref().is_some_and(|identity| identity.was_known),
+            is_examining: false,
         };
         let StoredSink { instance, state, .. } = self.known.clone();
         let state = Some(state).filter(|state| !state.is_empty());
@@ -133,19 +137,21 @@ impl PumpWorker {
         Ok(())
     }
 
-    /// Fails while the destination has changes that the log lost, until an operator resets or accepts the sink.
-    pub(super) fn demand_history(&self) -> Result<(), RunFault> {
-        if self.known.went_back { Err(SinkError::log_went_back().into()) } else { Ok(()) }
-    }
-
     /// Checks the first run after a restore. A destination position past the restored end of the log belongs to lost
-    /// history, even if the log has since grown past it. A destination without a position gets a notice.
+    /// history, even if the log has since grown past it.
+    ///
+    /// A sink that cannot tell halts if no peer can have returned the later writes, and otherwise gets a notice.
     pub(super) async fn join_history(
         &mut self,
         checkpoint: Cursor,
         answered: Option<Cursor>,
         stores_position: bool,
     ) -> Result<(), RunFault> {
+        if self.identity.as_ref().is_none_or(|identity| identity.restored.is_none()) {
+            return Ok(());
+        }
+        let must_halt =
+            self.recovery.check == LossCheck::Impossible && self.item_check().is_none() && !self.has_peers();
         let Some(identity) = &mut self.identity else { return Ok(()) };
         let Some(restored) = &identity.restored else { return Ok(()) };
         let known = restored.end.max(checkpoint.lsn);
@@ -155,7 +161,10 @@ impl PumpWorker {
             return Err(SinkError::log_went_back().into());
         }
         let is_reset_or_accepted = self.known.resnapshot || self.known.unseen;
-        if answered.is_none() && !stores_position && !is_reset_or_accepted {
+        if answered.is_none() && !stores_position && !is_reset_or_accepted && !self.recovery.is_possible() {
+            if must_halt {
+                return Err(SinkError::log_went_back().into());
+            }
             identity.board.findings.raise(&RESTORED, &[]);
             identity.board.findings.store_now().await.map_err(FeedError::Failed)?;
         }
@@ -178,12 +187,13 @@ impl PumpWorker {
     }
 
     /// Immediately stores that the destination has changes that the log lost. This is undetectable once the log grows.
-    pub(super) async fn note_lost_history(&mut self, fault: &RunFault) {
+    /// Returns whether the fault is the first sign of it.
+    pub(super) async fn note_lost_history(&mut self, fault: &RunFault) -> bool {
         if self.known.went_back || !is_log_went_back(fault) {
-            return;
+            return false;
         }
         self.known.went_back = true;
-        let Some(SinkIdentity { name, board, cursors, fence, .. }) = &self.identity else { return };
+        let Some(SinkIdentity { name, board, cursors, fence, .. }) = &self.identity else { return true };
         board.know(&self.known);
         let stored = cursors.describe_sink(&consumer_of(name), self.known.clone(), Some(fence.clone())).await;
         stored.unwrap_or_else(|error| {
@@ -193,12 +203,18 @@ impl PumpWorker {
                 "cannot record that the log went back; retrying at the next checkpoint"
             );
         });
+        true
     }
 
     /// Returns the reason if the sink should start over automatically after this fault. The runner performs the reset.
     pub(super) fn begins_anew(&mut self, fault: &RunFault) -> Option<PositionLost> {
         if let Some(reason) = self.identity.as_ref()?.board.publication.take_snapshot_request() {
-            return Some(PositionLost { reason, emptied: true, is_requested: true });
+            return Some(PositionLost { reason, emptied: true, is_requested: true, instance: None });
+        }
+        if let instance @ Some(_) = self.recovery.next_instance.take() {
+            let reason =
+                "this site was restored, and has got back the writes that the sink had delivered".to_owned();
+            return Some(PositionLost { reason, emptied: false, is_requested: true, instance });
         }
         // Starting over would repeat stream items.
         if !fault.loses_position() || self.item_check().is_some() {
@@ -211,6 +227,7 @@ impl PumpWorker {
             reason: fault.text(),
             emptied,
             is_requested: false,
+            instance: None,
         })
     }
 
@@ -225,6 +242,10 @@ impl PumpWorker {
         };
         let start_over = format!("`tidewire sinks reset {name} --to beginning` redelivers all data");
         match fault {
+            fault if is_log_went_back(fault) && self.recovery.check == LossCheck::Impossible => format!(
+                "the destination may have changes that this tree lost, because its log was restored from an older copy; \
+                 clear the destination, after which {start_over}, or `tidewire sinks accept {name}` keeps it as it is"
+            ),
             fault if is_log_went_back(fault) => {
                 format!(
                     "{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes",

@@ -94,4 +94,5 @@ pub use {
     reader_promises::ReaderPromises,
     resend_request::{ResendRequest, RowSelector},
     runner::restored_log::restored_sinks,
+    stateful::LossCheck,
 };

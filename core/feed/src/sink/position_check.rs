@@ -28,6 +28,11 @@ impl StoredPosition {
         let SinkContext { checkpoint, is_new, instance, epoch, restored_end, .. } = *ctx;
         let mut log_end = ctx.log.end();
         log_end.lsn = restored_end.map_or(log_end.lsn, |restored| restored.min(log_end.lsn));
+        if ctx.restart.is_examining {
+            // The destination's position is known to be invalid, so it is ignored like that of another instance.
+            let instance = SinkInstance::new(!instance.get());
+            return Self { checkpoint, is_new, committed: None, log_end, instance, epoch };
+        }
         Self { checkpoint, is_new, committed, log_end, instance, epoch }
     }
 }

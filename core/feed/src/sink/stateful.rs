@@ -9,6 +9,20 @@ use crate::error::SinkError;
 use crate::feed::SnapshotPosition;
 use crate::id::Version;
 
+/// What a sink can find out about its destination after the log was restored from an older copy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LossCheck {
+    /// The sink does not say.
+    #[default]
+    Unknown,
+    /// It cannot read what it has delivered.
+    Impossible,
+    /// `resume` fails with [`SinkError::log_went_back`] if the destination has a write of this site that the log lacks.
+    OwnWrites,
+    /// Like `OwnWrites`, and the listings of keys have the exact version of each key's last change.
+    Versions,
+}
+
 /// A sink that can detect that its destination was replaced or emptied under the same name.
 ///
 /// The sink's *state* is stored with its position and passed back in the `state` field of the context. In `resume`,
@@ -44,6 +58,22 @@ pub trait StatefulSink: Send {
     /// Return `Config`, with a reason, if the destination cannot list its keys. The sink then continues, and health
     /// reports `sink_incomplete` until `sinks accept`. Any other error ends the run, and the rows are delivered again.
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError>;
+
+    /// Like [`keys`](Self::keys), for the keys whose last change in the destination is a delete.
+    ///
+    /// # Errors
+    /// As for `keys`.
+    #[doc(hidden)]
+    async fn deleted_keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
+        let _ = after;
+        Ok(Vec::new())
+    }
+
+    /// Returns what the sink can find out after a restore.
+    #[doc(hidden)]
+    fn loss_check(&self) -> LossCheck {
+        LossCheck::Unknown
+    }
 
     /// Returns whether health has a more precise report of stale keys than that [`keys`](Self::keys) was refused.
     #[doc(hidden)]

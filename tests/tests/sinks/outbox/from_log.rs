@@ -314,10 +314,9 @@ fn a_pattern_that_is_added_later_is_reported_and_keeps_other_sites_from_taking_o
 #[test]
 fn settings_that_would_drop_repeat_or_reorder_items_are_refused() {
     type Mistake = fn(&mut SinkSettings);
-    let mistakes: [(usize, Mistake, &str); 6] = [
+    let mistakes: [(usize, Mistake, &str); 5] = [
         (0, |settings| settings.owner = None, "needs an owner"),
         (0, |settings| settings.streams.push(String::new()), "empty pattern"),
-        (0, |settings| settings.expiry_deletes = true, "expiry_deletes"),
         (0, |settings| settings.pump.on_poison = OnPoison::DeadLetter, "on_poison"),
         (0, |settings| settings.on_position_lost = OnPositionLost::Resnapshot, "on_position_lost"),
         (1, |_| (), "on_stall"),

@@ -294,7 +294,11 @@ impl<'a> ConfigReader<'a> {
         let takes_any = known.is_none();
         let keys = known.unwrap_or_else(|| section.common_keys(plain, self.types));
         let mut entries: Vec<_> = table.iter().collect();
-        entries.retain(|(name, _)| !ignored_settings::is_ignored(path, name.get_ref()));
+        let kind = plain.get("type").and_then(toml::Value::as_str).filter(|_| path.starts_with("sinks["));
+        entries.retain(|(name, _)| {
+            !ignored_settings::is_ignored(path, name.get_ref())
+                && !kind.is_some_and(|kind| ignored_settings::is_ignored_in_sink(kind, name.get_ref()))
+        });
         entries.sort_by_key(|(name, _)| name.span().start);
         for (name, value) in entries {
             let line = self.line_of(name.span().start);

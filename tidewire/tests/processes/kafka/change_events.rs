@@ -46,7 +46,7 @@ fn settings_that_do_not_suit_change_events_are_refused() {
         (with("on_poison = 'dead_letter'"), Some("sinks[0].on_poison")),
         (with("on_position_lost = 'resnapshot'"), Some("sinks[0].on_position_lost")),
         (with("key_prefixes = ['a/']"), None),
-        (with("expiry_deletes = true"), Some("sinks[0].expiry_deletes")),
+        (with("expiry_deletes = true"), None),
         (with("streams = ['**']"), Some("sinks[0].streams")),
         (in_tree("consistency = 'eventual'"), Some("causal")),
         (in_tree("interest = ['a/']"), Some("the whole tree")),

@@ -9,6 +9,7 @@ mod once;
 mod outbox;
 mod python;
 mod replaced;
+mod restores;
 mod site_loss;
 mod source;
 mod takeover;

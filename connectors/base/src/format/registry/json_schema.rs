@@ -1,14 +1,8 @@
 //! [`JsonSchema`]: validates values against a JSON Schema from `schema_file`, without fetching any reference.
-//!
-//! A value with the wrong structure is always rejected. Earlier releases checked nothing else, so a value that violates
-//! another keyword, such as `pattern`, is delivered with a warning unless the sink has `strict_schema`.
-
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{Draft, ValidationError, Validator};
 use serde_json::Value;
-use tidewire_core::id::Hlc;
 
 use super::Mismatch;
 use super::json_structure::structure_of;
@@ -17,14 +11,11 @@ use super::json_structure::structure_of;
 const MAX_EXPLAINED_DEPTH: usize = 3;
 
 pub(super) struct JsonSchema {
-    /// The validator for the whole schema, or the reason why there is none.
-    whole: Result<Validator, String>,
+    whole: Validator,
+    /// Only the structural keywords, whose violations can be explained at any depth.
     structure: Validator,
     /// The schema, to find the names that a message may quote.
     text: String,
-    is_strict: bool,
-    /// The number of invalid values that were let through.
-    tolerated: AtomicU64,
 }
 
 impl JsonSchema {
@@ -40,32 +31,18 @@ impl JsonSchema {
             return Err("it refers only to itself".to_owned());
         }
         Ok(Self {
-            whole: compile(schema, Draft::Draft7),
+            whole: compile(schema, Draft::Draft7)
+                .map_err(|cause| format!("{cause}; it must be valid, and refer to no other document"))?,
             structure: compile(&structure_of(schema), Draft::Draft202012)?,
             text: schema.to_string(),
-            is_strict: false,
-            tolerated: AtomicU64::new(0),
         })
     }
 
-    /// Chooses whether every invalid value is rejected. That fails if the schema cannot be applied as a whole.
-    pub(super) fn set_strict(&mut self, is_strict: bool) -> Result<(), String> {
-        self.is_strict = is_strict;
-        match &self.whole {
-            Err(cause) if is_strict => return Err(cause.clone()),
-            Err(cause) => {
-                tracing::warn!(%cause, "only the structure of values can be checked against schema_file")
-            }
-            Ok(_) => {}
-        }
-        Ok(())
-    }
-
-    pub(super) fn check(&self, hlc: Hlc, json: &str) -> Result<(), Mismatch> {
+    pub(super) fn check(&self, json: &str) -> Result<(), Mismatch> {
         let value: Value = serde_json::from_str(json).map_err(|_| {
             Mismatch::new("is nested too deeply, or has a number that is too large or invalid Unicode")
         })?;
-        if self.whole.as_ref().is_ok_and(|whole| whole.is_valid(&value)) {
+        if self.whole.is_valid(&value) {
             return Ok(());
         }
         self.structure.validate(&value).map_err(|error| match error.kind() {
@@ -74,18 +51,7 @@ impl JsonSchema {
             }
             _ => self.describe(&error),
         })?;
-        if self.is_strict {
-            return Err(self.explain(&value));
-        }
-        let count = self.tolerated.fetch_add(1, Ordering::Relaxed) + 1;
-        if self.whole.is_ok() && count.is_power_of_two() {
-            let Mismatch { path, problem } = self.explain(&value);
-            tracing::warn!(
-                %hlc, field = ?path, %problem, count,
-                "a value that does not fit schema_file is delivered; set strict_schema = true to reject such values"
-            );
-        }
-        Ok(())
+        Err(self.explain(&value))
     }
 
     fn explain(&self, value: &Value) -> Mismatch {
@@ -93,8 +59,7 @@ impl JsonSchema {
         let is_costly = depth(value) > MAX_EXPLAINED_DEPTH
             && has_any(&["anyOf", "oneOf"])
             && has_any(&["$ref", "$dynamicRef", "$recursiveRef"]);
-        let whole = self.whole.as_ref().ok().filter(|_| !is_costly);
-        let error = whole.and_then(|whole| whole.validate(value).err());
+        let error = if is_costly { None } else { self.whole.validate(value).err() };
         error.map_or_else(|| Mismatch::new("is invalid"), |error| self.describe(&error))
     }
 

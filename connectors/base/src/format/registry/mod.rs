@@ -91,22 +91,6 @@ impl MessageSchema {
         Ok(Self { text: text.trim().to_owned(), writer })
     }
 
-    /// Applies the setting `strict_schema` to a JSON Schema from a file.
-    ///
-    /// # Errors
-    /// Returns a `Config` error if it is set, but the schema is invalid or refers to another document.
-    pub fn with_strictness(mut self, is_strict: bool) -> Result<Self, SinkError> {
-        if let DataWriter::JsonDocument(schema) = &mut self.writer {
-            schema.set_strict(is_strict).map_err(|cause| {
-                let message = format!(
-                    "strict_schema needs a valid schema_file that refers to no other document: {cause}"
-                );
-                SinkError::new(SinkErrorKind::Config, message)
-            })?;
-        }
-        Ok(self)
-    }
-
     /// Returns the format for the ID that the registry has assigned to this schema.
     pub fn into_format(self, id: u32) -> Box<dyn Format> {
         Box::new(RegisteredFormat { id, writer: self.writer })
@@ -147,7 +131,7 @@ impl Format for RegisteredFormat {
             DataWriter::AvroDocument(schema) => avro_document::write(into, schema, document()?)?,
             DataWriter::JsonDocument(schema) => {
                 let json = document()?;
-                schema.check(change.version.hlc, json)?;
+                schema.check(json)?;
                 into.extend_from_slice(json.as_bytes());
             }
         }

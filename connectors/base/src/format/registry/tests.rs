@@ -252,14 +252,12 @@ fn json_documents_are_checked_and_sent_unchanged() {
     }
 }
 
-fn strictly(schema: &Value, value: &str) -> Result<Vec<u8>, String> {
-    let schema = MessageSchema::parse(FormatName::JsonSchema, &schema.to_string())?.with_strictness(true);
-    let settings = FormatSettings::new(FormatName::JsonSchema);
-    encode(&mut encoder(schema.map_err(|error| error.to_string())?, &settings), value)
+fn validate(schema: &Value, value: &str) -> Result<Vec<u8>, String> {
+    document(FormatName::JsonSchema, schema, value)
 }
 
 #[test]
-fn violations_beyond_the_structure_are_rejected_only_on_request() {
+fn violations_beyond_the_structure_are_rejected() {
     let branch = json!({"items": {"$ref": "#"}, "pattern": "^a"});
     let deep = format!("{}\"secret\"{}", "[".repeat(120), "]".repeat(120));
     let draft = "https://json-schema.org/draft/2020-12/schema";
@@ -275,23 +273,20 @@ fn violations_beyond_the_structure_are_rejected_only_on_request() {
         (json!({"$schema": draft, "prefixItems": [{"type": "null"}], "items": false}), "[1]", "not of type"),
         (json!({"anyOf": [branch, branch]}), deep.as_str(), "is invalid"),
         (json!({"$ref": "other.json"}), "1", "no other document"),
-        (json!({"required": true}), "{}", "needs a valid schema_file"),
+        (json!({"required": true}), "{}", "must be valid"),
     ] {
-        assert_eq!(document(FormatName::JsonSchema, &schema, value), Ok(value.into()), "{schema}");
-        let error = strictly(&schema, value).unwrap_err();
+        let error = validate(&schema, value).unwrap_err();
         assert!(error.contains(expected), "{schema}: {error}");
     }
-    assert!(strictly(&branch, r#"["a"]"#).is_ok());
-    let partly_known = json!({"type": "array", "items": {"$ref": "other.json"}});
-    assert!(document(FormatName::JsonSchema, &partly_known, "1").unwrap_err().contains("not of type"));
+    assert!(validate(&branch, r#"["a"]"#).is_ok());
 }
 
 #[test]
 fn a_pattern_can_look_around() {
     let schema = json!({"pattern": "^(?!test-).*(?<!-old)$"});
-    assert!(strictly(&schema, r#""order-17""#).is_ok());
+    assert!(validate(&schema, r#""order-17""#).is_ok());
     for value in [r#""test-17""#, r#""order-old""#] {
-        assert!(strictly(&schema, value).unwrap_err().contains("violates pattern"), "{value}");
+        assert!(validate(&schema, value).unwrap_err().contains("violates pattern"), "{value}");
     }
 }
 

@@ -38,6 +38,8 @@ const CREATION_MS: i32 = 8_000;
 const LOGIN_PAUSES_MS: [u64; 4] = [250, 500, 1_000, 2_000];
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
+type Address = (String, u16);
+
 trait Stream: Read + Write + Send {}
 
 impl<S: Read + Write + Send> Stream for S {}
@@ -187,7 +189,18 @@ impl AdminConnection {
         Ok(connection)
     }
 
-    fn controller(&mut self) -> io::Result<Option<(String, u16)>> {
+    /// Returns the number of running brokers.
+    pub(crate) fn count_brokers(&mut self) -> io::Result<usize> {
+        Ok(self.brokers()?.0.len())
+    }
+
+    fn controller(&mut self) -> io::Result<Option<Address>> {
+        let (mut brokers, controller) = self.brokers()?;
+        Ok(brokers.remove(&controller))
+    }
+
+    /// Returns the running brokers by their IDs, and the ID of the controller.
+    fn brokers(&mut self) -> io::Result<(BTreeMap<i32, Address>, i32)> {
         // No topics, and none is created.
         let mut response = self.call(METADATA, &[0; 5])?;
         response.try_get_i32()?; // the throttle time
@@ -199,7 +212,7 @@ impl AdminConnection {
             brokers.insert(id, (host, u16::try_from(port).map_err(io::Error::other)?));
         }
         get_string(&mut response)?; // the cluster ID
-        Ok(brokers.remove(&response.try_get_i32()?))
+        Ok((brokers, response.try_get_i32()?))
     }
 
     /// Sends a request, and returns the body of its response.

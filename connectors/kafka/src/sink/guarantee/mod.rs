@@ -5,6 +5,7 @@ pub(crate) mod blocks;
 mod clock;
 pub(crate) mod exactly_once;
 pub(crate) mod late;
+pub(crate) mod lost_writes;
 pub(crate) mod ownership;
 mod pace;
 pub(crate) mod resumption;
@@ -29,6 +30,8 @@ use crate::config::KafkaDelivery;
 #[derive(Default)]
 pub(crate) struct GuaranteeMemory {
     pub(crate) late: Arc<LateRequests>,
+    /// Whether an at-least-once sink has found no lost write in its topics.
+    pub(crate) has_checked_writes: bool,
     pace: TransactionPace,
     /// The change events that the last run has left undelivered.
     undelivered: BlockContents,

@@ -57,10 +57,9 @@ pub(super) async fn registered_format(
         (config.format(), config.schema_file.clone(), config.connect_timeout.get());
     let (format, subject) = (settings.format, format!("{topic}-value"));
     let (registry, topic) = (registry.clone(), topic.to_owned());
-    let is_strict = config.strict_schema;
     let read_files = move || {
         let schema = match file {
-            Some(file) => MessageSchema::read(format, &file)?.with_strictness(is_strict)?,
+            Some(file) => MessageSchema::read(format, &file)?,
             None => MessageSchema::of_columns(&settings, &topic),
         };
         Ok::<_, SinkError>((schema, client(&registry, timeout)?))

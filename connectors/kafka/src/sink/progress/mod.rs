@@ -1,7 +1,7 @@
 //! The progress topic, which stores a sink's position in Kafka. This file creates the topic and reads its
 //! last committed record. [`ProgressTopic`] blocks, so it runs on the blocking thread pool.
 
-mod newest_write;
+pub(crate) mod newest_write;
 pub(crate) mod partial;
 pub(crate) mod record;
 pub(crate) mod reports;

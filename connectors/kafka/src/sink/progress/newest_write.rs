@@ -12,7 +12,7 @@ pub(super) fn to_headers(write: NewestWrite, cluster: &str) -> [(&'static str, S
 }
 
 /// Returns the write that the headers of a record name, if any.
-pub(super) fn from_headers(record: &KafkaMessage<'_>) -> Option<NewestWrite> {
+pub(crate) fn from_headers(record: &KafkaMessage<'_>) -> Option<NewestWrite> {
     let mut dot = record.header(DOT)?.rsplit('/');
     let offset = Offset::new(dot.next()?.parse().ok()?);
     let partition = PartitionId::new(dot.next()?.parse().ok()?);

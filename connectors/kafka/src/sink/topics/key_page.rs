@@ -12,6 +12,14 @@ use crate::client::reader::{PartitionRead, ReadFailure, TopicReader};
 /// The approximate memory of an entry, in addition to its key.
 const BESIDE: usize = 100;
 
+/// Selects keys by their last message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Listing {
+    #[default]
+    Live,
+    Deleted,
+}
+
 /// The lowest keys from a given one on that fit into a number of bytes. A page costs a reading of the whole partition.
 pub(crate) struct KeyPage {
     first: Option<Bytes>,
@@ -34,6 +42,7 @@ impl KeyPage {
         topic: &TopicReader<'_>,
         (partition, below): (i32, i64),
         tree: &str,
+        listing: Listing,
     ) -> Result<(), SinkError> {
         let (first, end) = topic.stable_bounds(partition, below)?;
         if first >= end {
@@ -55,7 +64,8 @@ impl KeyPage {
             if let (Some(key), Some(version)) = (message.key(), version) {
                 let sender = message.header(TREE);
                 let is_own = sender.is_none_or(|sender| sender == tree);
-                self.see(key, (is_own && message.payload().is_some()).then_some(version));
+                let is_listed = message.payload().is_some() == (listing == Listing::Live);
+                self.see(key, (is_own && is_listed).then_some(version));
             }
             if message.offset() + 1 >= end {
                 return Ok(());
@@ -63,7 +73,7 @@ impl KeyPage {
         }
     }
 
-    /// Notes the next message of a key; None: it was deleted.
+    /// Notes the next message of a key. `None` removes the key from the page.
     fn see(&mut self, key: &[u8], version: Option<Version>) {
         let is_of_page = self.first.as_deref().is_none_or(|first| first <= key)
             && self.end.as_deref().is_none_or(|end| key < end);

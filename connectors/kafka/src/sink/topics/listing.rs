@@ -8,7 +8,7 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::id::Version;
 
 use super::SinkTopics;
-use super::key_page::KeyPage;
+use super::key_page::{KeyPage, Listing};
 use super::sink_topic::SinkTopic;
 use crate::audit::awaited_ends::AwaitedEnds;
 use crate::audit::risks::TopicRisk;
@@ -24,6 +24,7 @@ const KEYS_BYTES: usize = 32 << 20;
 /// Where the listing resumes.
 #[derive(Debug, Default)]
 pub(crate) struct KeyListPosition {
+    kind: Listing,
     topic: usize,
     /// The end offsets of its partitions when the listing was first attempted.
     ends: Option<Vec<i64>>,
@@ -34,15 +35,15 @@ pub(crate) struct KeyListPosition {
 }
 
 impl SinkTopics {
-    /// Returns some of the keys that the topics hold for this tree, partition by partition.
+    /// Returns some of the keys that the topics hold for this tree, partition by partition. `anew` begins a listing.
     pub(crate) async fn keys(
         &mut self,
         run: &RunContext,
-        anew: bool,
+        anew: Option<Listing>,
         awaited: &mut BTreeMap<Arc<str>, AwaitedEnds>,
     ) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        if anew {
-            self.listing = KeyListPosition::default();
+        if let Some(kind) = anew {
+            self.listing = KeyListPosition { kind, ..KeyListPosition::default() };
         }
         while self.listing.topic < self.all.len() {
             let at = self.listing.topic;
@@ -56,7 +57,9 @@ impl SinkTopics {
             };
             let Some(&end) = ends.get(self.listing.partition) else {
                 let later_ends = std::mem::take(&mut self.listing.later_ends);
-                self.listing = KeyListPosition { topic: at + 1, later_ends, ..KeyListPosition::default() };
+                let kind = self.listing.kind;
+                self.listing =
+                    KeyListPosition { kind, topic: at + 1, later_ends, ..KeyListPosition::default() };
                 continue;
             };
             let keys = self.next_page(run, at, end).await;
@@ -119,7 +122,7 @@ impl SinkTopics {
         end: i64,
     ) -> Result<Vec<(Bytes, Version)>, SinkError> {
         let partition = i32::try_from(self.listing.partition).unwrap_or(i32::MAX);
-        let first = self.listing.first.clone();
+        let (first, kind) = (self.listing.first.clone(), self.listing.kind);
         let (config, topic, tree) = (run.config.clone(), self.all[at].name(), run.ctx.tree.clone());
         let read = move |caller: &CallerHandle| {
             let mut page = KeyPage::new(first, KEYS_BYTES);
@@ -127,7 +130,8 @@ impl SinkTopics {
                 true => TopicReader::committed(&config, &topic, caller)?,
                 false => TopicReader::uncommitted(&config, &topic, caller)?,
             };
-            reader.under_one_leader(partition, || page.read(&reader, (partition, end), tree.as_str()))?;
+            reader
+                .under_one_leader(partition, || page.read(&reader, (partition, end), tree.as_str(), kind))?;
             Ok(page.finish())
         };
         let (keys, next) = run.clients.run(read).await?;

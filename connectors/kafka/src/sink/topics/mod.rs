@@ -1,7 +1,7 @@
 //! [`SinkTopics`]: the topics of a run. It finds or creates them, recognizes them, and encodes their stored state.
 
 pub(crate) mod ends;
-mod key_page;
+pub(crate) mod key_page;
 mod listing;
 mod opening;
 pub(crate) mod placement;

@@ -11,6 +11,7 @@ use crate::audit::compaction;
 use crate::client::lookup::{PAUSE, TopicLookup};
 use crate::client::reader::TopicReader;
 use crate::client::sharing::caller::CallerHandle;
+use crate::client::topic_settings::TopicContents;
 use crate::client::{admin, faults};
 use crate::config::{table_names, topic_names};
 use crate::sink::context::RunContext;
@@ -115,8 +116,15 @@ impl SinkTopics {
             }
             if !new.is_empty() {
                 let config = run.config.clone();
+                let has_keys = !config.has_events() && !run.ctx.changes.has_stream_items();
+                let contents = if has_keys { TopicContents::Keys } else { TopicContents::Events };
                 let create = move |caller: &CallerHandle| {
-                    admin::create(&config, &new.iter().map(|name| &**name).collect::<Vec<_>>(), caller)
+                    admin::create(
+                        &config,
+                        &new.iter().map(|name| &**name).collect::<Vec<_>>(),
+                        contents,
+                        caller,
+                    )
                 };
                 run.clients.run(create).await?;
                 began = Instant::now();

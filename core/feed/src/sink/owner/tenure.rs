@@ -218,6 +218,13 @@ impl SinkTenure {
         self.owned.store_progress(progress).await
     }
 
+    /// Ends this tenure, and makes this site take over in the next epoch, from the progress that the destination stores.
+    pub(crate) fn take_over_again(&self) {
+        let owner = &self.ownership.owner;
+        let epoch = owner.rank().next_epoch().unwrap_or(u32::MAX).into();
+        self.owned.meet_rival(&self.ownership, &SinkOwner { epoch, ..owner.clone() });
+    }
+
     pub(super) fn owned(&self) -> &OwnedSink {
         &self.owned
     }

@@ -58,6 +58,12 @@ impl PumpWorker {
         self.identity.as_ref()?.expiry.as_ref()
     }
 
+    /// Returns whether the tree has a value whose delete the sink has yet to deliver. Only a write or a seed adds one.
+    pub(super) fn awaits_expiry(&self) -> bool {
+        let mark = self.expiry().map(|expiry| expiry.mark.load(Ordering::Relaxed));
+        mark.is_some_and(|mark| self.pump.log.has_deadline_within(mark, u64::MAX))
+    }
+
     /// Completes when it is time to look for expired values. Cancel-safe.
     pub(super) async fn expiry_due(&self) {
         match self.expiry() {

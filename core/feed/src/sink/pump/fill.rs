@@ -174,6 +174,7 @@ impl PumpWorker {
                 || recovered_keys.contains(&row.key)
                 || recovered.contains(row.version, &row.key)
         };
+        let Some(delivered) = self.list_delivered(sink).await? else { return Ok(false) };
         let mut bytes = 0;
         loop {
             let (log, after) = (self.pump.log.clone(), snapshot.after.clone());
@@ -189,6 +190,7 @@ impl PumpWorker {
             if let Some(keys) = &patched {
                 some.rows.retain(|row| is_among(keys, &row.key));
             }
+            self.skip_delivered(&delivered, &mut some.rows, at)?;
             if let Some(identity) = &self.identity {
                 let new: Vec<StateRow> = some.rows.iter().filter(is_new).cloned().collect();
                 identity.board.findings.examine_patches(&new, self.pump.log.as_ref(), sink, &self.pump.name);

@@ -191,8 +191,8 @@ impl PumpWorker {
                 Some(format!("{}; {accept} continues after the last delivered event", fault.text()))
             }
             RunFault::Sink(error) if error.is_log_went_back() => Some(format!(
-                "{}; {accept} continues from the restored position, and repeats the items that this site gets back \
-                 from its peers",
+                "{}; {accept} keeps them and continues from the restored position, which repeats any items \
+                 that this site gets back from its peers",
                 fault.text()
             )),
             RunFault::Sink(error) if error.is_destination_changed() && self.takes_blocks() => Some(format!(

@@ -15,6 +15,7 @@ mod in_flight;
 mod isolation;
 mod item_scan;
 mod poison;
+mod recovery;
 pub(super) mod requests;
 mod resend;
 mod sharing;

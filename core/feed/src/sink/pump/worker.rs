@@ -14,6 +14,7 @@ use super::handle::{PumpState, PumpStatus};
 use super::in_flight::InFlightBatches;
 use super::isolation::PoisonSearch;
 use super::poison::Next;
+use super::recovery::Recovery;
 use super::shutdown::StopBudget;
 use super::{Pump, PumpSettings};
 use crate::backoff::Backoff;
@@ -56,6 +57,7 @@ pub(crate) struct PumpWorker {
     pub(super) snapshot: Option<SnapshotPosition>,
     /// The rows that the sink has asked for in this run.
     pub(super) requested_rows: ResendRequest,
+    pub(crate) recovery: Recovery,
     pub(super) backoff: Backoff,
     pub(super) retries: RetryLog,
     /// Separate from `retries`, so that a halt is logged even if it follows a long outage.
@@ -93,6 +95,7 @@ impl PumpWorker {
             known: StoredSink::default(),
             snapshot: None,
             requested_rows: ResendRequest::default(),
+            recovery: Recovery::default(),
             backoff,
             retries: RetryLog::default(),
             halts: RetryLog::default(),
@@ -111,6 +114,7 @@ impl PumpWorker {
     /// Drives a sink, run after run, until the pump is stopped or the sink must start over. In the second case it
     /// returns the reason.
     pub(crate) async fn drive(&mut self, sink: &mut dyn Sink) -> Option<PositionLost> {
+        self.recovery.check = sink.stateful().map(|sink| sink.loss_check()).unwrap_or_default();
         let lost = loop {
             let started = Instant::now();
             self.news = self.pump.news.follow();
@@ -129,7 +133,9 @@ impl PumpWorker {
                 continue;
             }
             let fault = self.named(fault);
-            self.note_lost_history(&fault).await;
+            if self.note_lost_history(&fault).await && self.recovery.is_possible() && !self.is_stopped() {
+                continue;
+            }
             if let Some(lost) = self.begins_anew(&fault) {
                 break Some(lost);
             }
@@ -178,6 +184,7 @@ impl PumpWorker {
             () = self.stop.cancelled() => false,
             () = self.wake.notified() => true,
             () = self.news.changed() => true,
+            () = self.writes_returned() => true,
             () = waited => true,
         }
     }
@@ -193,13 +200,15 @@ impl PumpWorker {
     async fn run(&mut self, sink: &mut dyn Sink) -> Result<(), RunFault> {
         self.begin_run();
         self.begin_shared_run();
-        self.demand_history()?;
+        if !self.recover(sink).await? {
+            return Ok(());
+        }
         let checkpoint = self.durable();
         if self.pump.checkpoint.is_some_and(|before| before != checkpoint) {
             self.report(checkpoint, true); // what was parked since is passed over
         }
         let is_due = self.owes_rows() || self.must_look(sink) || !self.pump.settings.dormant;
-        let works_while_idle = sink.delivers_while_idle() || self.expiry().is_some();
+        let works_while_idle = sink.delivers_while_idle() || self.awaits_expiry();
         if !is_due && !works_while_idle && !self.awake(checkpoint).await? {
             return Ok(());
         }

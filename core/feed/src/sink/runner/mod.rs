@@ -73,7 +73,8 @@ pub struct SinkSettings {
     /// How long the owner must be silent and deliver nothing before a standby takes over by itself. It needs an `owner`,
     /// `min_replicas` of 2 or more, and a sink that [reads its owner](super::StatefulSink::read_owner). Default: never.
     pub failover_after: Option<Duration>,
-    /// Whether the sink receives a delete when a plain value expires. Default `false`.
+    /// Whether the sink receives a delete when a plain value expires. Default `true`. It has no effect on a sink of stream
+    /// items, of change events or of a whole database.
     pub expiry_deletes: bool,
     /// Patterns of stream paths, such as `outbox/**`. If there are any, the sink receives the
     /// [items](crate::contract::Change::stream_item) of those streams and no keys. It needs an `owner`. Default: none.
@@ -101,9 +102,17 @@ impl Default for SinkSettings {
             owner: None,
             min_replicas: 1,
             failover_after: None,
-            expiry_deletes: false,
+            expiry_deletes: true,
             streams: Vec::new(),
         }
+    }
+}
+
+impl SinkSettings {
+    /// Turns off `expiry_deletes` unless `sink` delivers single keys.
+    #[doc(hidden)]
+    pub fn fit_to(&mut self, sink: &dyn Sink) {
+        self.expiry_deletes &= self.streams.is_empty() && !sink.stages_changes();
     }
 }
 
@@ -164,12 +173,13 @@ impl SinkRunner {
     /// Like [`spawn`](Self::spawn), for a sink that may involve other sites.
     #[doc(hidden)]
     pub fn spawn_shared(
-        self,
+        mut self,
         tasks: &Tasks,
         mut sink: Box<dyn Sink>,
         paused: bool,
         sharing: SinkSharing,
     ) -> SinkHandle {
+        self.settings.fit_to(sink.as_ref());
         let owned = sharing.owned.clone();
         let board = Arc::new(RunnerState::new(&self, sink.as_ref(), paused, sharing));
         let standby = owned.map(|owned| Standby::new(owned, &self, board.clone(), tasks));
@@ -402,7 +412,8 @@ impl Running {
                 "the position of the sink is lost; redelivering all data"
             );
         }
-        let anew = StoredSink { emptied: lost.emptied, ..StoredSink::anew(random) };
+        let mut anew = StoredSink { emptied: lost.emptied, ..StoredSink::anew(random) };
+        anew.instance = lost.instance.unwrap_or(anew.instance);
         cursors.begin_anew(&consumer_of(name), None, anew, Some(lease.fence())).await
     }
 

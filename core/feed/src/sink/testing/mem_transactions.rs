@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 
 use super::conformance::DeliveredChange;
 use super::mem_sink::keys_there;
-use crate::contract::{Change, ChangeView};
+use crate::causal::OriginMarks;
+use crate::contract::{Change, ChangeView, Located};
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, SnapshotPosition};
 use crate::id::Version;
@@ -18,7 +19,7 @@ use crate::record::Kind;
 use crate::sink::contract::{Sink, SinkContext};
 use crate::sink::owner::ownership::OwnerRecord;
 use crate::sink::position_check::{KeptPosition, PositionCheck, StoredPosition};
-use crate::sink::stateful::StatefulSink;
+use crate::sink::stateful::{LossCheck, StatefulSink};
 
 /// How long a transaction lasts.
 const INTERVAL: Duration = Duration::from_millis(5);
@@ -51,6 +52,7 @@ struct State {
     expands_ranges: bool,
     /// Whether standbys fail to read the record.
     hides_record: bool,
+    loss_check: LossCheck,
 }
 
 /// The committed data of a [`TransactionalSink`]. Cheap to clone; outlives its sinks.
@@ -81,6 +83,11 @@ impl TransactionalDestination {
     /// Makes a standby's reads of the record fail, or work again.
     pub fn hide_record(&self, is_hidden: bool) {
         self.0.lock().hides_record = is_hidden;
+    }
+
+    /// Makes the sinks look for writes that their site has lost, as the built-in ones do.
+    pub fn check_for_losses(&self) {
+        self.0.lock().loss_check = LossCheck::Versions;
     }
 
     /// Creates a sink for this destination, as a newly started process would.
@@ -265,7 +272,18 @@ impl Sink for TransactionalSink {
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        let data = self.destination.data();
+        let (data, identity) = (self.destination.data(), ctx.log.identity());
+        let is_own = data.kept.as_ref().is_some_and(|(kept, _)| kept.instance == ctx.instance);
+        let newest = data.changes.last().filter(|_| is_own && self.loss_check() != LossCheck::Unknown);
+        if let Some((dot, version)) = newest.and_then(|change| Some((change.dot?, change.version)))
+            && dot.origin == identity.origin()
+        {
+            let mut marks = OriginMarks::new(identity.incarnation, identity.partitions);
+            marks.advance(dot.partition, dot.offset.next(), version.hlc);
+            if let Located::WentBack { .. } = ctx.log.locate(dot.origin, Some(&marks)).await? {
+                return Err(SinkError::log_went_back());
+            }
+        }
         self.begin(ctx, &data)
     }
 
@@ -334,6 +352,10 @@ impl StatefulSink for TransactionalSink {
 
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         Ok(keys_there(self.destination.changes(), after.as_deref()))
+    }
+
+    fn loss_check(&self) -> LossCheck {
+        self.destination.0.lock().loss_check
     }
 
     fn stores_owner(&self) -> bool {

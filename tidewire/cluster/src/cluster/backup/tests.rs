@@ -167,6 +167,35 @@ async fn in_state(cluster: &Cluster, state: &str) -> String {
     }
 }
 
+#[cfg(feature = "jsonl")]
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_sink_halts_after_a_restore_without_peers_until_it_starts_over() {
+    use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("out.jsonl");
+    let sink = || JsonlSink::new(JsonlConfig::new(path.to_str().expect("text"))).expect("valid");
+    let cluster = open(folder.path(), "first").await;
+    cluster.add_sink("t", "out", sink()).await.expect("a new sink");
+    put(&cluster.tree("t").await.expect("created"), 0..5).await;
+    in_state(&cluster, "caught_up").await;
+    cluster.backup("daily").await.expect("a backup");
+    put(&cluster.tree("t").await.expect("it is there"), 5..10).await;
+    cluster.shutdown().await.expect("a clean stop");
+
+    restore(&RealDisk, &daily(folder.path()), &folder.path().join("second"), true).await.expect("restored");
+    let cluster = open(folder.path(), "second").await;
+    cluster.add_sink("t", "out", sink()).await.expect("it is known");
+    let reason = in_state(&cluster, "halted").await;
+    assert!(reason.contains("clear the destination") && reason.contains("sinks reset out"), "{reason}");
+    std::fs::remove_file(&path).expect("removed");
+    cluster.reset_sink("t", "out", Start::Beginning).await.expect("reset");
+    in_state(&cluster, "caught_up").await;
+    cluster.shutdown().await.expect("a clean stop");
+    let lines = std::fs::read_to_string(&path).expect("written");
+    assert!(lines.lines().count() == 5 && !lines.contains("k05"), "{lines}");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_sink_and_no_reader_misses_changes_when_a_restored_log_has_passed_its_position() {
     let folder = tempfile::tempdir().expect("a folder");

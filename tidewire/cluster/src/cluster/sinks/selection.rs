@@ -58,7 +58,7 @@ pub(super) fn select_items(
     let mut described = SinkConfig::new(name, tree, sink.kind());
     described.streams.clone_from(&settings.streams);
     described.owner = settings.owner.as_ref().map(ToString::to_string);
-    (described.key_prefixes, described.expiry_deletes) = (sink.key_prefixes(), settings.expiry_deletes);
+    described.key_prefixes = sink.key_prefixes();
     if settings.pump.on_poison == OnPoison::DeadLetter {
         described.on_poison = config::OnPoison::DeadLetter;
     }

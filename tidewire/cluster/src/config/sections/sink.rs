@@ -137,10 +137,12 @@ settings! {
         #[bounds(between(seconds(1), hours(24)).or_zero())]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub failover_after: Option<HumanDuration> = None,
-        /// Whether the sink delivers a delete when a value expires. Default: false.
+        /// Whether the sink delivers a delete when a value expires. Default: true. It applies only to sinks of keys.
         ///
         /// See docs/connect/sinks.md#deleting-expired-values.
-        pub expiry_deletes: bool = false,
+        // Earlier releases refuse `true` for other sinks, and read these settings from `members.toml`.
+        #[serde(skip_serializing_if = "Clone::clone")]
+        pub expiry_deletes: bool = true,
         #[other_keys]
         /// The settings that are specific to the sink's type. The connector parses and validates them.
         pub settings: toml::Table,

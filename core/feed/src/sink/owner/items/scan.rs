@@ -5,7 +5,7 @@ use super::contract::{ScanBounds, SettledTree};
 use super::state::{ItemState, StoredScan};
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, FeedError, SnapshotPosition};
-use crate::id::{Dot, Hlc, SeedNumber};
+use crate::id::{Dot, SeedNumber};
 use crate::sink::fault::RunFault;
 use crate::sink::owner::owned_sink::OwnedSink;
 use crate::sink::owner::progress::SinkProgress;
@@ -82,7 +82,7 @@ impl<'t> ItemCheck<'t> {
         Ok(ScanPlan { position: unfinished.unwrap_or_else(|| start(scan.seed)), bounds })
     }
 
-    /// Halts if this site has recovered writes of its own since the sink first ran, as it does after a restore.
+    /// Halts if this site has recovered writes of its own, as it does after a restore, and the sink has passed a later one.
     ///
     /// For example, the backup ends at write 5, and a peer has writes 6 to 9. If the restored site writes before it gets
     /// them, it uses offset 6 again with a later timestamp, and the watermarks then cover items that were never sent.
@@ -93,7 +93,7 @@ impl<'t> ItemCheck<'t> {
         if known == Some(recovered) {
             return Ok(());
         }
-        if known.is_some() && self.tenure.durable_progress().newest().get(site.tag()) > Hlc::ZERO {
+        if known.is_some() && self.tenure.durable_progress().newest().get(site.tag()) > recovered {
             return Err(halt(format!(
                 "this site was restored and has recovered later writes from a peer, so it is not known which of their \
                  items the destination has; permit gaps and repeats with `tidewire sinks accept {name} --tree {tree}`, \
