@@ -97,8 +97,7 @@ impl Cluster {
             let key = key_of(&source);
             if self.abandons_slot(&key, wanted.iter().find(|new| new.is_same_source(&source))) {
                 let message = format!(
-                    "source {} of tree {} would leave its replication slot behind, so nothing was changed; {}, and send \
-                     SIGHUP again",
+                    "source {} of tree {} would leave its replication slot behind, so nothing was changed; first {}",
                     key.1,
                     key.0,
                     removal_advice(&key)
