@@ -145,6 +145,44 @@ fn needs_stores_each_change_reaches_postgres_once_across_kills() {
 
 #[test]
 #[ignore = "needs stores: scripts/test services"]
+fn needs_stores_a_table_with_foreign_rows_is_written_only_after_its_halt_is_resolved() {
+    for (owner, command, expected) in [
+        ("", "restart", &["own"][..]),
+        ("", "accept", &["foreign", "own"]),
+        ("owner = 'eu'\ndelivery = 'exactly_once'", "takeover", &["foreign", "own"]),
+    ] {
+        let schema = Schema::new(&format!("{AUDITED_TABLE}; INSERT INTO out VALUES ('foreign', 1, '')"));
+        let mut sites = [Server::new("eu"), Server::new("us")];
+        for (site, peer) in [(&sites[0], &sites[1]), (&sites[1], &sites[0])] {
+            let has_sink = site.id() == "eu" || command == "takeover";
+            let sink = if has_sink { schema.sink("out", owner) } else { String::new() };
+            site.configure(&[(peer.id(), peer.replication_port())], &sink);
+        }
+        sites.iter_mut().for_each(Server::start);
+        let entries = [("own".to_owned(), "1".to_owned())];
+        eventually("a write is acknowledged", 30, || sites[0].api().wrote_batch(&entries).then_some(()));
+        let expect_halt = |site: &Server| {
+            let reason = wait_for_state(site, "halted")["reason"].to_string();
+            assert!(reason.contains("has rows that this sink has not written"), "{reason}");
+            assert_eq!(schema.run("SELECT key FROM out"), ["foreign"]);
+        };
+        expect_halt(&sites[0]);
+        if command == "restart" {
+            schema.run("DELETE FROM out");
+        }
+        if command == "takeover" {
+            run(&sites[1], &["sinks", "takeover", "out"]);
+            expect_halt(&sites[1]);
+            run(&sites[1], &["sinks", "accept", "out"]);
+        } else {
+            run(&sites[0], &["sinks", command, "out"]);
+        }
+        schema.wait_for("SELECT key FROM out ORDER BY key", expected);
+    }
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
 fn needs_stores_each_change_reaches_postgres_once_across_takeovers() {
     let (schema, mut sites) = (Schema::new(AUDITED_TABLE), [Server::new("eu"), Server::new("us")]);
     for (site, peer) in [(&sites[0], &sites[1]), (&sites[1], &sites[0])] {

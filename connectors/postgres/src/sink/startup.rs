@@ -73,6 +73,10 @@ pub(super) async fn resume(
         Some(table) => table,
         None => Table::create(&session.client, &session.table, config).await?,
     };
+    // Starting over is no permission, because a takeover does that without being told to.
+    if identity.oid == 0 && !ctx.restart.is_accepted && !table.is_empty(&session.client).await? {
+        return Err(foreign_rows(&session, ctx));
+    }
     if loss.is_some() {
         // The sink is starting over. The old watermarks must not tell a successor that the table is complete.
         progress = progress.without_position();
@@ -98,6 +102,16 @@ pub(super) async fn resume(
         }
     }
     Ok((run, committed.and(Some(from))))
+}
+
+/// The halt of a sink that has never run on its table, and finds rows in it.
+fn foreign_rows(session: &Session, ctx: &SinkContext) -> SinkError {
+    let sink = format!("{} --tree {}", ctx.sink, ctx.tree);
+    misconfigured(format!(
+        "table {} has rows that this sink has not written; choose another table, or empty it and run `tidewire sinks \
+         restart {sink}`; if the sink may overwrite and delete those rows, run `tidewire sinks accept {sink}`",
+        session.table
+    ))
 }
 
 /// Reports the partitions whose rows may have left the table since `known`.

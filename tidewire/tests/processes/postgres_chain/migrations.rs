@@ -4,7 +4,8 @@ use std::process::Stdio;
 
 use super::database::Database;
 use super::source_section;
-use super::whole_database::{sink_section, wait_for, wait_for_reason};
+use super::whole_database::{run, sink_section, wait_for, wait_for_reason};
+use crate::processes::eventually;
 use crate::processes::server::Server;
 
 struct DatabasePair {
@@ -248,4 +249,30 @@ fn needs_stores_a_type_that_both_databases_rename_is_kept_and_gets_new_labels() 
     pair.origin.run("ALTER TYPE old RENAME TO state; ALTER TYPE state ADD VALUE 'b'");
     pair.migrate("INSERT INTO t VALUES (2, 'b')", &["t"]);
     assert_eq!(pair.replica.run("SELECT DISTINCT pg_typeof(v) FROM t"), "state");
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_the_copy_skips_transient_rows_and_keeps_renamed_and_foreign_ones() {
+    let pair =
+        DatabasePair::new("CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE)", "INSERT INTO t VALUES (1)");
+    pair.replica.run("ALTER TABLE t ADD CHECK (id <> 2)");
+    pair.migrate(
+        "INSERT INTO t VALUES (2, 7); DELETE FROM t WHERE id = 2; INSERT INTO t VALUES (3, 7)",
+        &["t"],
+    );
+
+    pair.migrate("ALTER TABLE t RENAME TO u", &["u"]);
+    eventually("the old keys are deleted", 120, || {
+        pair.server.api().scan().keys().all(|key| key.starts_with("u/")).then_some(())
+    });
+    pair.migrate("INSERT INTO u VALUES (4)", &["u"]);
+
+    pair.replica.run(
+        "SET ROLE plain; DROP TABLE u; CREATE TABLE u (id int PRIMARY KEY, n int); INSERT INTO u VALUES (9)",
+    );
+    wait_for_reason(&pair.server, "halted", "has rows that this sink has not written");
+    assert_eq!(pair.replica.run("DELETE FROM u RETURNING id").lines().next(), Some("9"));
+    run(&pair.server, &["sinks", "restart", "replica"]);
+    pair.converge(&["u"]);
 }

@@ -376,7 +376,9 @@ impl DatabaseWriter {
     /// Returns whether the sink has written a table, possibly before it was renamed in both databases.
     pub(super) fn owns(&self, table: &TableDescription, oid: u32) -> bool {
         let tables = &self.catalog.tables;
-        tables.contains_key(&table.prefix) || tables.values().any(|owned| owned.identity.oid == oid)
+        // After a restore of the destination, the OIDs are unknown.
+        tables.get(&table.prefix).is_some_and(|owned| owned.identity.oid == 0)
+            || tables.values().any(|owned| owned.identity.oid == oid)
     }
 
     /// Finds the tables in the destination. Also returns the new names of those that the source has renamed.

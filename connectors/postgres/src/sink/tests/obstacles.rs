@@ -67,6 +67,7 @@ async fn needs_stores_harmless_triggers_and_higher_versions_raise_no_alarm() {
     ] {
         let newer = format!("INSERT INTO {home} VALUES ('newer', {}, 'kept')", i64::MAX);
         let mut rig = Rig::new(&format!("{TABLE}; {setup}; {newer}")).await;
+        rig.accept();
         let mut sink = rig.start().await.unwrap();
         for changes in [
             [Mutation::set("a", "1"), Mutation::set("b", " 1"), Mutation::set("newer", "1")],

@@ -73,6 +73,7 @@ impl Rig {
     pub(super) fn accept(&mut self) {
         self.context.instance = SinkInstance::new(self.context.instance.get() + 1);
         (self.context.state, self.context.checkpoint) = (None, self.log.end());
+        self.context.restart.is_accepted = true;
     }
 
     /// Returns the records after the checkpoint.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::random::Random;
-use tidewire_source::SourceState;
 use tidewire_source::testing::SourceRig;
+use tidewire_source::{ReplicationSlot as _, SourceState};
 use tokio::time::Instant;
 use tokio_postgres::SimpleQueryMessage;
 
@@ -122,10 +122,7 @@ impl Database {
     pub(super) async fn drop_slot(&self) {
         self.wait_for("NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '$SLOT' AND active)")
             .await;
-        self.run(
-            "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '$SLOT'",
-        )
-        .await;
+        self.source().release().await.unwrap();
     }
 }
 
