@@ -110,7 +110,8 @@ fn a_sink_halts_if_it_has_delivered_a_write_that_no_site_has() {
         for number in 0..20 {
             put(world, 0, &format!("new-{number}"), "1").await;
         }
-        seconds(400).await;
+        cluster(world, 0).restart_sink(TREE, SINK).expect("restarted");
+        seconds(5).await;
         let status = sink.status(&world.sites[0]).expect("the sink");
         assert_eq!(status.state, "halted", "{kind:?} {is_restore}: {status:?}");
         assert!(status.reason.unwrap_or_default().contains("changes that this tree lost"));

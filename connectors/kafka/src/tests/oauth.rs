@@ -220,7 +220,7 @@ async fn deliver_across_a_renewal() {
     rig.stop().await;
     let topic = brokers.topic.clone();
     let retention = blocking(move || admin::retention(&config, &topic, &CallerHandle::new().1)).await;
-    assert_eq!(retention, Some(Retention::Millis(7 * 24 * 3_600_000)));
+    assert_eq!(retention, Some(Retention::Forever));
 }
 
 async fn use_a_mailbox_across_a_renewal() {
