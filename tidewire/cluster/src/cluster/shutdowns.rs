@@ -134,6 +134,7 @@ impl Cluster {
         let links = self.0.links.status().into_iter().filter(|link| link.direction == Direction::Send);
         let links = links.filter(|link| !self.0.links.mailboxes.is_drained(&link.id, &link.tree));
         let mut sinks = self.0.sinks.status();
+        sinks.retain(|sink| sink.state != crate::status::REMOVED);
         sinks.retain(|sink| !standbys.contains(&(sink.tree.clone(), sink.name.clone())));
         let abandoned = AbandonedWork {
             uncommitted_records: self.trees().iter().map(Tree::abandoned_records).sum(),
