@@ -21,6 +21,8 @@ mod consumers;
 mod container;
 mod copies;
 mod credential_reloads;
+#[cfg(all(feature = "jsonl", feature = "http", feature = "kafka", feature = "postgres"))]
+mod default_sinks;
 mod delete_where;
 mod demo;
 mod dumped_collections;
@@ -71,6 +73,7 @@ mod readers;
 mod redis_port;
 mod relay;
 mod released;
+mod removed_sinks;
 #[cfg(feature = "postgres")]
 mod renamed_columns;
 mod repair;

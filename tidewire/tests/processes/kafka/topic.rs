@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
-use rdkafka::message::{Headers, Message as _};
+use rdkafka::message::{BorrowedMessage, Headers, Message as _};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
@@ -63,6 +63,30 @@ impl Topic {
 /// contains `part`.
 #[cfg(all(feature = "postgres", feature = "avro"))]
 pub(in crate::processes) fn read_topics(brokers: &str, part: &str) -> BTreeMap<String, String> {
+    let mut found = BTreeMap::<String, String>::new();
+    read_all(brokers, part, |message| {
+        let headers = message.headers().into_iter().flat_map(Headers::iter).map(|header| header.value);
+        let parts = [message.key(), message.payload()].into_iter().chain(headers).flatten();
+        found.entry(message.topic().to_owned()).or_default().extend(parts.map(String::from_utf8_lossy));
+    });
+    found
+}
+
+/// Returns the last value of each key in a topic, without the keys whose last message is a tombstone.
+pub(in crate::processes) fn read_table(brokers: &str, topic: &str) -> BTreeMap<String, String> {
+    let (mut table, text) = (BTreeMap::new(), |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned());
+    read_all(brokers, topic, |message| {
+        let key = text(message.key().expect("a key"));
+        match message.payload() {
+            Some(value) => table.insert(key, text(value)),
+            None => table.remove(&key),
+        };
+    });
+    table
+}
+
+/// Visits every message of each topic whose name contains `part`.
+fn read_all(brokers: &str, part: &str, mut visit: impl FnMut(&BorrowedMessage<'_>)) {
     let consumer: BaseConsumer = ClientConfig::new()
         .set("bootstrap.servers", brokers)
         .set("group.id", "claims")
@@ -72,7 +96,7 @@ pub(in crate::processes) fn read_topics(brokers: &str, part: &str) -> BTreeMap<S
         .set("fetch.wait.max.ms", "100")
         .create()
         .expect("a consumer");
-    let (mut all, mut found) = (TopicPartitionList::new(), BTreeMap::<String, String>::new());
+    let mut all = TopicPartitionList::new();
     let metadata = consumer.fetch_metadata(None, Duration::from_secs(60)).expect("the topics");
     for topic in metadata.topics().iter().filter(|topic| topic.name().contains(part)) {
         for partition in topic.partitions() {
@@ -84,21 +108,12 @@ pub(in crate::processes) fn read_topics(brokers: &str, part: &str) -> BTreeMap<S
     drop(all);
     while unfinished > 0 {
         match consumer.poll(Duration::from_secs(60)).expect("a message or the end of a partition") {
-            Ok(message) => {
-                let headers =
-                    message.headers().into_iter().flat_map(Headers::iter).map(|header| header.value);
-                let parts = [message.key(), message.payload()].into_iter().chain(headers).flatten();
-                found
-                    .entry(message.topic().to_owned())
-                    .or_default()
-                    .extend(parts.map(String::from_utf8_lossy));
-            }
+            Ok(message) => visit(&message),
             Err(rdkafka::error::KafkaError::PartitionEOF(_)) => unfinished -= 1,
             // A topic that has just been created may have no leader yet.
             Err(_) => {}
         }
     }
-    found
 }
 
 /// The first committed messages of a topic, so many, as Apache's own consumer sees them; fewer if a minute passes without one.
