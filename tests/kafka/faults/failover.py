@@ -23,7 +23,7 @@ from database import Database
 from history import Write, violations
 from links import Link
 from main import main, shuffled_forever
-from sites import Server, free_port, section
+from sites import UNCOMPACTED, Server, free_port, section
 
 NAMES = ("east", "north", "west")
 SINKS = ("kafka", "postgres")
@@ -65,7 +65,7 @@ def start_sites(binary: Path, folder: Path, kafka: Cluster, database: Database, 
     shared = {"tree": ORDERS, "owner": "west", "min_replicas": 2, "failover_after": "2s"}
     text = section("[[trees]]", name=ORDERS)
     topic = {"brokers": kafka.address, "topic": ORDERS, "delivery": "exactly_once"}
-    text += section("[[sinks]]", name="kafka", type="kafka", **topic, **shared)
+    text += section("[[sinks]]", name="kafka", type="kafka", **topic, **shared) + UNCOMPACTED
     table = {"url": database.url, "password_file": str(database.password_file), "table": ORDERS}
     text += section("[[sinks]]", name="postgres", type="postgres", **table, **shared)
     sites = []

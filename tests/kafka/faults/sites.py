@@ -20,6 +20,9 @@ from ports import free_port
 TREES = ("orders", "copy")
 KEYS = 40
 
+# The checks empty a partition on purpose, which Kafka refuses for a compacted topic.
+UNCOMPACTED = 'topic_config = { "cleanup.policy" = "delete" }\n'
+
 
 def section(heading: str, **settings: object) -> str:
     return f"{heading}\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items())
@@ -33,6 +36,7 @@ def connectors(site: str, brokers: str) -> str:
     for delivery in "exactly_once", "at_least_once":
         topics = {"topic": delivery, "progress_topic": f"{delivery}-progress"}
         text += section("[[sinks]]", name=delivery.replace("_", "-"), tree="orders", delivery=delivery, **topics, **kafka)
+        text += UNCOMPACTED
     return text
 
 
