@@ -454,7 +454,8 @@ impl RetirementDriver<'_> {
             .into_iter()
             .map(|sink| (sink.tree, sink.name))
             .collect();
-        let running = self.cluster.0.sinks.status().into_iter().filter(|sink| sink.state != "paused");
+        let sinks = self.cluster.0.sinks.status().into_iter();
+        let running = sinks.filter(|sink| !matches!(&*sink.state, "paused" | crate::status::REMOVED));
         let running: Vec<_> =
             running.map(|sink| (sink.tree, sink.name)).filter(|sink| owned.contains(sink)).collect();
         let mut next = NoticeRecord { stage: RetirementStage::Complete, ..record.clone() };
