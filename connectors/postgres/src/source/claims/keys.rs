@@ -34,7 +34,13 @@ pub(in crate::source) async fn check_unclaimed(
     let unclaimed: Vec<_> = published.iter().filter(|table| !is_claimed(table)).collect();
     check_other_sources(ctx, &unclaimed)?;
     for table in unclaimed {
-        if has_stored_rows(ctx, table).await? {
+        // Without an owner, another site may have begun to copy the same table since this run read the descriptions.
+        let is_same = |known: &TableDescription| {
+            (known.server, known.oid, &known.prefix) == (ledger.position.system, table.oid, &table.prefix)
+        };
+        if has_stored_rows(ctx, table).await?
+            && !TableDescription::read_all(ctx.tree(), ctx.name()).iter().any(is_same)
+        {
             return Err(SourceError::halt(format!(
                 "the tree has keys under {:?} that this source has not written, and a copy of table {} would overwrite \
                  or delete them; {ADVICE}, or delete those keys, and then resume the source",
