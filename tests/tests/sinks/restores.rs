@@ -40,7 +40,7 @@ fn each_case(run: impl AsyncFn(&mut World, &SharedSink, Delivers, bool)) {
 /// Sets a key and appends an item on a site.
 async fn write(world: &World, at: usize, name: &str) {
     put(world, at, &format!("{name}-{at}"), name).await;
-    world.tree(at).stream(&format!("out/{name}-{at}")).append(name.to_owned()).await.expect("appended");
+    world.tree(at).stream(format!("out/{name}-{at}")).append(name.to_owned()).await.expect("appended");
 }
 
 /// Takes a copy of `a`, runs `later`, and starts `a` from that copy.

@@ -36,12 +36,13 @@ pub(super) fn all(plan: &RepairPlan<'_>) -> Vec<Finding> {
         for own @ SinkConfig { name, .. } in &report.added_sinks {
             let file = file.display();
             match members.sinks.iter().find(|sink| sink.is_same_sink(own)) {
-                Some(recorded) if recorded != own => {
+                Some(recorded) if !recorded.records(own) => {
                     let differing = [changed_settings(own, recorded), changed_settings(recorded, own)];
                     let keys: BTreeSet<&str> =
                         differing.iter().flat_map(|keys| keys.keys()).map(String::as_str).collect();
                     let keys = Vec::from_iter(keys).join(", ");
-                    let age = if members.former_sinks.contains(own) { "older" } else { "other" };
+                    let is_former = members.former_sinks.iter().any(|former| former.records(own));
+                    let age = if is_former { "older" } else { "other" };
                     let problem = format!("has the sink {name} with {age} values of {keys} than {file}");
                     let fix = format!(
                         "set the right values with `tidewire sinks change {name} KEY=VALUE {}`",

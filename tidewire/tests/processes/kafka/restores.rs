@@ -1,4 +1,5 @@
 //! The site of a sink goes back to an older copy of its data directory.
+#![expect(clippy::disallowed_methods, reason = "moves a real directory as an operator would")]
 
 use std::collections::BTreeSet;
 use std::process::Command;

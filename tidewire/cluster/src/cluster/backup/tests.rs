@@ -188,11 +188,11 @@ async fn a_file_sink_halts_after_a_restore_without_peers_until_it_starts_over() 
     cluster.add_sink("t", "out", sink()).await.expect("it is known");
     let reason = in_state(&cluster, "halted").await;
     assert!(reason.contains("clear the destination") && reason.contains("sinks reset out"), "{reason}");
-    std::fs::remove_file(&path).expect("removed");
+    RealDisk.remove(&path).expect("removed");
     cluster.reset_sink("t", "out", Start::Beginning).await.expect("reset");
     in_state(&cluster, "caught_up").await;
     cluster.shutdown().await.expect("a clean stop");
-    let lines = std::fs::read_to_string(&path).expect("written");
+    let lines = String::from_utf8(read_whole(&RealDisk, &path).expect("written")).expect("text");
     assert!(lines.lines().count() == 5 && !lines.contains("k05"), "{lines}");
 }
 

@@ -9,7 +9,12 @@ use tidewire_core::meta::MetaChange;
 
 use super::registry::kept_key;
 use crate::cluster::handle::Cluster;
+use crate::config::SinkConfig;
 use crate::config::members::Members;
+
+fn is_former(file: &Members, stored: &SinkConfig) -> bool {
+    file.former_sinks.iter().any(|former| former.records(stored))
+}
 
 impl Cluster {
     /// Adds and corrects the stored sinks. Must run before the trees are created, because after a start that fails later,
@@ -21,7 +26,7 @@ impl Cluster {
         let (stored, config) = (self.kept_sinks().await?, self.0.config());
         for sink in &file.sinks {
             let own = stored.iter().find(|own| own.is_same_sink(sink));
-            if own.is_some_and(|own| !file.former_sinks.contains(own))
+            if own.is_some_and(|own| !is_former(file, own))
                 || config.sinks.iter().any(|listed| listed.is_same_sink(sink))
             {
                 continue;
@@ -43,7 +48,7 @@ impl Cluster {
             return Ok(());
         }
         let (stored, config) = (self.kept_sinks().await?, self.0.config());
-        for sink in stored.iter().filter(|own| file.former_sinks.contains(own)) {
+        for sink in stored.iter().filter(|own| is_former(file, own)) {
             if file.sinks.iter().chain(&config.sinks).any(|current| current.is_same_sink(sink)) {
                 continue;
             }

@@ -177,6 +177,13 @@ impl SinkConfig {
         (&self.tree, &self.name) == (&other.tree, &other.name)
     }
 
+    /// Returns whether this entry of `members.toml` has the settings of a `stored` sink. The file omits defaults, and that
+    /// of `expiry_deletes` was `false` up to release 0.6.
+    #[doc(hidden)]
+    pub fn records(&self, stored: &Self) -> bool {
+        self == stored || *self == Self { expiry_deletes: true, ..stored.clone() }
+    }
+
     /// Returns `failover_after`, unless it is off.
     pub(crate) fn failover_wait(&self) -> Option<Duration> {
         self.failover_after.map(HumanDuration::get).filter(|wait| !wait.is_zero())
