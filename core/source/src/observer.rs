@@ -50,6 +50,11 @@ impl SourceObserver {
         SiteRecord::decode(record)?.position
     }
 
+    /// Returns the number of [batches](Self::batches) in a record.
+    pub fn batches_of(record: Bytes) -> Option<u64> {
+        Some(SiteRecord::decode(record)?.batches)
+    }
+
     /// Returns the number of batches with changes that a site has written. Each record raises it by at most one.
     pub fn batches(&self, site: &ClusterId) -> u64 {
         self.0.records.get(site).map_or(0, |record| record.batches)

@@ -37,9 +37,15 @@ pub trait ReplicationSlot: Send + Sync {
     /// Fails if the database cannot be reached.
     async fn is_in_this_database(&self, stored: &StoredSource) -> Result<bool, SourceError>;
 
+    /// Takes the place of [`Source::reset`](crate::Source::reset), which cannot tell whose slot it finds.
+    ///
+    /// # Errors
+    /// Any error fails the reset, and the position is kept.
+    async fn prepare_reset(&self, stored: &StoredSource) -> Result<(), SourceError>;
+
     /// Drops the slot, if it exists.
     ///
     /// # Errors
-    /// Fails if the database cannot be reached, or the slot is in use.
-    async fn release(&self) -> Result<(), SourceError>;
+    /// Fails if the database cannot be reached, the slot is in use, or another program has read from it.
+    async fn release(&self, stored: &StoredSource) -> Result<(), SourceError>;
 }

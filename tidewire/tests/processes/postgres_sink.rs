@@ -167,6 +167,12 @@ fn needs_stores_a_table_with_foreign_rows_is_written_only_after_its_halt_is_reso
             assert_eq!(schema.run("SELECT key FROM out"), ["foreign"]);
         };
         expect_halt(&sites[0]);
+        if command == "accept" {
+            for to in ["now", "beginning"] {
+                run(&sites[0], &["sinks", "reset", "out", "--to", to]);
+                expect_halt(&sites[0]);
+            }
+        }
         if command == "restart" {
             schema.run("DELETE FROM out");
         }

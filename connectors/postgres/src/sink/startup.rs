@@ -74,7 +74,7 @@ pub(super) async fn resume(
         None => Table::create(&session.client, &session.table, config).await?,
     };
     // Starting over is no permission, because a takeover does that without being told to.
-    if identity.oid == 0 && !ctx.restart.is_accepted && !table.is_empty(&session.client).await? {
+    if identity.oid == 0 && !is_accepted_by_command(ctx) && !table.is_empty(&session.client).await? {
         return Err(foreign_rows(&session, ctx));
     }
     if loss.is_some() {
@@ -102,6 +102,11 @@ pub(super) async fn resume(
         }
     }
     Ok((run, committed.and(Some(from))))
+}
+
+/// Returns whether `sinks accept` has created this instance. `sinks reset` sets the same flag, but notes its instance.
+fn is_accepted_by_command(ctx: &SinkContext) -> bool {
+    ctx.restart.is_accepted && ctx.findings.note("reset") != Some(ctx.instance.get().to_string())
 }
 
 /// The halt of a sink that has never run on its table, and finds rows in it.

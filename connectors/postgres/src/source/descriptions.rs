@@ -36,9 +36,9 @@ impl Descriptions {
             .is_some_and(|known| (known.server, known.oid) == (self.server, table.oid))
     }
 
-    /// Returns whether any table has been described with this prefix.
-    pub(super) fn has_prefix(&self, prefix: &str) -> bool {
-        self.by_prefix.contains_key(prefix)
+    /// Returns whether a table that has not been removed is described with this prefix.
+    pub(super) fn has_current_table(&self, prefix: &str) -> bool {
+        self.by_prefix.get(prefix).is_some_and(|table| table.state != TableState::Removed)
     }
 
     /// Returns the tables that were dropped, renamed or unpublished.

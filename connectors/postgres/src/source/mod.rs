@@ -46,7 +46,7 @@ use tidewire_source::{Source, SourceContext, SourceError, SourceFinding, SourceR
 
 use self::catalog::Catalog;
 use self::changes::{CopyRequests, EventCounts, EventPosition};
-use self::claims::slot::Impasse;
+use self::claims::slot::{Impasse, SlotIdentity};
 pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig, PostgresSourceMode};
 use self::fingerprints::Fingerprint;
 use self::ledger::{Ledger, StoredTables};
@@ -185,7 +185,8 @@ impl Source for PostgresSource {
         let was_reset = stored.is_none() && requests.reset > 0;
         claims::keys::check_unclaimed(ctx, &ledger, &published, was_reset).await?;
         if stored.is_none() {
-            claims::slot::claim((config, &catalog), ctx, &mut requests, slot.is_some()).await?;
+            let identity = SlotIdentity::new(config, system);
+            claims::slot::claim(&catalog, ctx, &mut requests, identity, slot.is_some()).await?;
             preflight::check_first_copy(&catalog, &published).await?;
             ledger.stored.publication = catalog.publication_hash().await?;
         }
@@ -220,10 +221,6 @@ impl Source for PostgresSource {
             Box::pin(copy::resync_tables(session, ctx, &mut ledger)).await?;
         }
         Box::pin(stream::follow(session, ctx, &mut ledger, None)).await
-    }
-
-    async fn reset(&self) -> Result<(), SourceError> {
-        claims::slot::drop_unless_intact(&self.config, &self.connector()?, &self.impasse).await
     }
 }
 

@@ -120,7 +120,10 @@ impl Supervisor {
             return Err(Error::new(ErrorKind::Conflict, message));
         };
         self.shared.host.tree().source_access().check_source_writable()?;
-        timeout(RESET_TIMEOUT, self.shared.source.reset()).await.map_err(|_| {
+        let SourceShared { host, name, source, settings, .. } = &*self.shared;
+        let stored = host.stored(name, settings.owner.as_ref())?;
+        let prepare = source.slot().map_or_else(|| source.reset(), |slot| slot.prepare_reset(&stored));
+        timeout(RESET_TIMEOUT, prepare).await.map_err(|_| {
             Error::new(
                 ErrorKind::Unavailable,
                 "the other system did not answer in time; the position is kept",
@@ -128,7 +131,6 @@ impl Supervisor {
         })??;
         // Late writes may have arrived in the meantime, and the reset covers them too.
         let ownership = self.shared.ownership()?;
-        let SourceShared { host, name, source, .. } = &*self.shared;
         let former = ownership
             .current()
             .and_then(|(site, record)| record.position.clone().or_else(|| host.timeline(name, site)));

@@ -76,9 +76,54 @@ fn a_reload_is_refused_until_the_slot_is_dropped() {
     assert_eq!(run(&server, "sources remove in"), "removed in\n");
     assert_eq!((slots(&database), states(&server)), Default::default());
     fail(&server, "sources remove in", "no source in");
+    let entries = [("t/99".to_owned(), "own".to_owned())];
+    eventually("a client writes", 30, || server.api().wrote_batch(&entries).then_some(()));
     server.reload();
+    await_states(&server, "in halted");
+    assert!(server.tidewire(&["status"]).1.contains("sources reset in"));
+    assert!(server.api().value("t/99").is_some());
+    run(&server, "sources reset in");
     await_states(&server, "in running");
     assert_eq!(slots(&database), "two");
+    eventually("the copy replaces the keys", 60, || server.api().value("t/99").is_none().then_some(()));
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn a_reset_on_another_server_takes_a_foreign_slot_only_after_the_halt_at_it() {
+    let (first, second) = (shop(), shop());
+    second.run("SELECT pg_create_logical_replication_slot('one', 'pgoutput')");
+    second.run("INSERT INTO t VALUES (1)");
+    let confirmed = || second.run("SELECT confirmed_flush_lsn FROM pg_replication_slots");
+    let (server, before) = (reading(&first), confirmed());
+    server.configure(&[], &section("in", &second.url(), "one"));
+    server.reload();
+    await_states(&server, "in halted");
+    run(&server, "sources reset in");
+    await_states(&server, "in halted");
+    assert!(server.tidewire(&["status"]).1.contains("this source has not created it"));
+    assert_eq!((slots(&first), confirmed()), (String::new(), before));
+    run(&server, "sources reset in");
+    eventually("the slot is taken over", 60, || server.api().value("t/1"));
+}
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn a_slot_that_another_program_has_recreated_is_not_dropped() {
+    let database = shop();
+    let mut server = reading(&database);
+    server.kill();
+    let active = "SELECT count(*) FROM pg_replication_slots WHERE active";
+    eventually("the slot is released", 60, || (database.run(active) == "0").then_some(()));
+    database.run("SELECT pg_drop_replication_slot('one')");
+    database.run("INSERT INTO t VALUES (1)");
+    database.run("SELECT pg_create_logical_replication_slot('one', 'pgoutput')");
+    server.configure(&[], "");
+    server.start();
+    fail(&server, "sources remove in", "--keep-slot");
+    assert_eq!((slots(&database), states(&server)), ("one".into(), "in removed".into()));
+    database.run("SELECT pg_drop_replication_slot('one')");
+    run(&server, "sources remove in");
 }
 
 #[test]

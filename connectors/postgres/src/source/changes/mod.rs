@@ -21,6 +21,7 @@ pub(super) use self::position::{CopyRequests, EventPosition, POSITION_FORMAT_3};
 use self::schemas::Schemas;
 use self::sender::EventSender;
 use super::catalog::{Catalog, Slot};
+use super::claims::slot::SlotIdentity;
 use super::position::fingerprint;
 use super::revisions::Revisions;
 use super::standbys::Standbys;
@@ -170,10 +171,12 @@ async fn start_anew(
     catalog.check(slot.as_ref(), None)?;
     if sender.position.copy.is_some() {
         // Release 0.6 stored no claim, but listed the tables just before it created the slot.
-        if sender.requests.slot.is_none() && !sender.requests.tables.is_empty() {
-            sender.requests.claim(config);
+        let (requests, identity) =
+            (&mut sender.requests, SlotIdentity::new(config, sender.position.timeline.system));
+        if requests.slot.is_none() && requests.offered.is_none() && !requests.tables.is_empty() {
+            requests.slot = Some(identity);
         }
-        claims::slot::claim((config, catalog), sender.ctx, &mut sender.requests, slot.is_some()).await?;
+        claims::slot::claim(catalog, sender.ctx, requests, identity, slot.is_some()).await?;
         // This mode needs no key, so it leaves no table out.
         tables.iter_mut().for_each(|table| table.problem = None);
         preflight::check_first_copy(catalog, &tables).await?;

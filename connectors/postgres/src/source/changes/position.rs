@@ -13,9 +13,8 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_source::{SourceError, SourceTable};
 
 use super::counts::EventCounts;
-use crate::source::PostgresSourceConfig;
-use crate::source::claims::slot::FormerPosition;
-use crate::source::position::{Lsn, PartialTransaction, Position, fingerprint};
+use crate::source::claims::slot::{FormerPosition, SlotIdentity};
+use crate::source::position::{Lsn, PartialTransaction, Position};
 use crate::source::tables::TableName;
 use crate::source::timeline::Timeline;
 
@@ -89,7 +88,7 @@ impl EventPosition {
     }
 
     /// Returns the last request whose copy has begun.
-    pub(super) fn begun(&self) -> u64 {
+    pub(in crate::source) fn begun(&self) -> u64 {
         self.copy.as_ref().map_or(self.served, |copy| copy.request)
     }
 
@@ -124,8 +123,11 @@ pub(in crate::source) struct CopyRequests {
     /// The last request for all tables, which may be the reset.
     pub(super) all: u64,
     pub(super) tables: BTreeMap<u32, ListedTable>,
-    /// A hash of the name of the slot that the source has [claimed](crate::source::claims::slot).
-    pub(super) slot: Option<u32>,
+    /// The slot that the source has [claimed](crate::source::claims::slot).
+    pub(in crate::source) slot: Option<SlotIdentity>,
+    /// The foreign slot at which the source has halted, and which a reset takes over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(in crate::source) offered: Option<SlotIdentity>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(in crate::source) former: Option<FormerPosition>,
 }
@@ -159,15 +161,6 @@ impl CopyRequests {
 
     pub(in crate::source) fn is_format_of(bytes: &[u8]) -> bool {
         bytes.starts_with(TIMELINE_FORMAT_2)
-    }
-
-    pub(in crate::source) fn claim(&mut self, config: &PostgresSourceConfig) {
-        self.slot = Some(fingerprint([config.slot.as_str()]));
-    }
-
-    /// Returns whether the configured slot belongs to the source, even if that has no position.
-    pub(in crate::source) fn claims(&self, config: &PostgresSourceConfig) -> bool {
-        self.slot == Some(fingerprint([config.slot.as_str()]))
     }
 
     /// Adds a request for one table or all.

@@ -1,22 +1,62 @@
 //! Decides whether a source without a position may read an existing slot, and where it continues after a reset.
 //!
-//! A slot does not say who created it. So a source stores a claim in its timeline before it creates one, and a reset
-//! stores a claim too. Once the source has a position, that takes the place of the claim.
+//! A slot does not say who created it. So a source stores a claim in its timeline before it creates one. Once the source
+//! has a position, that takes the place of the claim. A reset claims the slot that the source had, or the foreign one at
+//! which it has halted, and no other.
 
+use std::slice::from_ref;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tidewire_source::{SourceContext, SourceError};
+use tidewire_source::{SourceContext, SourceError, StoredSource};
 
 use crate::Connector;
 use crate::names::quote_identifier;
 use crate::source::catalog::{Backlog, Catalog, Slot};
-use crate::source::changes::CopyRequests;
+use crate::source::changes::{CopyRequests, EventPosition};
 use crate::source::ledger::{Ledger, StoredTables};
-use crate::source::position::{Lsn, PartialTransaction, Position};
+use crate::source::position::{Lsn, PartialTransaction, Position, fingerprint};
 use crate::source::timeline::Timeline;
 use crate::source::{PostgresSourceConfig, PostgresSourceMode, Session, login, timed_out};
+
+/// A slot on a particular server.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::source) struct SlotIdentity {
+    /// A hash of the slot's name.
+    name: u32,
+    system: u64,
+}
+
+impl SlotIdentity {
+    pub(in crate::source) fn new(config: &PostgresSourceConfig, system: u64) -> Self {
+        Self { name: fingerprint([config.slot.as_str()]), system }
+    }
+
+    pub(in crate::source) fn has_configured_name(self, config: &PostgresSourceConfig) -> bool {
+        self == Self::new(config, self.system)
+    }
+
+    /// Returns the slot that belongs to a source. The claim takes precedence, because a source of events keeps its former
+    /// position for a while after a reset.
+    pub(in crate::source) fn own(
+        config: &PostgresSourceConfig,
+        position: Option<&[u8]>,
+        requests: &CopyRequests,
+    ) -> Option<Self> {
+        let of_position =
+            position.and_then(position_in_stream).map(|position| Self::new(config, position.system));
+        requests.slot.filter(|slot| slot.has_configured_name(config)).or(of_position).or(requests.slot)
+    }
+}
+
+/// Decodes a position of either mode.
+pub(in crate::source) fn position_in_stream(bytes: &[u8]) -> Option<Position> {
+    EventPosition::decode(bytes)
+        .map(|position| position.in_stream())
+        .or_else(|_| Position::decode(bytes))
+        .ok()
+}
 
 /// How far a source of rows had read before its reset.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -45,17 +85,23 @@ impl Impasse {
 
 /// Stores the claim to a slot that does not exist yet, or that has nothing to lose. Halts at any other slot.
 pub(in crate::source) async fn claim(
-    (config, catalog): (&PostgresSourceConfig, &Catalog<'_>),
+    catalog: &Catalog<'_>,
     ctx: &mut SourceContext,
     requests: &mut CopyRequests,
+    identity: SlotIdentity,
     has_slot: bool,
 ) -> Result<(), SourceError> {
+    let config = catalog.config;
     // The other reader may use any publication.
     let is_foreign = has_slot
-        && !requests.claims(config)
+        && requests.slot != Some(identity)
         && catalog.backlog(&catalog.publications().await?).await? != Backlog::Empty;
-    if !is_foreign {
-        requests.claim(config);
+    if is_foreign {
+        // A claim to this name is left from the former server, where the reset has dropped the slot.
+        requests.slot.take_if(|slot| slot.has_configured_name(config));
+        requests.offered = Some(identity);
+    } else {
+        (requests.slot, requests.offered) = (Some(identity), None);
     }
     // Even a source that halts stores its requests, because a reset adds its own only to those.
     ctx.set_timeline(requests.encode());
@@ -75,22 +121,37 @@ pub(in crate::source) async fn claim(
     )))
 }
 
-/// Drops the slot for a reset if its changes cannot be read. An intact one stays, so that they are still delivered.
-pub(in crate::source) async fn drop_unless_intact(
+/// Drops the source's own slot for a reset if its changes cannot be read. An intact one stays, so that they are still
+/// delivered. Refuses to take over a foreign slot whose changes cannot be read.
+pub(in crate::source) async fn prepare_reset(
     config: &PostgresSourceConfig,
     connector: &Connector,
     impasse: &Impasse,
+    stored: &StoredSource,
 ) -> Result<(), SourceError> {
     let catalog = Catalog::connect(connector, config).await?;
     let Some(slot) = catalog.released_slot().await?.filter(|slot| slot.is_suitable) else { return Ok(()) };
-    if slot.is_lost || impasse.blocks(&slot) {
+    let identity = Some(SlotIdentity::new(config, catalog.check_server(None).await?));
+    let requests = CopyRequests::decode(&stored.timeline).unwrap_or_default();
+    let is_offered = requests.offered == identity;
+    let is_own = !is_offered && SlotIdentity::own(config, stored.position.as_deref(), &requests) == identity;
+    // No program can read an invalid slot.
+    if slot.is_lost || is_own && impasse.blocks(&slot) {
         return catalog.drop_slot().await;
     }
+    if !is_own && !is_offered {
+        return Ok(());
+    }
     // A misspelled publication says nothing about the slot.
-    let mut publications = catalog.publications().await?;
-    publications.retain(|name| *name == config.publication);
-    if !publications.is_empty() && catalog.backlog(&publications).await? == Backlog::Unreadable {
-        return catalog.drop_slot().await;
+    let publications = catalog.publications().await?;
+    if publications.contains(&config.publication)
+        && catalog.backlog(from_ref(&config.publication)).await? == Backlog::Unreadable
+    {
+        return if is_own {
+            catalog.drop_slot().await
+        } else {
+            refuse_unreadable(&catalog, &publications).await
+        };
     }
     if catalog.has_failover_slots() {
         let timeout = config.timeout.get();
@@ -102,6 +163,25 @@ pub(in crate::source) async fn drop_unless_intact(
     Ok(())
 }
 
+/// Fails with the ways to continue at a foreign slot that the configured publication cannot read.
+async fn refuse_unreadable(catalog: &Catalog<'_>, publications: &[String]) -> Result<(), SourceError> {
+    let (PostgresSourceConfig { slot, publication, .. }, mut readers) = (catalog.config, Vec::new());
+    for name in publications {
+        if catalog.backlog(from_ref(name)).await? == Backlog::Readable {
+            readers.push(format!("{name:?}"));
+        }
+    }
+    let delivery = if readers.is_empty() {
+        String::new()
+    } else {
+        format!("to deliver them, set `publication` to {} and reset again; ", readers.join(" or "))
+    };
+    Err(SourceError::halt(format!(
+        "publication {publication:?} cannot read the unread changes of replication slot {slot}, probably because they \
+         are older than it; {delivery}to discard them, run SELECT pg_drop_replication_slot('{slot}') and reset again"
+    )))
+}
+
 /// Returns the timeline after a reset. `former` is the position, or the `timeline` again if there is none.
 pub(in crate::source) fn timeline_after_reset(
     config: &PostgresSourceConfig,
@@ -109,7 +189,10 @@ pub(in crate::source) fn timeline_after_reset(
     timeline: &[u8],
 ) -> Bytes {
     let mut requests = CopyRequests::after_reset(former);
-    requests.claim(config);
+    let earlier = CopyRequests::decode(timeline).unwrap_or_default();
+    let offered = earlier.offered.filter(|slot| slot.has_configured_name(config));
+    (requests.slot, requests.offered) =
+        (offered.or_else(|| SlotIdentity::own(config, Some(former), &earlier)), None);
     if let (Ok(Position { lsn, partial, .. }), Ok(StoredTables { timeline, publication, .. })) =
         (Position::decode(former), StoredTables::decode(timeline))
     {

@@ -1,5 +1,6 @@
 //! Slots and keys that belong to others, and the changes that a reset keeps.
 
+use tidewire_connectors_base::internal::{TableDescription, TableState};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_source::testing::SourceRig;
 use tidewire_source::{SourceHost, SourceSettings, SourceState};
@@ -121,18 +122,63 @@ async fn needs_stores_a_reset_delivers_each_unread_event_once() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_a_reset_replaces_a_slot_that_is_older_than_the_publication() {
-    let database = Database::new(ITEMS).await;
-    for sql in
-        [CREATE_SLOT, "INSERT INTO items VALUES (1, 0)", PUBLISH_ALL, "INSERT INTO items VALUES (2, 0)"]
-    {
-        database.run(sql).await;
+async fn needs_stores_a_reset_does_not_discard_foreign_changes_that_are_older_than_the_publication() {
+    for is_delivered in [true, false] {
+        let mut database = Database::new(&format!("{ITEMS} CREATE PUBLICATION theirs FOR TABLE items")).await;
+        // Later servers skip such changes without an error.
+        if database.value("current_setting('server_version_num')::int >= 180000").await == "t" {
+            return;
+        }
+        for sql in [CREATE_SLOT, &event(7), PUBLISH_ALL, "INSERT INTO items VALUES (2, 0)"] {
+            database.run(sql).await;
+        }
+        let before = database.slot("confirmed_flush_lsn").await;
+        let mut rig = start(&database).await;
+        assert_halts(&rig, FOREIGN_SLOT).await;
+        let refusal = rig.handle().reset().await.unwrap_err().to_string();
+        assert!(refusal.contains(r#"set `publication` to "theirs" and"#), "{refusal}");
+        assert_eq!(database.slot("confirmed_flush_lsn").await, before);
+        if is_delivered {
+            database.config.publication = "theirs".to_owned();
+            rig.start(database.source()).await;
+            assert_halts(&rig, FOREIGN_SLOT).await;
+        } else {
+            database.run("SELECT pg_drop_replication_slot('$SLOT')").await;
+        }
+        rig.reset().await;
+        database.wait_until_equal(&rig, &["items"]).await;
+        assert_eq!(puts_of(&rig, "items/7").await, usize::from(is_delivered));
+        database.finish(rig).await;
     }
-    let mut rig = start(&database).await;
-    assert_halts(&rig, FOREIGN_SLOT).await;
-    rig.reset().await;
-    database.wait_until_equal(&rig, &["items"]).await;
-    database.finish(rig).await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_table_that_returns_halts_at_keys_from_its_absence() {
+    for (leave, come_back) in [
+        ("DROP TABLE items", ITEMS),
+        ("ALTER TABLE items RENAME TO people", "ALTER TABLE people RENAME TO items"),
+    ] {
+        let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
+        let rig = database.start().await;
+        database.run(leave).await;
+        rig.wait_until("the table is removed", |rig| {
+            let tables = TableDescription::read_all(rig.tree(), SourceRig::SOURCE);
+            tables.iter().any(|table| table.name == "items" && table.state == TableState::Removed)
+        })
+        .await;
+        rig.tree().put("items/app", "{}").await.unwrap();
+        database.run(come_back).await;
+        assert_halts(&rig, r#"keys under "items/""#).await;
+        assert!(rig.contents().contains_key(&b"items/app"[..]));
+
+        // The source's own old row is no obstacle.
+        rig.tree().delete("items/app").await.unwrap();
+        rig.handle().resume().await.unwrap();
+        database.run("INSERT INTO items VALUES (2, 0)").await;
+        database.wait_until_equal(&rig, &["items"]).await;
+        database.finish(rig).await;
+    }
 }
 
 #[tokio::test]

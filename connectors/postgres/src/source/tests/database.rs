@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::random::Random;
 use tidewire_source::testing::SourceRig;
-use tidewire_source::{ReplicationSlot as _, SourceState};
+use tidewire_source::{ReplicationSlot as _, SourceState, StoredSource};
 use tokio::time::Instant;
 use tokio_postgres::SimpleQueryMessage;
 
@@ -122,7 +122,7 @@ impl Database {
     pub(super) async fn drop_slot(&self) {
         self.wait_for("NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '$SLOT' AND active)")
             .await;
-        self.source().release().await.unwrap();
+        self.source().release(&StoredSource::default()).await.unwrap();
     }
 }
 

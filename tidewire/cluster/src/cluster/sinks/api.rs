@@ -234,6 +234,12 @@ impl Cluster {
                     // for `sinks accept` and deliver new columns.
                     let unseen = cluster.0.sinks.runs_while_idle.lock().get(&place) == Some(&false);
                     let begun = StoredSink { unseen, ..StoredSink::begun(&cluster.0.random) };
+                    // A PostgreSQL sink would take it for the permission to overwrite the rows of others.
+                    if cluster.0.sinks.handle(&place.0, &name)?.status().kind == "postgres" {
+                        let instance = begun.instance.get().to_string();
+                        let note = |findings: &Findings| findings.set_note("reset", Some(&instance));
+                        cluster.0.sinks.update_findings(&place, note).await?;
+                    }
                     let (from, sink) = match to {
                         Start::Beginning => (None, StoredSink::anew(&cluster.0.random)),
                         Start::Now => (Some(tree.end()), begun),

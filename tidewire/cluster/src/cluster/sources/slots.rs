@@ -165,7 +165,7 @@ impl Cluster {
                 "its `url` does not lead to the database that has its slot; restore it first".to_owned(),
             );
         };
-        self.release_slot(key, slots[index]).await
+        self.release_slot(key, slots[index], &stored).await
     }
 
     /// Before a reset, drops the slot that a source has in a former database.
@@ -187,13 +187,24 @@ impl Cluster {
             ))
         })?;
         if let Some(former @ 1..) = found {
-            self.release_slot(key, slots[former]).await?;
+            self.release_slot(key, slots[former], &stored).await.map_err(|error| {
+                error.reworded(format!(
+                    "in the former database, {error}; to leave the slot as it is, run `tidewire sources remove {} --tree {} \
+                     --keep-slot` and send SIGHUP",
+                    key.1, key.0
+                ))
+            })?;
         }
         self.replace_sections(key, self.sections(key).into_iter().take(1).collect()).await
     }
 
     /// Drops a slot, unless another source has adopted it, as after a rename.
-    async fn release_slot(&self, key: &SourceKey, slot: &dyn ReplicationSlot) -> Result<(), Error> {
+    async fn release_slot(
+        &self,
+        key: &SourceKey,
+        slot: &dyn ReplicationSlot,
+        stored: &StoredSource,
+    ) -> Result<(), Error> {
         let running = self.0.sources.running.lock().clone();
         for (other, handle) in running.iter().filter(|(other, _)| *other != key) {
             let address = handle.source().slot().map(|slot| (slot.name(), slot.location()));
@@ -202,7 +213,7 @@ impl Cluster {
                 return Err(Error::new(ErrorKind::Conflict, message));
             }
         }
-        slot.release().await?;
+        slot.release(stored).await?;
         tracing::info!(tree = key.0, source = key.1, slot = slot.name(), "dropped a replication slot");
         Ok(())
     }

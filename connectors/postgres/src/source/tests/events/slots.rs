@@ -203,3 +203,28 @@ async fn needs_stores_a_reset_gets_past_changes_that_cannot_be_read() {
     pipe.expect(&["r t 1,-", "r t 2,-"]).await;
     pipe.finish().await;
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_removal_drops_the_slot_unless_something_else_has_read_from_it() {
+    for is_advanced in [false, true] {
+        let mut pipe = Pipe::streaming(&format!("{TABLE} {PUBLISH}")).await;
+        pipe.database.run("INSERT INTO t VALUES (1)").await;
+        pipe.expect(&["c t 1,-"]).await;
+        pipe.settle().await;
+        pipe.rig.stop().await;
+        pipe.database.wait_for_slot("NOT active").await;
+        if is_advanced {
+            pipe.database.run("INSERT INTO t VALUES (2)").await;
+            pipe.database.run(ADVANCE_SLOT).await;
+        }
+        let host = tidewire_source::SourceHost::new(
+            pipe.rig.tree().clone(),
+            tidewire_core::limits::Limits::default(),
+        );
+        let stored = host.stored(SourceRig::SOURCE, None).unwrap();
+        let result = tidewire_source::ReplicationSlot::release(&pipe.database.source(), &stored).await;
+        assert_eq!((result.is_err(), pipe.database.slot("true").await == "t"), (is_advanced, is_advanced));
+        pipe.finish().await;
+    }
+}
