@@ -1,4 +1,5 @@
 //! [`Destinations`]: one sink of each built-in type with only its required settings, and the keys that it has delivered.
+#![expect(clippy::panic, reason = "helpers of tests")]
 
 use std::collections::BTreeMap;
 

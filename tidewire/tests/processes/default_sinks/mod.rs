@@ -58,7 +58,6 @@ fn await_equal(server: &Server, tree: &str, round: u32, destinations: &Destinati
 /// Replaces the data directory with the backup of that name.
 fn lose_and_restore(server: &mut Server, backup: &str) {
     server.kill();
-    #[expect(clippy::disallowed_methods, reason = "the directory of a real process")]
     std::fs::remove_dir_all(server.data_dir()).expect("removed");
     let mut restore = server.command();
     restore
