@@ -191,7 +191,7 @@ impl SourceContext {
         batches.iter().try_for_each(|batch| self.queue.limits.check_batch(batch))?;
         tokio::task::coop::consume_budget().await;
         self.queue.wait_for_room().await;
-        batches.into_iter().for_each(|batch| self.queue.push_batch(batch));
+        self.queue.push_together(batches);
         Ok(())
     }
 

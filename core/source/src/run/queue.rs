@@ -42,6 +42,8 @@ struct QueuedBatch {
     /// The position that the batch has set.
     position: Option<Bytes>,
     bytes: usize,
+    /// Whether the batch must be stored together with the one before it.
+    is_joined: bool,
 }
 
 impl QueuedBatch {
@@ -65,6 +67,8 @@ struct QueueState {
     queued_marks: HashMap<Bytes, usize>,
     /// Whether the source has any marks, which deletes then have to look for.
     has_marks: bool,
+    /// While batches that belong together are being queued, how many of them have been.
+    joining: Option<usize>,
     is_closed: bool,
 }
 
@@ -97,6 +101,7 @@ impl BatchQueue {
             tail: (record, encoded),
             queued_marks: HashMap::new(),
             has_marks: !host.tree().local_rows(&keys.mark(b""), None, 1).is_empty(),
+            joining: None,
             is_closed: false,
         };
         let (filled, drained, closed) = (Notify::new(), Notify::new(), Notify::new());
@@ -180,6 +185,14 @@ impl BatchQueue {
         self.push(changes, marks, batch.position, batch.is_partial);
     }
 
+    /// Queues batches that are within the limits, so that one pipeline stores them all.
+    pub(crate) fn push_together(&self, batches: Vec<SourceBatch>) {
+        self.state.lock().joining = Some(0);
+        batches.into_iter().for_each(|batch| self.push_batch(batch));
+        self.state.lock().joining = None;
+        self.filled.notify_one();
+    }
+
     pub(crate) fn push_timeline(&self, timeline: Bytes) {
         let is_partial = self.state.lock().tail.0.is_partial;
         self.push([], vec![Mutation::set(self.timeline_key(), timeline)], None, is_partial);
@@ -244,7 +257,9 @@ impl BatchQueue {
             changes.bytes() + internal.iter().map(Mutation::record_bytes).sum::<usize>() + encoded.len();
         let write =
             SourceWrite { expected: Some(expected), record: Some(encoded.clone()), changes, internal };
-        let batch = QueuedBatch { write: Arc::new(write), position, bytes };
+        let is_joined = state.joining.is_some_and(|count| count > 0);
+        state.joining = state.joining.map(|count| count + 1);
+        let batch = QueuedBatch { write: Arc::new(write), position, bytes, is_joined };
         batch.new_marks().for_each(|mark| *state.queued_marks.entry(mark.clone()).or_default() += 1);
         state.bytes += bytes;
         state.records += batch.records();
@@ -294,15 +309,23 @@ impl BatchQueue {
         Ok(())
     }
 
-    /// Returns the first batches that fit into one group of the log, or `None` if the queue is closed.
+    /// Returns the first batches that fit into one group of the log, or `None` if the queue is closed. Joined batches
+    /// count as one.
     fn next_pipeline(&self) -> Option<Vec<Arc<SourceWrite>>> {
         let max_bytes = self.pipeline_bytes();
         let (state, mut bytes, mut records) = (self.state.lock(), 0, 0);
-        let fitting = state.batches.iter().enumerate().take_while(|(index, batch)| {
+        let (complete, mut fitting) = (state.batches.len() - state.joining.unwrap_or(0), 0);
+        for (index, batch) in state.batches.iter().take(complete).enumerate() {
             (bytes, records) = (bytes + batch.bytes, records + batch.records());
-            *index == 0 || (bytes <= max_bytes && records <= MAX_BATCH_OPERATIONS)
-        });
-        (!state.is_closed).then(|| fitting.map(|(_, batch)| batch.write.clone()).collect())
+            if fitting > 0 && (bytes > max_bytes || records > MAX_BATCH_OPERATIONS) {
+                break;
+            }
+            if !state.batches.get(index + 1).is_some_and(|next| next.is_joined) {
+                fitting = index + 1;
+            }
+        }
+        (!state.is_closed)
+            .then(|| state.batches.iter().take(fitting).map(|batch| batch.write.clone()).collect())
     }
 
     /// Removes the first `count` batches, the last of which the tree has stored with `version`.

@@ -54,6 +54,33 @@ async fn small_transactions_keep_their_own_versions_and_share_syncs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn batches_that_are_written_together_share_a_group_even_in_a_backlog() {
+    let mut rig = SourceRig::new().await;
+    let reason = run_script(&mut rig, |ctx| {
+        Box::pin(async {
+            for round in 0..20 {
+                let (mut puts, mut deletes) = (SourceBatch::new(), SourceBatch::new());
+                // Two whole rounds and the puts of a third would fit into a pipeline.
+                for key in (0..1_900).map(|number| format!("{round}/{number}")) {
+                    puts.put(key.clone(), "event");
+                    deletes.delete(key);
+                }
+                ctx.write_together(vec![puts, deletes]).await?;
+            }
+            ctx.flush().await
+        })
+    });
+    assert_eq!(reason.await, "done");
+    assert_eq!(rig.history().await.len(), 20 * 2 * 1_900);
+    for group in rig.log().await.iter().flat_map(|batch| batch.groups()) {
+        let records = group.blocks().iter().flat_map(|framed| framed.block.records().flatten());
+        let changes =
+            records.map(|record| record.to_mutation()).filter(|it| !SourceKeys::is_reserved(&it.key));
+        assert_eq!(changes.count() % (2 * 1_900), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_last_change_of_a_key_counts_and_replaces_a_counter() {
     let (mut rig, upstream, mut batch) = (SourceRig::new().await, MemoryUpstream::new(), SourceBatch::new());
     rig.tree().transact(|transaction| Ok(transaction.increment(b"a", 5)?)).await.expect("incremented");
