@@ -229,6 +229,28 @@ fn a_new_mask_sends_the_affected_rows_again_once() {
     assert_eq!(file(&server, "out").lines().count(), 4_001);
 }
 
+#[test]
+fn a_sink_that_selects_a_prefix_again_reports_the_deletes_that_it_has_skipped() {
+    let mut server = Server::new("a");
+    let is_reported = |server: &Server| server.tidewire(&["problems"]).1.contains("skipped the deletes");
+    for (round, prefixes) in ["'a/', 'b/'", "'a/'", "'a/', 'b/'"].into_iter().enumerate() {
+        server.configure(&[], &file_sink(&server, "out", &format!("key_prefixes = [{prefixes}]")));
+        if round == 0 {
+            server.start()
+        } else {
+            server.reload()
+        }
+        let key = format!("a/{round}");
+        assert!(server.api().wrote("b/1", "{}") && server.api().wrote(&key, "{}"));
+        eventually("the sink delivers", 60, || file(&server, "out").contains(&key).then_some(()));
+        eventually("only the last change is reported", 60, || {
+            (is_reported(&server) == (round == 2)).then_some(())
+        });
+    }
+    run(&server, &["sinks", "reset", "out", "--to", "beginning"]);
+    eventually("the report ends", 60, || (!is_reported(&server)).then_some(()));
+}
+
 pub(super) fn put_expiring(server: &Server, key: &str, seconds: &str) {
     let answer =
         server.api().send("PUT", &format!("/v1/trees/{TREE}/keys/{key}"), &[("Tidewire-TTL", seconds)], "{}");

@@ -29,6 +29,13 @@ causes! {
         message: "sink {sink} ({tree}) fell off the log and may have missed deletes that the tree has forgotten",
         remedy: "once it has started over, remove the keys that the tree lacks from its destination",
     }
+    /// The sink selects keys again whose deletes it has skipped. See `docs/connect/sinks.md#delivered-changes`.
+    RETURNED_PREFIXES = "sink.returned_prefixes", SINK_INCOMPLETE {
+        ends: Ending::OnAccept,
+        message: "sink {sink} ({tree}) has skipped the deletes of some keys while its key_prefixes excluded them, so \
+                  deleted keys may remain at its destination",
+        remedy: "run `tidewire sinks reset {sink} --tree {tree} --to beginning`; clear a file or a webhook's data first",
+    }
     /// The sink could not list its destination when it started over, so deleted keys may remain.
     UNLISTED_KEYS = "sink.unlisted_keys", SINK_INCOMPLETE {
         ends: Ending::OnAccept,

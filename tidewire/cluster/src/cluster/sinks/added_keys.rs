@@ -2,6 +2,7 @@
 //!
 //! The former prefixes stay stored until all those keys are durable at the destination, so a restart sends them again.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,9 +91,49 @@ pub(super) fn added_ranges(complete: &[String], wanted: &[String]) -> Vec<KeyRan
     ranges
 }
 
+fn covers(prefixes: &[String], prefix: &str) -> bool {
+    prefixes.is_empty() || prefixes.iter().any(|own| prefix.starts_with(own))
+}
+
+/// Returns the prefixes under which a destination has keys that are no longer kept current, once its sink changes from
+/// `complete` to `wanted`. `dropped` is the result of the change before.
+pub(super) fn dropped_prefixes(dropped: &[String], complete: &[String], wanted: &[String]) -> Vec<String> {
+    let all = complete.is_empty().then(String::new);
+    let former = dropped.iter().chain(complete).cloned().chain(all);
+    BTreeSet::from_iter(former.filter(|prefix| !covers(wanted, prefix))).into_iter().collect()
+}
+
+/// Returns whether `wanted` selects keys again that were `dropped`, and that `complete` does not select.
+pub(super) fn selects_again(dropped: &[String], complete: &[String], wanted: &[String]) -> bool {
+    let mut of_both = (dropped.iter().filter(|prefix| covers(wanted, prefix)))
+        .chain(wanted.iter().filter(|prefix| !dropped.is_empty() && covers(dropped, prefix)));
+    of_both.any(|prefix| !covers(complete, prefix))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_keys_that_were_delivered_and_then_excluded_are_selected_again() {
+        for (lists, expected) in [
+            (["a b", "a", "a b"], true),
+            (["a b", "a", "b/1"], true),
+            (["a b", "a", ""], true),
+            (["", "a", "a c"], true),
+            (["a b", "a", "a c"], false),
+            (["", "a", "a/1"], false),
+            (["a", "a b", ""], false),
+        ] {
+            let [first, second, third] =
+                lists.map(|list| Vec::from_iter(list.split_whitespace().map(str::to_owned)));
+            assert_eq!(
+                selects_again(&dropped_prefixes(&[], &first, &second), &second, &third),
+                expected,
+                "{lists:?}"
+            );
+        }
+    }
 
     #[test]
     fn the_ranges_have_every_added_key_and_no_delivered_one() {

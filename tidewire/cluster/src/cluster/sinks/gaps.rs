@@ -17,7 +17,7 @@ use tidewire_core::sink::{Findings, Sink, causes, stored_promise_key};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Start, Tree};
 
-use super::added_keys::{AddedKeys, added_ranges};
+use super::added_keys::{AddedKeys, added_ranges, dropped_prefixes, selects_again};
 use super::marks::ReportPace;
 use super::selection::{Selection, patterns_in};
 use super::{SinkKey, Sinks};
@@ -44,16 +44,18 @@ fn shared_row_key((tree, sink): &SinkKey) -> String {
     keys::SINK_SHARED_ROW.of_pair(tree, sink)
 }
 
-fn store_prefixes(place: &SinkKey, prefixes: &[String]) -> MetaChange {
+fn store_prefixes(place: &SinkKey, prefixes: &[String], dropped: &[String]) -> MetaChange {
     if prefixes.is_empty() {
         return MetaChange::delete(prefixes_key(place));
     }
-    MetaChange::put(prefixes_key(place), format!("prefixes = {}", toml::Value::from(prefixes.to_vec())))
+    let [prefixes, dropped] = [prefixes, dropped].map(|list| toml::Value::from(list.to_vec()));
+    MetaChange::put(prefixes_key(place), format!("prefixes = {prefixes}\ndropped = {dropped}"))
 }
 
-fn stored_prefixes(stored: &[u8]) -> Option<Vec<String>> {
+/// Returns the prefixes for which a destination is complete, and those that its sink has selected only earlier.
+fn stored_prefixes(stored: &[u8]) -> Option<(Vec<String>, Vec<String>)> {
     let mut table: BTreeMap<String, Vec<String>> = toml::from_str(std::str::from_utf8(stored).ok()?).ok()?;
-    table.remove("prefixes")
+    Some((table.remove("prefixes")?, table.remove("dropped").unwrap_or_default()))
 }
 
 /// The gaps of all sinks of a site.
@@ -106,18 +108,24 @@ impl Sinks {
         let search = async {
             self.migrate_gaps(place).await?;
             let stored = self.meta.get(&prefixes_key(place)).await?;
-            let complete = stored.as_deref().and_then(stored_prefixes).unwrap_or_default();
+            let (complete, mut dropped) = stored.as_deref().and_then(stored_prefixes).unwrap_or_default();
             // The owner of a sink answers for its destination, and `start = "now"` asks for no existing keys.
-            let needs_keys =
-                start == Start::Beginning && self.handle(&place.0, &place.1)?.check_owner().is_ok();
-            if needs_keys && selection.adds_to(&complete, tree) {
+            let is_owner = self.handle(&place.0, &place.1)?.check_owner().is_ok();
+            if is_owner && selects_again(&dropped, &complete, &prefixes) {
+                self.update_findings(place, |findings| findings.raise(&causes::RETURNED_PREFIXES, &[]))
+                    .await?;
+            }
+            if selection.has_run && patterns_in(&prefixes).is_empty() {
+                dropped = dropped_prefixes(&dropped, &complete, &prefixes);
+            }
+            if is_owner && start == Start::Beginning && selection.adds_to(&complete, tree) {
                 if patterns_in(&prefixes).is_empty() {
                     let added = AddedKeys {
                         sink: self.handle(&place.0, &place.1)?,
                         ranges: added_ranges(&complete, &prefixes),
                         meta: self.meta.clone(),
                         stored: (prefixes_key(place), stored),
-                        completion: store_prefixes(place, &prefixes),
+                        completion: store_prefixes(place, &prefixes, &dropped),
                     };
                     tree.tasks().spawn_until_stopped("send the keys under added prefixes", added.send());
                 }
@@ -126,7 +134,7 @@ impl Sinks {
             }
             self.gaps.known.lock().lacking_keys.remove(place);
             if complete != prefixes {
-                self.meta.commit(vec![store_prefixes(place, &prefixes)]).await?;
+                self.meta.commit(vec![store_prefixes(place, &prefixes, &dropped)]).await?;
             }
             Ok::<_, Error>(())
         };
@@ -140,7 +148,7 @@ impl Sinks {
     /// Notes that the destination has the keys under all current prefixes, or that the operator does not want them.
     pub(super) async fn settle_prefixes(&self, place: &SinkKey) -> Result<(), Error> {
         let Some(prefixes) = self.gaps.known.lock().lacking_keys.get(place).cloned() else { return Ok(()) };
-        self.meta.commit(vec![store_prefixes(place, &prefixes)]).await?;
+        self.meta.commit(vec![store_prefixes(place, &prefixes, &[])]).await?;
         self.gaps.known.lock().lacking_keys.remove(place);
         Ok(())
     }

@@ -17,7 +17,7 @@ pub(super) struct Selection {
     /// The key prefixes, or the marked stream patterns. An empty list stands for all keys.
     pub(super) prefixes: Vec<String>,
     pub(super) start: Start,
-    has_run: bool,
+    pub(super) has_run: bool,
 }
 
 /// Returns the stream patterns in a stored list of prefixes.
