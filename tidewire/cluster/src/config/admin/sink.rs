@@ -18,7 +18,7 @@ use crate::config::{ConfigError, Problem, SinkConfig, SinkType};
 /// The keys that identify a sink. A command cannot change them.
 const IDENTITY: [&str; 3] = ["name", "tree", "type"];
 /// The table that is passed unchecked to the Kafka client. Its properties can name files and programs.
-pub(in crate::config) const UNCHECKED: &str = "librdkafka";
+pub(super) const UNCHECKED: &str = "librdkafka";
 
 /// Builds a new sink from an admin command. `name`, `tree` and `type` are required, and other keys have defaults.
 ///
@@ -66,6 +66,11 @@ pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<
             sink.kind
         );
         problems.push(Problem::new("type", message));
+    }
+    if sink.settings.contains_key(UNCHECKED) {
+        let message =
+            "can name any file or program on this machine, so it is allowed only in the configuration file";
+        problems.push(Problem::new(UNCHECKED, message));
     }
     let local_access = SinkType::of(&sink.kind).and_then(|built_in| (built_in.local_access)(&sink.settings));
     problems.extend(local_access.map(|(key, reason)| Problem::new(key, reason)));

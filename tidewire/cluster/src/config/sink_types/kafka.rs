@@ -23,7 +23,7 @@ pub(super) const TYPE: SinkType = SinkType {
     #[cfg(any(feature = "grpc", feature = "server"))]
     files,
     #[cfg(feature = "server")]
-    local_access,
+    local_access: |_| None,
     stream_conflicts,
 };
 
@@ -53,15 +53,6 @@ fn files(settings: &Table) -> super::SinkFiles {
         files.add_password(settings, key);
     }
     files
-}
-
-#[cfg(feature = "server")]
-fn local_access(settings: &Table) -> Option<Conflict> {
-    use crate::config::admin::sink::UNCHECKED;
-
-    let reason =
-        "can name any file or program on this machine, so it is allowed only in the configuration file";
-    settings.contains_key(UNCHECKED).then_some((UNCHECKED, reason))
 }
 
 fn stream_conflicts(settings: &Table) -> Vec<Conflict> {

@@ -53,8 +53,8 @@ pub(crate) struct SinkType {
     /// Returns the certificate, secret and schema files that the settings name.
     #[cfg(any(feature = "grpc", feature = "server"))]
     pub(crate) files: fn(&Table) -> SinkFiles,
-    /// Returns a setting that reaches this machine's files or sockets without ending in `_file`, and why a command may
-    /// not set it.
+    /// Returns a setting whose value reaches this machine's files or sockets, and why a command may not set it. Keys that
+    /// end in `_file`, and `librdkafka`, are checked for every type.
     #[cfg(feature = "server")]
     pub(crate) local_access: fn(&Table) -> Option<Conflict>,
     /// Returns the type's own settings that conflict with `streams`.
