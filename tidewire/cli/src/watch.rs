@@ -26,8 +26,8 @@ const TELL_EVERY: Duration = Duration::from_secs(1);
 pub struct WatchArgs {
     /// The tree
     tree: String,
-    /// Where to start: now, beginning, or the cursor of an earlier line. The default is now or, with --as, the reader's
-    /// stored position
+    /// Where to start: now, beginning, or the cursor of an earlier line. The default is now. A named reader resumes
+    /// at its stored position, and a new one starts at the beginning
     #[arg(long, value_name = "now|beginning|CURSOR")]
     from: Option<String>,
     /// Read as this named reader. The server retains the log after the last acknowledged change, and the next `watch`

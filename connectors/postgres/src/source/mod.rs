@@ -61,7 +61,7 @@ use self::wire::ReplicationConnection;
 use super::{Connector, PostgresError, PostgresErrorKind};
 
 /// The advice for every fault after which changes may be missing from the tree.
-const RESET_ADVICE: &str = "run `tidewire sources reset` to copy the tables again";
+const RESET_ADVICE: &str = "run `tidewire sources reset {source}` to copy the tables again";
 
 /// How long a run may wait for a lock, a transaction or a standby before the status reports it.
 const PATIENCE: Duration = Duration::from_secs(5);

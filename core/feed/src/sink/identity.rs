@@ -244,11 +244,13 @@ impl PumpWorker {
         match fault {
             fault if is_log_went_back(fault) && self.recovery.check == LossCheck::Impossible => format!(
                 "the destination may have changes that this tree lost, because its log was restored from an older copy; \
-                 clear the destination, after which {start_over}, or `tidewire sinks accept {name}` keeps it as it is"
+                 save any that you need, and clear the destination, after which {start_over} that the tree has; or \
+                 `tidewire sinks accept {name}` keeps it as it is"
             ),
             fault if is_log_went_back(fault) => {
                 format!(
-                    "{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes",
+                    "{}; {start_over} and removes those changes from the destination, so save any that you need; or \
+                     `tidewire sinks accept {name}` keeps those changes",
                     fault.text()
                 )
             }
