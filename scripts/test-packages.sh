@@ -1,12 +1,14 @@
 # shellcheck shell=bash
 # The programs that the modes of scripts/test need, and how to install them. That script reads this file, and defines `die`.
 
+# shellcheck source=scripts/toolchains.sh
+. scripts/toolchains.sh
+
 nextest=${XDG_CACHE_HOME:-${HOME:-}/.cache}/tidewire/nextest-0.9.132
 PATH=$PATH:$nextest/bin
 
 has_nextest() { command -v cargo-nextest >/dev/null; }
 has_nginx() { command -v nginx >/dev/null || [ -x /usr/sbin/nginx ]; }
-has_python() { python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null; }
 can_install() { [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; }
 
 install_packages() {
@@ -20,7 +22,7 @@ want() {
 
 # Installs the programs without which a mode cannot run, or names all of them in one message. require_programs MODE
 require_programs() {
-    local missing=() packages=() advice=""
+    local missing=() packages=() toolchains=() advice=""
     # Rust links with the system's C compiler, and librdkafka is C with a C++ wrapper.
     want cc gcc libc6-dev
     want c++ g++
@@ -28,8 +30,8 @@ require_programs() {
     # For scripts/watchdog.
     want pgrep procps
     if [[ $1 =~ ^(quick|repeat|all|packages|real-time|services)$ ]]; then
-        want java default-jre-headless
-        want mvn maven
+        has_java || toolchains+=("Java 25")
+        has_maven || toolchains+=("Maven 3.10")
     fi
     if [[ ! $1 =~ ^(quick|repeat)$ ]]; then
         # With all features, librdkafka uses the system's TLS.
@@ -44,15 +46,19 @@ require_programs() {
     if [ "$1" = packages ]; then
         want shellcheck shellcheck
         want phpcs php-codesniffer
-        python3 -m pip --version >/dev/null 2>&1 || { missing+=(pip) packages+=(python3-pip); }
+        has_pip || toolchains+=("Python 3.15 with pip")
     fi
     if [ ${#missing[@]} -gt 0 ] && can_install; then
         install_packages "${packages[@]}"
         missing=()
     fi
     [ ${#missing[@]} -eq 0 ] || advice+=" On Debian, run: sudo apt-get install ${packages[*]}"
-    command -v cargo >/dev/null || { missing+=(cargo) advice=" Install Rust 1.95 or later, for example with rustup.$advice"; }
-    [ ${#missing[@]} -eq 0 ] || die "these are missing: ${missing[*]}.$advice"
+    command -v cargo >/dev/null || { missing+=(cargo) advice=" Install Rust 1.100 or later, for example with rustup.$advice"; }
+    if [ ${#toolchains[@]} -gt 0 ]; then
+        missing+=("${toolchains[@]}")
+        advice+=" Debian 12's packages of Java, Maven and Python are too old, so install those from their makers."
+    fi
+    [ ${#missing[@]} -eq 0 ] || die "these are missing: $(printf '%s, ' "${missing[@]}" | sed 's/, $//').$advice"
 }
 
 # Installs a program whose tests can be left out. Fails if it was not installed just now. offer PACKAGE

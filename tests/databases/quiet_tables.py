@@ -42,7 +42,7 @@ class Totals:
     requests: Counter[str]
     records: list[Any]
 
-    def __sub__(self, earlier: "Totals") -> "Totals":
+    def __sub__(self, earlier: Totals) -> Totals:
         kept = [record.offset for record in self.records[: len(earlier.records)]]
         assert kept == [record.offset for record in earlier.records], "compaction has removed records that should be counted"
         return Totals(

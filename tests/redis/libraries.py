@@ -216,10 +216,10 @@ def build(sites, match=""):
     else:
         leave_out("pip is missing: the Python libraries are LEFT OUT")
     built = {name: scenario for name, scenario in built.items() if match in name}
-    if shutil.which("npm") and succeeds("node", "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)"):
+    if shutil.which("npm") and succeeds("node", "-e", "process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)"):
         built["the Node libraries"] = node_libraries(sites, match)
     else:
-        leave_out("Node 20 or later with npm is missing: the Node libraries are LEFT OUT")
+        leave_out("Node 26 or later with npm is missing: the Node libraries are LEFT OUT")
     return built
 
 

@@ -5,17 +5,16 @@ import time
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from history import Write
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.errors import KafkaError
 
 SCRIPT = Path(__file__).resolve().parents[3] / "scripts" / "kafka"
-T = TypeVar("T")
 
 
-def wait_for(what: str, attempt: Callable[[], T | None], seconds: float = 180) -> T:
+def wait_for[T](what: str, attempt: Callable[[], T | None], seconds: float = 180) -> T:
     """Returns the first true result. Requests may fail meanwhile."""
     deadline, failure = time.monotonic() + seconds, None
     while time.monotonic() < deadline:

@@ -13,13 +13,10 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import TypeVar
 
 from brokers import Cluster, wait_for
 from history import Write, violations
 from sites import TREES, Site, Writer
-
-T = TypeVar("T")
 
 # Each fault hits the current leader of a partition of one of these topics.
 ROLES = {
@@ -36,7 +33,7 @@ FAULTS = {"kill": (["stop", "-9"], "restart"), "freeze": (["freeze"], "thaw"), "
 OUTAGE_SECONDS = [2, 8, 8, 12, 18, 35]
 
 
-def shuffled_forever(choices: list[T], rng: random.Random) -> Iterator[T]:
+def shuffled_forever[T](choices: list[T], rng: random.Random) -> Iterator[T]:
     """Yields every choice once before it repeats any."""
     while True:
         yield from rng.sample(choices, len(choices))

@@ -50,8 +50,8 @@ fn tree(api: &Api) -> Entries {
 #[test]
 #[ignore = "needs Kafka: scripts/test services"]
 fn needs_kafka_a_table_that_python_keeps_of_a_topic_is_the_tree() {
-    if python("import pip, sqlite3, sys; sys.exit(sys.version_info < (3, 10))", "").is_none() {
-        let said = writeln!(std::io::stderr(), "left out: Python 3.10 or later with pip is missing");
+    if python("import pip, sqlite3, sys; sys.exit(sys.version_info < (3, 15))", "").is_none() {
+        let said = writeln!(std::io::stderr(), "left out: Python 3.15 or later with pip is missing");
         return said.expect("written");
     }
     let (broker, mut server) = (Broker::given(), Server::new("eu-west"));
