@@ -65,7 +65,7 @@ int main(int count, char **arguments) {
         for (int at = 0; at < sockets; at++) {
             int socket = ready[at].data.fd;
             if (socket == listener) {
-                watch(epoll, checked(accept(listener, NULL, NULL), "accept"));
+                watch(epoll, checked(accept(listener, nullptr, nullptr), "accept"));
                 continue;
             }
             long received = read(socket, requests + length, READ_BYTES);
