@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 240
     container:
       # The scripts install Debian's packages as root, and the Redis tests need the version of Debian 12.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Tests wait for killed servers to vanish, so a process has to reap orphans. Chromium and PostgreSQL need shared memory.
       options: --init --shm-size=2g
       volumes:

@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 355
     container:
       # As in ci.yml. The steps `service` and `package` also create namespaces and mounts.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --shm-size=2g --privileged
       volumes:
         - /usr/local/lib/android:/unused/android

@@ -21,14 +21,25 @@ jobs:
           DEBIAN_FRONTEND: noninteractive
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates curl git python3 g++ make pkg-config libssl-dev dpkg-dev
+          apt-get install -y --no-install-recommends ca-certificates curl git g++ make pkg-config libssl-dev dpkg-dev
           curl --proto '=https' --fail --silent --show-error --output /tmp/rustup.sh https://sh.rustup.rs
-          sh /tmp/rustup.sh -y --no-modify-path --profile minimal --default-toolchain 1.95
+          sh /tmp/rustup.sh -y --no-modify-path --profile minimal --default-toolchain 1.100
           echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+          post-cleanup: none
+      # The builds of actions/setup-python need a newer glibc than this container has.
+      - name: Install Python, which builds the manual
+        run: |
+          micromamba create -qy -p /opt/python --override-channels -c conda-forge "python=$(cat .python-version)"
+          ln -s /opt/python/bin/python3 /usr/local/bin
       - name: Compare the tag with the version
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p tidewire | sed 's/.*[#@]//')"
       - run: scripts/release
@@ -48,8 +59,8 @@ jobs:
           persist-credentials: false
       - name: Install Cargo, which reads the version
         run: |
-          rustup toolchain install 1.95 --profile minimal
-          rustup default 1.95
+          rustup toolchain install 1.100 --profile minimal
+          rustup default 1.100
       - run: scripts/release image
       - uses: actions/upload-artifact@v7
         with:
