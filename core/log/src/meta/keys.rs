@@ -175,6 +175,8 @@ key_families! {
     // Sinks and sources
     /// TOML: the settings of a sink that a command added. Removing the sink deletes this key before all others.
     SINK_SETTINGS = "sink/{tree}/{sink}", Tree, AfterLog, Refuse;
+    /// Empty. Present from the removal of a sink that has delivered until a sink of that name is added again.
+    SINK_REMOVED = "sink-removed/{tree}/{sink}", Tree, AfterLog, Opaque;
     /// The epoch of the lease, a number that increases with every grant, and the ID of the run of the process that holds
     /// it.
     LEASE = "lease/{tree}/{sink}", Never, AfterLog, Opaque;

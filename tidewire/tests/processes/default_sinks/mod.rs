@@ -132,4 +132,20 @@ fn needs_stores_every_sink_with_only_its_required_settings_equals_its_tree() {
     lose_and_restore(&mut a, "with-peer");
     write_round(&a, tree, 6);
     await_equal(&a, tree, 6, &destinations);
+
+    // The tree forgets a delete while it has no sinks. Those that can list their keys remove it when they return.
+    a.configure(&[("b", b.replication_port())], &format!("[backup]\ndir = 'backups'\n{tree_section}"));
+    a.reload();
+    SINKS.iter().for_each(|sink| run(&a, &["sinks", "remove", sink]));
+    run(&a, &["delete", tree, "6/kept"]);
+    eventually("the delete is forgotten", 240, || {
+        pause(1_000);
+        [&a, &b].iter().for_each(|site| run(site, &["gc", tree]));
+        let changes = a.api().on(tree).all_changes();
+        changes.iter().all(|change| change["key"] != "6/kept").then_some(())
+    });
+    ["jsonl", "http"].iter().for_each(|sink| destinations.clear(&a, sink));
+    a.configure(&[("b", b.replication_port())], &sections);
+    a.reload();
+    await_equal(&a, tree, 5, &destinations);
 }

@@ -10,6 +10,7 @@ mod marks;
 mod recovery;
 mod registry;
 mod resend;
+mod returning;
 mod risks;
 mod selection;
 pub(super) mod status;
@@ -156,6 +157,7 @@ impl Sinks {
         options.settings.fit_to(sink.as_ref());
         let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
+        self.start_over_if_returned(&prepared.0, sink.as_mut()).await?;
         self.run(tree, prepared, sink);
         self.find_gaps(tree, &place, selection).await;
         Ok(())
@@ -295,7 +297,8 @@ impl Sinks {
         // Delete the settings first. With settings but no position, the sink would deliver everything again after a
         // crash.
         let kept = kept_key(place.0.as_str(), place.1.as_str());
-        self.meta.commit(vec![MetaChange::delete(kept)]).await?;
+        let mark = returning::mark_removal(&place, cursors);
+        self.meta.commit([MetaChange::delete(kept)].into_iter().chain(mark).collect()).await?;
         if let Some(handle) = &handle {
             handle.stop().await;
         }
@@ -357,7 +360,7 @@ impl Sinks {
         let handle = self.handle(tree, name)?;
         handle.check_owner()?;
         let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
-        let _resumes = ResumeOnDrop(Some(handle.clone()).filter(|_| !is_paused));
+        let _resumes = ResumeOnDrop((!is_paused).then(|| handle.clone()));
         handle.pause().await;
         change.await
     }
