@@ -1,7 +1,6 @@
 //! Prints a checksum of the trace of each simulated seed: `cargo run -p tidewire-tests --example traces -- 200 > before`.
 //!
 //! A change that only moves or renames code leaves every line as it was.
-#![expect(clippy::print_stdout, reason = "its output is compared")]
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;

@@ -96,7 +96,6 @@ pub fn costly_seeds(count: u64) -> impl Iterator<Item = u64> {
     (asked.start..asked.start + tenth).inspect(|seed| show(*seed))
 }
 
-#[expect(clippy::print_stdout, reason = "a test that fails shows its seed")]
 fn show(seed: u64) {
     println!("TIDEWIRE_SEED={seed}");
 }

@@ -53,7 +53,7 @@ async fn count(
     random: Random,
     counted: Arc<Mutex<u64>>,
 ) {
-    for number in 1_u64.. {
+    for number in 1..u64::MAX {
         loop {
             let spread = u64::try_from((pace.end - pace.start).as_micros()).expect("rests are short");
             tokio::time::sleep(pace.start + Duration::from_micros(random.below(spread))).await;

@@ -87,7 +87,6 @@ impl Endured {
     }
 
     /// Fails when one kind never occurred, unless only a few seeds were run.
-    #[expect(clippy::print_stdout, reason = "a long run shows what it covered")]
     pub fn demand_all(&self) {
         println!("{self:?}");
         let has_all = self.cuts > 0 && self.kills > 0 && self.relayed_records > 0 && self.reseeds > 0;

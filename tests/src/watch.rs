@@ -33,7 +33,7 @@ impl Watch {
             let (looks, wrong) = (watch.looks.clone(), watch.wrong.clone());
             watch.readers.spawn(async move {
                 let mut seen = None;
-                for turn in 1_u32.. {
+                for turn in 1..u32::MAX {
                     if let Some(tree) = slot.lock().clone() {
                         let now = (tree.end(), tree.progress().frontier);
                         if seen.as_ref() != Some(&now) {

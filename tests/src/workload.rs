@@ -174,7 +174,7 @@ struct Asked {
 
 impl Writer {
     async fn run(self) {
-        for step in 0_u64.. {
+        for step in 0..u64::MAX {
             let pause = u64::try_from(self.pause.as_micros()).expect("short");
             tokio::time::sleep(Duration::from_micros(self.random.below(pause))).await;
             let Some(tree) = self.tree.lock().clone() else { continue };

@@ -64,7 +64,7 @@ impl Live {
         let all = took.clone();
         writes.spawn(async move {
             let (mut pace, mut ways) = (interval(PACE), JoinSet::new());
-            for number in 0_u64.. {
+            for number in 0..u64::MAX {
                 pace.tick().await;
                 let key = format!("{name}-{from}-{to}-{number}");
                 let (here, there, took) = (here.clone(), there.clone(), all.clone());

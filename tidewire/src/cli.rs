@@ -228,7 +228,7 @@ pub(crate) fn main_with(types: &Types) -> ExitCode {
             let _closed = error.print();
             return ExitCode::from(2);
         }
-        Err(error) if error.use_stderr() => return usage_failure(&error).report(),
+        Err(error) if error.use_stderr() => return usage_failure(&error).into_exit_code(),
         Err(error) => {
             // Prints the help or version to stdout. A closed pipe is not an error.
             let _closed = error.print();
@@ -237,7 +237,7 @@ pub(crate) fn main_with(types: &Types) -> ExitCode {
     };
     // Not locked for the whole command: a sink of the server may write there.
     let mut out = std::io::stdout();
-    run(command, types, &mut out).unwrap_or_else(|failure| failure.report())
+    run(command, types, &mut out).unwrap_or_else(CommandFailure::into_exit_code)
 }
 
 fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {

@@ -74,7 +74,8 @@ impl Proxy {
     }
 
     fn parse(variable: &'static str, url: String) -> Option<Self> {
-        let parsed = Matcher::builder().all(&url).build().intercept(&"http://destination".parse().ok()?)?;
+        let parsed =
+            Matcher::builder().all(&url).build_lossy().intercept(&"http://destination".parse().ok()?)?;
         let is_secure = match parsed.uri().scheme_str()? {
             "http" => false,
             "https" => true,
@@ -130,7 +131,8 @@ fn is_excepted(host: &str, port: u16, exceptions: &str) -> bool {
         let entry = if is_address { entry } else { entry.strip_suffix(&own_port).unwrap_or(entry) };
         entry.trim_start_matches('*').trim_matches(['[', ']'])
     });
-    let matcher = Matcher::builder().all("http://proxy").no(plain.collect::<Vec<_>>().join(",")).build();
+    let matcher =
+        Matcher::builder().all("http://proxy").no(plain.collect::<Vec<_>>().join(",")).build_lossy();
     let url = if host.contains(':') { format!("http://[{host}]") } else { format!("http://{host}") };
     url.parse().is_ok_and(|url| matcher.intercept(&url).is_none())
 }

@@ -4,7 +4,6 @@
 //! operations that it has measured. Without arguments, it lists the workloads.
 //!
 //! A workload runs on one thread. It prepares its input, warms up, passes the work to [`measure`], and checks the result.
-#![expect(clippy::print_stdout, reason = "the script reads the output")]
 
 mod components;
 mod puts;

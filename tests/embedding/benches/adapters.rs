@@ -1,7 +1,6 @@
 //! Measures a `Feed` against a named reader, and a `Destination` against a sink that only decodes, on one backlog.
 //!
 //! `cargo bench -p tidewire-embedding`
-#![expect(clippy::print_stdout, reason = "a benchmark prints its results")]
 
 use std::hint::black_box;
 use std::time::Instant;

@@ -1,7 +1,5 @@
 //! Trees with a home: only one site writes at a time, and it has every earlier write.
 
-#![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
-
 mod former_workers;
 mod freeing;
 mod heirs;

@@ -1,5 +1,4 @@
 //! The faults and commands of a [`MailboxRun`].
-#![expect(clippy::print_stdout, reason = "a failing run shows its steps")]
 
 use tidewire_cluster::status::Direction;
 use tidewire_mailbox::MailboxFaults;

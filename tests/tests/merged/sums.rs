@@ -166,7 +166,6 @@ fn sends_to(world: &World, from: usize, to: usize) -> bool {
 }
 
 /// Runs every seed, and lists all that fail instead of stopping at the first.
-#[expect(clippy::print_stdout, reason = "a long run shows what it covered")]
 fn run_seeds(count: u64, run: impl AsyncFn(u64, &mut Coverage)) -> Coverage {
     let mut coverage = Coverage::default();
     let fails =

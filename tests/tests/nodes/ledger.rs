@@ -215,7 +215,7 @@ impl Ledger {
         self.count(event);
         if outcome == Outcome::Acknowledged {
             self.stuck_since.remove(&term);
-            self.newest = Some(number).filter(|_| kind != Kind::Append).or(self.newest);
+            self.newest = (kind != Kind::Append).then_some(number).or(self.newest);
             match kind {
                 Kind::Condition => self.count(Event::ConditionMet),
                 Kind::Saga => self.count(Event::SagaCommitted),

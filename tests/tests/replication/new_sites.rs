@@ -65,8 +65,8 @@ fn a_new_site_is_ready_only_with_every_write_including_those_of_a_lost_site() {
                 demand_catching_up(&world, NEW, "has not received tree t from a");
             }
             world.network.heal_all();
-            for at in 0..LOST {
-                world.sites[at].cluster().expect("it runs").restart_peer("d").await.expect("restarted");
+            for site in &world.sites[..LOST] {
+                site.cluster().expect("it runs").restart_peer("d").await.expect("restarted");
             }
             let patience = if is_listed && !is_sealed { 40 } else { 10 };
             within(&world, patience, "the new site is ready", || is_ready(&world, NEW)).await;

@@ -93,8 +93,8 @@ fn a_site_behind_a_relay_counts_after_a_restart_until_it_is_sealed() {
         let mut world = chain(2);
         world.start_all().await;
         sleep(10 * SECOND).await;
-        for at in 0..4 {
-            world.sites[at].crash().await;
+        for site in &mut world.sites[..4] {
+            site.crash().await;
         }
         for at in 0..3 {
             world.start(at).await;

@@ -1,7 +1,5 @@
 //! Retiring, sealing and readmitting sites.
 
-#![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
-
 mod clean_stops;
 mod held_parts;
 mod late_seeds;

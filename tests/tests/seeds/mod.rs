@@ -1,5 +1,4 @@
 //! What a site sends in seeds: batches stay whole, interrupted seeds resume, and a restricted peer sees no other keys.
-#![expect(clippy::unwrap_used, reason = "the scenarios are parts of tests")]
 
 mod breaks;
 mod equality;

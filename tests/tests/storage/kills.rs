@@ -6,7 +6,6 @@
 //! must be there, and the one behind them wholly or not at all. Segments are so small that they roll over, are trimmed
 //! and used again; snapshots are written all the time.
 #![expect(clippy::disallowed_methods, reason = "real processes and files in real time")]
-#![expect(clippy::print_stdout, clippy::panic, reason = "a child prints the answers that it got")]
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -146,7 +145,7 @@ fn write_until_killed(told: &str) {
         // Threads, so that several are on their way into the log at once.
         std::thread::spawn(move || {
             runtime().block_on(async {
-                for step in done.. {
+                for step in done..u64::MAX {
                     Write::of(seed, writer, step).ask(&tree).await.expect("a disk without faults");
                     println!("\n{TOLD}{writer} {}", step + 1);
                 }

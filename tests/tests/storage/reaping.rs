@@ -119,11 +119,11 @@ async fn run(seed: u64, limits: &Limits, went: &mut Went) {
     went.writes += writes;
     world.heal().await;
     world.demand_convergence(Duration::from_secs(300)).await;
-    for at in 0..world.sites.len() {
-        let tree = world.sites[at].tree().expect("it runs");
+    for site in &world.sites {
+        let tree = site.tree().expect("it runs");
         let reaped = tree.progress().reaped;
         // A link with an adversary may end with a refusal of another kind.
-        let peers = world.sites[at].cluster().expect("it runs").status().peers;
+        let peers = site.cluster().expect("it runs").status().peers;
         let late = peers.iter().find(|peer| peer.reason.as_ref().is_some_and(|why| why.contains("too late")));
         assert!(late.is_none(), "seed {seed}: reaped up to {reaped}: {late:?}");
     }

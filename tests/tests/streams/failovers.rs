@@ -1,7 +1,5 @@
 //! A failover stands, whatever the former home does afterwards.
 
-#![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
-
 use std::time::Duration;
 
 use tidewire_cluster::{

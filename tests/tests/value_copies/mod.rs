@@ -1,5 +1,4 @@
 //! Values on disk pass through seeds, comparisons, repairs, backups and checkpoints, and damage never spreads.
-#![expect(clippy::unwrap_used, reason = "the scenarios are parts of tests")]
 
 mod backups;
 mod cuts;

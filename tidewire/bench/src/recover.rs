@@ -151,7 +151,7 @@ fn key(at: u64) -> Bytes {
 /// Returns a value of which half is compressible.
 fn value(at: u64) -> Bytes {
     let mut value = vec![b'v'; VALUE_BYTES];
-    let words = value[..VALUE_BYTES / 2].chunks_exact_mut(8);
+    let (words, _) = value[..VALUE_BYTES / 2].as_chunks_mut::<8>();
     for (word, place) in (1_u64..).zip(words) {
         let mixed = (at + word).wrapping_mul(0xd6e8_feb8_6659_fd93);
         place.copy_from_slice(&(mixed ^ (mixed >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93).to_le_bytes());

@@ -176,7 +176,7 @@ pub(super) fn cost_of_tls(rows: &[PhaseRow]) -> Quartiles {
         let [one, other] = [&pair[0], &pair[1]].map(|row| row.entries_per_second);
         if pair[0].phase == "backlog" { other / one } else { one / other }
     };
-    Quartiles::of(rows.chunks_exact(2).map(ratio))
+    Quartiles::of(rows.as_chunks::<2>().0.iter().map(|pair| ratio(pair)))
 }
 
 /// Formats the results as a table.

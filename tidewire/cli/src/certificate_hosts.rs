@@ -9,7 +9,7 @@ use tidewire_cluster::config::{Listen, Problem};
 /// Returns a warning for each address that clients could not verify. `hosts` are the certificate's names and IP addresses.
 pub(super) fn unserved_addresses(listen: &Listen, hosts: &[String]) -> Vec<String> {
     let ports = [
-        ("listen.http", Some(listen.http).filter(|_| listen.http_tls)),
+        ("listen.http", listen.http_tls.then_some(listen.http)),
         ("listen.redis", listen.redis.filter(|_| listen.redis_tls)),
     ];
     let bound = ports.into_iter().filter_map(|(key, address)| Some((key, address?.ip())));

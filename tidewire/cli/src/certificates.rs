@@ -197,7 +197,11 @@ fn issue(folder: &Path, cluster: &str, dns: &[String], valid: Duration) -> Resul
 fn hosts_of(pem: &str) -> Option<Vec<String>> {
     let encoded: String = pem.split("-----").nth(2)?.split_whitespace().collect();
     let der = base64::engine::general_purpose::STANDARD.decode(encoded).ok()?;
-    let names = x509_cert::Certificate::from_der(&der).ok()?.tbs_certificate.get::<SubjectAltName>().ok()?;
+    let names = x509_cert::Certificate::from_der(&der)
+        .ok()?
+        .tbs_certificate()
+        .get_extension::<SubjectAltName>()
+        .ok()?;
     let host = |name| match name {
         GeneralName::DnsName(name) => Some(name.to_string()),
         GeneralName::IpAddress(address) => {

@@ -19,7 +19,7 @@ struct CommandLine {
 }
 
 fn main() -> ExitCode {
-    run().unwrap_or_else(|failure| failure.report())
+    run().unwrap_or_else(|failure| failure.into_exit_code())
 }
 
 fn run() -> Result<ExitCode, CommandFailure> {

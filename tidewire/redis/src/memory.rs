@@ -56,7 +56,7 @@ impl MemoryShare {
         let (counted, used) = (bytes.saturating_sub(FREE_BYTES), &self.budget.used);
         if counted > self.counted {
             let grow = |used: usize| used.checked_add(counted - self.counted).filter(|total| *total <= limit);
-            if used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grow).is_err() {
+            if used.try_update(Ordering::Relaxed, Ordering::Relaxed, grow).is_err() {
                 return false;
             }
         } else if counted < self.counted {

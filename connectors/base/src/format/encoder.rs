@@ -140,7 +140,7 @@ impl Encoder {
         if std::mem::take(&mut self.left.whole) {
             // No other message needs these headers.
             std::mem::swap(&mut message.headers, &mut self.headers);
-            message.key = Some(change.key.clone()).filter(|_| change.end_key.is_none());
+            message.key = change.end_key.is_none().then(|| change.key.clone());
             if self.view.has_stream_items()
                 && let Some((path, position)) = change.stream_item()
             {
@@ -167,7 +167,7 @@ impl Encoder {
             return Ok(true);
         }
         let delete = self.left.delete_of(key.clone());
-        self.left.tombstone = Some(key).filter(|_| self.tombstones);
+        self.left.tombstone = self.tombstones.then_some(key);
         self.encode(&delete, message).map(|()| true)
     }
 

@@ -103,7 +103,7 @@ impl RowWriter {
             return self.write_columns(into, change);
         }
         into.push(b',');
-        write_bytes(into, "value", Some(&change.value[..]).filter(|_| change.kind == Kind::Set));
+        write_bytes(into, "value", (change.kind == Kind::Set).then_some(&change.value[..]));
         Ok(())
     }
 

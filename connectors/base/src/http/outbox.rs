@@ -108,7 +108,7 @@ impl Outbox {
         }
         self.sent = count;
         body.push(b']');
-        Ok(Some(body).filter(|_| count > 0))
+        Ok((count > 0).then_some(body))
     }
 
     /// How many changes the last request has.

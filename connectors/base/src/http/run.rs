@@ -239,7 +239,7 @@ impl Courier {
         }
         let mut new = self.dialer.dial().await?;
         let said = new.send(self.request()?).await;
-        *connection = Some(new).filter(|_| said.is_ok());
+        *connection = said.is_ok().then_some(new);
         Ok(said)
     }
 

@@ -24,7 +24,7 @@ pub(crate) fn peer_identity(connection: &CommonState) -> io::Result<PeerIdentity
 
 /// Returns the DNS names and IP addresses for which a certificate is valid.
 pub(super) fn hosts_of(certificate: &CertificateDer<'_>) -> Result<Vec<String>, Error> {
-    let names = Certificate::from_der(certificate)?.tbs_certificate.get::<SubjectAltName>()?;
+    let names = Certificate::from_der(certificate)?.tbs_certificate().get_extension::<SubjectAltName>()?;
     let hosts = names.into_iter().flat_map(|(_, names)| names.0).filter_map(|name| match name {
         GeneralName::DnsName(name) => Some(name.to_string()),
         GeneralName::IpAddress(octets) => {
@@ -40,11 +40,12 @@ pub(super) fn hosts_of(certificate: &CertificateDer<'_>) -> Result<Vec<String>, 
 
 /// Returns the names and the expiry time in a certificate.
 pub(super) fn identity_of(certificate: &CertificateDer<'_>) -> Result<PeerIdentity, Error> {
-    let body = Certificate::from_der(certificate)?.tbs_certificate;
-    let expires = body.validity.not_after.to_unix_duration().as_millis();
+    let certificate = Certificate::from_der(certificate)?;
+    let body = certificate.tbs_certificate();
+    let expires = body.validity().not_after.to_unix_duration().as_millis();
     let mut identity =
         PeerIdentity { expires_ms: u64::try_from(expires).unwrap_or(u64::MAX), ..PeerIdentity::default() };
-    let names = body.get::<SubjectAltName>()?.map_or_else(Vec::new, |(_, names)| names.0);
+    let names = body.get_extension::<SubjectAltName>()?.map_or_else(Vec::new, |(_, names)| names.0);
     for name in names {
         match name {
             GeneralName::UniformResourceIdentifier(uri) => identity.uris.push(uri.to_string()),

@@ -9,7 +9,7 @@ use x509_cert::der::oid::db::rfc5912 as oid;
 /// Hashes the server's certificate. Returns `None` if its signature algorithm defines no hash for this purpose.
 pub fn server_end_point(connection: &CommonState) -> Option<Vec<u8>> {
     let certificate = connection.peer_certificates()?.first()?;
-    let algorithm = match Certificate::from_der(certificate).ok()?.signature_algorithm.oid {
+    let algorithm = match Certificate::from_der(certificate).ok()?.signature_algorithm().oid {
         oid::SHA_1_WITH_RSA_ENCRYPTION | oid::SHA_256_WITH_RSA_ENCRYPTION | oid::ECDSA_WITH_SHA_256 => {
             &SHA256
         }

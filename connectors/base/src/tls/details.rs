@@ -31,20 +31,20 @@ impl CertificateDetails {
     }
 
     fn body(&self) -> &TbsCertificate {
-        &self.0.tbs_certificate
+        self.0.tbs_certificate()
     }
 
     pub(super) fn subject(&self) -> String {
-        self.body().subject.to_string()
+        self.body().subject().to_string()
     }
 
     pub(super) fn issuer(&self) -> String {
-        self.body().issuer.to_string()
+        self.body().issuer().to_string()
     }
 
     /// Whether `other` is named as the issuer. This does not verify the signature.
     pub(super) fn names_as_issuer(&self, other: &Self) -> bool {
-        self.body().issuer == other.body().subject
+        self.body().issuer() == other.body().subject()
     }
 
     pub(super) fn is_self_issued(&self) -> bool {
@@ -52,16 +52,16 @@ impl CertificateDetails {
     }
 
     pub(super) fn has_key_of(&self, other: &Self) -> bool {
-        self.body().subject_public_key_info == other.body().subject_public_key_info
+        self.body().subject_public_key_info() == other.body().subject_public_key_info()
     }
 
     pub(super) fn is_version_3(&self) -> bool {
-        self.body().version == Version::V3
+        self.body().version() == Version::V3
     }
 
     /// Whether the certificate has `basicConstraints=CA:TRUE`.
     pub(super) fn is_authority(&self) -> bool {
-        matches!(self.body().get::<BasicConstraints>(), Ok(Some((_, constraints))) if constraints.ca)
+        matches!(self.body().get_extension::<BasicConstraints>(), Ok(Some((_, constraints))) if constraints.ca)
     }
 
     /// Whether `extendedKeyUsage` allows a purpose. A certificate without that extension allows all of them.
@@ -70,16 +70,16 @@ impl CertificateDetails {
             Purpose::Server => "1.3.6.1.5.5.7.3.1",
             Purpose::Client => "1.3.6.1.5.5.7.3.2",
         });
-        let usages = self.body().get::<ExtendedKeyUsage>();
+        let usages = self.body().get_extension::<ExtendedKeyUsage>();
         usages.is_ok_and(|usages| usages.is_none_or(|(_, usages)| usages.0.contains(&wanted)))
     }
 
     pub(super) fn not_before(&self) -> Time {
-        self.body().validity.not_before
+        self.body().validity().not_before
     }
 
     pub(super) fn not_after(&self) -> Time {
-        self.body().validity.not_after
+        self.body().validity().not_after
     }
 
     pub(super) fn expires_ms(&self) -> u64 {
@@ -102,16 +102,17 @@ impl CertificateDetails {
     /// Verifies that the certificate was signed with its own key.
     pub(super) fn check_self_signature(&self) -> Result<(), Error> {
         let signed = self.body().to_der().map_err(|_| CertificateError::BadEncoding)?;
-        let key = self.body().subject_public_key_info.subject_public_key.raw_bytes();
+        let key = self.body().subject_public_key_info().subject_public_key.raw_bytes();
         let mut algorithms = cryptography().signature_verification_algorithms.all.iter();
-        let is_valid = algorithms
-            .any(|algorithm| algorithm.verify_signature(key, &signed, self.0.signature.raw_bytes()).is_ok());
+        let is_valid = algorithms.any(|algorithm| {
+            algorithm.verify_signature(key, &signed, self.0.signature().raw_bytes()).is_ok()
+        });
         if is_valid { Ok(()) } else { Err(CertificateError::BadSignature.into()) }
     }
 
     /// Returns the type of the public key if its signatures cannot be verified.
     pub(super) fn unsupported_key(&self) -> Option<String> {
-        let key = &self.body().subject_public_key_info;
+        let key = self.body().subject_public_key_info();
         let name = match key.algorithm.oid.to_string().as_str() {
             "1.3.101.112" => return None, // Ed25519
             "1.3.101.113" => "Ed448",
@@ -124,7 +125,11 @@ impl CertificateDetails {
                 return (!(2_048..=8_192).contains(&bits)).then(|| format!("RSA with {bits} bits"));
             }
             "1.2.840.10045.2.1" => {
-                let curve = key.algorithm.parameters.as_ref().and_then(|any| any.decode_as().ok());
+                let curve = key
+                    .algorithm
+                    .parameters
+                    .as_ref()
+                    .and_then(|any| any.decode_as::<ObjectIdentifier>().ok());
                 match curve.as_ref().map(ObjectIdentifier::to_string).as_deref() {
                     Some("1.2.840.10045.3.1.7" | "1.3.132.0.34") => return None, // P-256 and P-384
                     Some("1.3.132.0.35") => "ECDSA P-521",

@@ -403,7 +403,10 @@ impl Ledger {
         for table in tables {
             described.push(self.descriptions.successor(table, catalog.describe(&table.columns).await?));
         }
-        let set = |table: TableDescription| Some(table.oid).filter(|_| self.descriptions.set(table));
+        let set = |table: TableDescription| {
+            let oid = table.oid;
+            self.descriptions.set(table).then_some(oid)
+        };
         Ok(described.into_iter().filter_map(set).collect())
     }
 

@@ -330,7 +330,7 @@ impl Registry {
             back
         };
         let put = MetaChange::put(self.key(consumer), cursor.to_string().into_bytes());
-        let position = Some(put).filter(|_| !back);
+        let position = (!back).then_some(put);
         let beside = sink.as_ref().map(|sink| MetaChange::put(self.sink_key(consumer), sink.encode()));
         self.meta.commit([fence].into_iter().chain(position).chain(beside).collect()).await?;
         if let Some(position) = self.consumers.lock().get_mut(consumer).filter(|_| !back) {

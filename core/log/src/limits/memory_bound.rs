@@ -133,7 +133,7 @@ impl MemoryBound {
         let limit = self.raised_by(allowance);
         let room = if self.most() == 0 { u64::MAX } else { limit.saturating_sub(self.look()) };
         let add = |reserved: u64| reserved.checked_add(bytes).filter(|all| bytes == 0 || *all <= room);
-        self.reserved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
+        self.reserved.try_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
     }
 
     /// Releases `bytes` that were [reserved](Self::reserve), because they are now in use or no longer needed.

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::join_all;
 use redb::backends::FileBackend;
-use redb::{Builder, StorageBackend};
+use redb::{BackendError, Builder, StorageBackend};
 
 use super::redb_worker::{create_table, reopen_file};
 use super::*;
@@ -113,25 +113,25 @@ impl fmt::Debug for OnDisk {
 }
 
 impl StorageBackend for OnDisk {
-    fn len(&self) -> io::Result<u64> {
-        self.0.len()
+    fn len(&self) -> Result<u64, BackendError> {
+        Ok(self.0.len()?)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let read = self.0.read_at(out, offset)?;
-        if read == out.len() { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+        if read == out.len() { Ok(()) } else { Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()) }
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.0.set_len(len)?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.0.sync_data()?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write_all_at(&mut [IoSlice::new(data)], offset)
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.0.write_all_at(&mut [IoSlice::new(data)], offset)?)
     }
 }
 
@@ -199,23 +199,23 @@ async fn a_redb_store_works_again_when_the_disk_does() {
 struct FailsOnce(FileBackend, Arc<AtomicBool>);
 
 impl StorageBackend for FailsOnce {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.0.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.0.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.0.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        if self.1.load(Ordering::Relaxed) { Err(io::Error::other("sync")) } else { self.0.sync_data() }
+    fn sync_data(&self) -> Result<(), BackendError> {
+        if self.1.load(Ordering::Relaxed) { Err(io::Error::other("sync").into()) } else { self.0.sync_data() }
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.0.write(offset, data)
     }
 }
@@ -236,7 +236,7 @@ async fn after_a_failed_sync_the_metadata_lies_in_another_file() {
             return reopen_file(&file);
         }
         let real = std::fs::File::options().read(true).write(true).open(&file).unwrap();
-        let backend = FailsOnce(FileBackend::new(real).unwrap(), switch.clone());
+        let backend = FailsOnce(FileBackend::new(real), switch.clone());
         Ok(Builder::new().create_with_backend(backend).unwrap())
     }))
     .unwrap();

@@ -323,8 +323,9 @@ impl Block {
     /// Returns the block's dependencies: the writes of other origins that its writers may have seen.
     pub fn deps(&self) -> VersionVector {
         let entries = &self.bytes[self.deps_at..self.records_at];
-        let pairs = entries.get(2..).unwrap_or_default().chunks_exact(DEP_BYTES);
+        let (pairs, _) = entries.get(2..).unwrap_or_default().as_chunks::<DEP_BYTES>();
         pairs
+            .iter()
             .map(|pair| {
                 let word = |at| u64_at(pair, at).expect("chunks have the length of a pair");
                 (OriginTag::new(word(0)), Hlc::new(word(8)))

@@ -66,9 +66,7 @@ impl Confirmations {
     async fn request_replicas(&self) -> Infallible {
         let oldest = self.unconfirmed.lock().front().map(|oldest| (oldest.since, oldest.version.origin));
         let wanted = self.shared.min_replicas();
-        let Some((since, origin)) = oldest.filter(|_| wanted > 1) else {
-            return std::future::pending().await;
-        };
+        let Some((since, origin)) = oldest.filter(|_| wanted > 1) else { std::future::pending::<!>().await };
         self.shared.host.tree().reports().request_replicas(since, [origin], wanted).await
     }
 

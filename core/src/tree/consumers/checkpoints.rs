@@ -259,7 +259,7 @@ fn last_before_creation(
     }
     if info.options.keys.is_some() {
         // Keys can be written in any order, and again, so their versions do not tell which of them were there.
-        return Ok(Some(info.last).filter(|_| !record.is_anchored));
+        return Ok((!record.is_anchored).then_some(info.last));
     }
     let passed: Token = record.passed.parse()?;
     // Versions increase with item numbers. Binary-search for the first item appended after the consumer's creation.

@@ -159,7 +159,7 @@ impl Inbox {
                 }
                 late.push((id, bundle.map(|bundle| bundle.header)));
             }
-            removable.extend(Some(id).filter(|_| !stays && id < keep_from));
+            removable.extend((!stays && id < keep_from).then_some(id));
             end = id.next();
         }
         if removable.is_empty() {

@@ -108,7 +108,7 @@ impl ReceiverTask {
                 Verdict::Unreadable(problem) => {
                     skipped += 1;
                     from = if skipped < MAX_UNREADABLE { id.next() } else { from };
-                    unreadable.extend(Some((id, problem)).filter(|_| unreadable.len() < MAX_UNREADABLE));
+                    unreadable.extend((unreadable.len() < MAX_UNREADABLE).then_some((id, problem)));
                     continue;
                 }
                 Verdict::Deleted => {
@@ -197,7 +197,7 @@ impl ReceiverTask {
         let problem = self.refused(id.unwrap_or(self.progress.applied), refusal);
         let Some(id) = id else { return self.reject(problem) };
         let is_gap = RefusalKind::from_name(&refusal.kind) == Some(RefusalKind::Gap);
-        self.refused_unit = Some((id, problem.clone())).filter(|_| !is_gap);
+        self.refused_unit = (!is_gap).then(|| (id, problem.clone()));
         let candidate = self.candidates.entry(id).or_insert_with(Candidate::new);
         // After a gap, the next try compares the watermarks itself and names the missing bundle.
         candidate.verdict = if is_gap { Verdict::Arriving } else { Verdict::Blocked(problem) };

@@ -3,7 +3,6 @@
 //! Every key is created once, and is on all running sites before the next fault. No site may therefore call one absent, or
 //! create it again, once it knows that it is incomplete. The test reads that knowledge from the site's status and data,
 //! and not from its gate.
-#![expect(clippy::panic, reason = "the helpers of this test fail with its seed")]
 
 use tidewire_cluster::status::Direction;
 use tidewire_cluster::{Condition, ErrorDetail, ErrorKind};

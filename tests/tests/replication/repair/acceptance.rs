@@ -1,5 +1,4 @@
 //! Lost keys, lost deletes and changed values among many keys are found and repaired while writes continue.
-#![expect(clippy::print_stdout, reason = "reports the figures of a run")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

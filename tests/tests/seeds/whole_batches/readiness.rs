@@ -1,5 +1,4 @@
 //! A ready site shows no batch that a seed has torn, unless an operator has accepted that.
-#![expect(clippy::panic, reason = "the helpers of these tests fail with their seed")]
 
 use std::future::Future;
 

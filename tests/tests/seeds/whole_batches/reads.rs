@@ -1,5 +1,4 @@
 //! With an exact seed, no fallible read shows half a batch within a tree, even if the sender is lost.
-#![expect(clippy::panic, reason = "the helpers of these tests fail with their seed")]
 
 use std::cell::Cell;
 use std::io::IoSlice;

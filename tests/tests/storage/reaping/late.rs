@@ -99,8 +99,8 @@ fn f18_where_there_is_no_room_its_own_link_is_refused_and_says_how_nothing_is_lo
 
 /// Has the first two sites count another one out, once they have noticed that it is away.
 async fn seal(world: &World, name: &str) {
-    for at in 0..2 {
-        let cluster = world.sites[at].cluster().expect("runs").clone();
+    for site in &world.sites[..2] {
+        let cluster = site.cluster().expect("runs").clone();
         let mut tries = 0;
         while let Err(error) = cluster.seal_peer(name).await {
             tries += 1;
@@ -146,8 +146,8 @@ fn f17_f18_a_site_that_was_sealed_out_and_returns_loses_nothing_that_it_alone_ha
                 demand_forgotten(&world, at).await;
             }
             world.heal().await;
-            for at in 0..2 {
-                let cluster = world.sites[at].cluster().expect("runs").clone();
+            for site in &world.sites[..2] {
+                let cluster = site.cluster().expect("runs").clone();
                 cluster.resume_peer("c").await.expect("it may return");
                 sleep(Duration::from_millis(random.below(2_000))).await;
             }

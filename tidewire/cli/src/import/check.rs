@@ -280,7 +280,7 @@ fn measure(
             .ok_or_else(|| format!("it needs {bytes} bytes, but {name} is {limit}"))
     };
     let fits_record = |bytes| fits(bytes, record_limit, "limits.max_record_bytes");
-    let fields = element[1..].chunks_exact(2).map(|pair| (&pair[0][..], &pair[1][..]));
+    let fields = element[1..].as_chunks::<2>().0.iter().map(|[name, value]| (&name[..], &value[..]));
     let (name, value_bytes): (&[u8], _) = match key.key_type {
         KeyType::String => {
             let deadline = key.deadline_ms.map(i64::cast_unsigned);

@@ -57,7 +57,7 @@ fn line(record: &RecordView<'_>) -> Option<Value> {
         Kind::Mark => return None,
     };
     let mut line = json!({"op": op, "hlc_ms": record.hlc.millis()});
-    let value = Some(record.value).filter(|_| record.kind == Kind::Set);
+    let value = (record.kind == Kind::Set).then_some(record.value);
     for (name, bytes) in [("key", Some(record.key)), ("end_key", record.end_key), ("value", value)] {
         let Some(bytes) = bytes else { continue };
         match std::str::from_utf8(bytes) {

@@ -74,8 +74,8 @@ pub(crate) fn create(
     // Settings that no site has accepted could keep an absent site from starting.
     if results.iter().any(Result::is_ok) {
         for site in survey.retired.iter().chain(survey.failures.iter().map(|(site, _)| &site.name)) {
-            let tree = Some(settings_for(&files, site))
-                .filter(|_| files.sites[site].listed.trees.named(name).is_none());
+            let tree =
+                (files.sites[site].listed.trees.named(name).is_none()).then_some(settings_for(&files, site));
             files.members_mut(site).trees.set_named(name, tree.as_ref());
         }
         files.save_or_warn();

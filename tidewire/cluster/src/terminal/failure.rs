@@ -120,7 +120,13 @@ impl CommandFailure {
     }
 
     /// Prints the failure and turns it into the process's exit code.
-    pub fn report(&self) -> ExitCode {
+    pub fn into_exit_code(self) -> ExitCode {
+        self.report();
+        ExitCode::from(self.code)
+    }
+
+    /// Prints the failure.
+    pub fn report(&self) {
         if !self.message.is_empty() {
             for line in self.message.lines() {
                 #[expect(
@@ -132,7 +138,6 @@ impl CommandFailure {
                 }
             }
         }
-        ExitCode::from(self.code)
     }
 }
 

@@ -152,7 +152,7 @@ fn append_of(headers: &HeaderMap, items: Vec<Bytes>, content_type: String) -> Re
         return Err(invalid("an append must contain at least one byte, or one value for a JSON stream"));
     }
     let sequence = text_of(headers, &SEQUENCE)?.map(str::to_owned);
-    let content_type = Some(content_type).filter(|_| !items.is_empty());
+    let content_type = (!items.is_empty()).then_some(content_type);
     Ok(Append { items, producer, sequence, closes, content_type })
 }
 

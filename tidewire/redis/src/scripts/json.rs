@@ -330,7 +330,7 @@ fn leading_number(text: &[u8]) -> Option<(usize, f64)> {
 
 /// Decodes the `\uXXXX` at the start of a text, or two of them if they are a surrogate pair.
 fn unicode_escape(text: &[u8]) -> Option<char> {
-    let units = text.chunks_exact(6).take(2).map_while(|escape| {
+    let units = text.as_chunks::<6>().0.iter().take(2).map_while(|escape| {
         let digits = escape.strip_prefix(b"\\u")?;
         digits.iter().try_fold(0_u16, |unit, digit| Some(unit * 16 + char::from(*digit).to_digit(16)? as u16))
     });

@@ -134,7 +134,7 @@ impl AdminConnection {
         let mut settings = BTreeMap::new();
         for _ in 0..response.try_get_i32()? {
             let (name, is_null) = (get_string(&mut response)?, response.starts_with(&[0xff, 0xff]));
-            settings.extend(Some((name, get_string(&mut response)?)).filter(|_| !is_null));
+            settings.extend((!is_null).then_some((name, get_string(&mut response)?)));
             take(&mut response, 3)?; // flags and the origin of the value
             for _ in 0..response.try_get_i32()? {
                 // A synonym: name, value and origin.

@@ -228,7 +228,7 @@ async fn an_emptied_topic_is_noticed_although_another_one_has_the_last_message()
         let (database, copy) = (Database::new(delivery), Database::new(delivery));
         let mut sink = database.deliver().await.unwrap();
         // Without a stored state, as after a crash, only the progress record lists the topics.
-        let state = Some(sink.state()).filter(|_| delivery == KafkaDelivery::AtLeastOnce);
+        let state = (delivery == KafkaDelivery::AtLeastOnce).then(|| sink.state());
         sink.close().await.unwrap();
         for topic in ["shop.a", "progress"] {
             copy.append(topic, &database.read(topic));
@@ -292,7 +292,7 @@ async fn the_topic_of_a_removed_table_is_not_checked_until_the_table_changes_aga
             sink.run().context().deliveries.topics().iter().map(|topic| topic.name.to_string()).collect();
         assert_eq!(checked, ["shop.a", "shop.empty"]);
         // Without a stored state, as after a crash, only the progress record lists the topics.
-        let state = Some(sink.state()).filter(|_| delivery == KafkaDelivery::AtLeastOnce);
+        let state = (delivery == KafkaDelivery::AtLeastOnce).then(|| sink.state());
         sink.close().await.unwrap();
         for topic in ["shop.a", "progress"] {
             copy.append(topic, &database.read(topic));

@@ -142,8 +142,11 @@ impl Packet {
                 received: number()?,
                 credit: number()?,
                 gaps: message
-                    .chunks_exact(8)
+                    .as_chunks::<8>()
+                    .0
+                    .iter()
                     .take(MAX_GAPS)
+                    .map(<[u8; 8]>::as_slice)
                     .map(|mut gap| gap.get_u32()..gap.get_u32())
                     .collect(),
             }),

@@ -339,7 +339,7 @@ impl SeedRecord {
             None
         };
         let based = flag(fields.u8()?)?;
-        let base = Some(fields.u64()?).filter(|_| based);
+        let base = based.then_some(fields.u64()?);
         let floors = read_floors(&mut fields)?;
         let count = fields.count(2)?;
         let holes = (0..count).map(|_| Ok(PartitionId::new(fields.u16()?)));

@@ -322,7 +322,7 @@ impl IncomingTree {
         };
         let cause =
             |link: &PeerStatus| link.reason.as_ref().map_or_else(String::new, |text| format!(": {text}"));
-        let incomplete = Some(receiving).filter(|_| timers.caught_up_at.is_none());
+        let incomplete = timers.caught_up_at.is_none().then_some(receiving);
         let reason = if let Some(link) = sending.into_iter().chain(incomplete).find(is_refused) {
             format!(
                 "cannot replicate tree {tree} with {peer} until the link is fixed or removed{}",

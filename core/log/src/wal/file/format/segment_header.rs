@@ -63,8 +63,8 @@ impl SegmentHeader {
             before,
             valid,
         ];
-        for (place, word) in bytes[8..56].chunks_exact_mut(8).zip(words) {
-            place.copy_from_slice(&word.to_le_bytes());
+        for (place, word) in bytes[8..56].as_chunks_mut::<8>().0.iter_mut().zip(words) {
+            *place = word.to_le_bytes();
         }
         let crc = checksum(0, &[&bytes[..HEADER_BYTES - 4]]);
         bytes[HEADER_BYTES - 4..].copy_from_slice(&crc.to_le_bytes());

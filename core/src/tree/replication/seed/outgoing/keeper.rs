@@ -33,6 +33,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 impl Seeds<'_> {
     /// Starts to write a scan to a spool, and returns its reader. Returns the scan if the disk has no room for it.
     /// `header` is the encoded header of the seed.
+    #[expect(clippy::result_large_err, reason = "the scan goes back to the caller, once for each seed")]
     pub(in crate::tree) async fn spool(
         self,
         scan: SeedScan,
