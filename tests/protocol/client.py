@@ -32,7 +32,10 @@ for live in ("long-poll", "sse"):
         # Items written while nobody reads are there for the reader that comes back.
         for item in numbers(2, 50):
             handle.append(item)
-        Timer(0.5, handle.append, [{"n": 50}]).start()
+        last_append = Timer(0.5, handle.append, [{"n": 50}])
+        last_append.start()
         items, _ = follow(url, offset, live, 49)
+        # The reader can get the item before the writer gets its response, and the handle must stay open until then.
+        last_append.join()
         assert items == numbers(2, 51), items
     print(f"the client for Python appends, follows and resumes by {live}")
