@@ -11,6 +11,9 @@
 //! Each module uses only those before it: `config`, `client` (the only user of `rdkafka`), `audit`, `sink`, `source` and
 //! `mailbox`.
 
+// The dependency only selects the release of librdkafka.
+use rdkafka_sys as _;
+
 mod audit;
 #[doc(hidden)]
 pub mod causes;

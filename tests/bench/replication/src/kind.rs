@@ -58,7 +58,7 @@ impl Kind {
                 Some("initdb and postgres are not there: apt-get install postgresql".to_owned())
             }
             Self::Mirrormaker if on_path("java").is_none() => {
-                Some("java is not there: apt-get install default-jre-headless".to_owned())
+                Some("java is not there: install Java 25".to_owned())
             }
             Self::Mirrormaker if !kit.kafka_jars.exists() => Some(format!(
                 "{} is not there: scripts/kafka mirror-jars, or --kafka-jars DIRECTORY",
