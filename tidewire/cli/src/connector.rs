@@ -34,7 +34,7 @@ pub(super) fn agent(
         proxy: proxy.as_ref().filter(|proxy| proxy.is_secure).map(|_| trusting(None)).transpose()?,
     };
     let tunnel = proxy.as_ref().map(|proxy| {
-        ureq::Proxy::new(&proxy.url).map_err(|error| CommandFailure::usage(format!("{proxy}: {error}")))
+        tunnel_through(&proxy.url).map_err(|error| CommandFailure::usage(format!("{proxy}: {error}")))
     });
     let connector = ConnectProxyConnector::default();
     let connector = Connector::<()>::chain(connector, TcpConnector::default()).chain(tls);
@@ -43,6 +43,16 @@ pub(super) fn agent(
         Agent::with_parts(config, connector, DefaultResolver::default()),
         proxy.map(|proxy| proxy.to_string()),
     ))
+}
+
+/// Returns a proxy that is always asked for a tunnel, so that its own error pages never pass for responses of a site.
+fn tunnel_through(url: &str) -> Result<ureq::Proxy, ureq::Error> {
+    let parsed = ureq::Proxy::new(url)?;
+    let mut proxy = ureq::Proxy::builder(parsed.protocol()).host(parsed.host()).port(parsed.port());
+    if let Some(user) = parsed.username() {
+        proxy = proxy.username(user).password(parsed.password().unwrap_or_default());
+    }
+    proxy.force_tunnel(true).build()
 }
 
 /// Adds TLS to connections. It replaces ureq's own connector, which cannot accept a self-signed certificate.
