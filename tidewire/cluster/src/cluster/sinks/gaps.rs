@@ -23,6 +23,7 @@ use super::selection::{Selection, patterns_in};
 use super::{SinkKey, Sinks};
 use crate::cluster::findings::revision_of;
 use crate::cluster::handle::Cluster;
+use crate::cluster::trees::interest::first_key_except;
 use crate::config::SinkType;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -116,7 +117,12 @@ impl Sinks {
                     .await?;
             }
             if selection.has_run && patterns_in(&prefixes).is_empty() {
-                dropped = dropped_prefixes(&dropped, &complete, &prefixes);
+                let mut stale = dropped_prefixes(&dropped, &complete, &prefixes);
+                // Nothing can go stale under a prefix that has no keys.
+                stale.retain(|prefix| {
+                    dropped.contains(prefix) || first_key_except(tree, prefix.as_bytes(), &prefixes).is_some()
+                });
+                dropped = stale;
             }
             if is_owner && start == Start::Beginning && selection.adds_to(&complete, tree) {
                 if patterns_in(&prefixes).is_empty() {
