@@ -14,8 +14,8 @@ impl Site {
     /// The sum of a metric over the series whose labels contain a text.
     pub fn sum(&self, name: &str, label: &str) -> f64 {
         let text = self.cluster().expect("it runs").metrics().render();
-        let prefix = format!("{name}{{");
-        let series = text.lines().filter(|line| line.starts_with(&prefix) && line.contains(label));
+        let has_name = |line: &str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']));
+        let series = text.lines().filter(|line| has_name(line) && line.contains(label));
         let values: Vec<f64> = series.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
         assert!(!values.is_empty(), "{name} has no series:\n{text}");
         values.iter().sum()

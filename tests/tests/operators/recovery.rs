@@ -315,7 +315,7 @@ impl Run {
             }
         }
         let consumer = tree.consumer(CONSUMER);
-        let Some(info) = consumer.info().expect("readable") else { return };
+        let Some(info) = consumer.local_info().expect("readable") else { return };
         if info.home != self.id(at).as_str() || !matches!(info.state, ConsumerState::Paused(_)) {
             return;
         }

@@ -206,8 +206,14 @@ impl Run {
 
     pub(super) fn begin_round(&mut self) {
         let full = self.full_members();
-        let home =
-            self.world.tree(full[0]).consumer(CONSUMER).info().expect("readable").expect("it exists").home;
+        let home = self
+            .world
+            .tree(full[0])
+            .consumer(CONSUMER)
+            .local_info()
+            .expect("readable")
+            .expect("it exists")
+            .home;
         let victim = self.index(&home).filter(|_| self.world.random.chance(0.7));
         let victim = victim.or_else(|| self.pick(&full)).expect("there are sites");
         let others: Vec<usize> = full.into_iter().filter(|at| *at != victim).collect();

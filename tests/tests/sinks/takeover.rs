@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::id::Version;
 use tidewire_core::limits::Limits;
+use tidewire_core::record::Kind;
 use tidewire_core::sink::{SinkCall, SinkFault};
 use tidewire_tests::{
     Mix, SharedSink, Workload, World, costly_seeds, enough_seeds, forgetful, seeds, virtual_time,
@@ -168,7 +169,9 @@ fn each_change_reaches_kafka_once_across_a_takeover() {
             sleep(Duration::from_secs(20)).await;
             schedule.sink.demand_complete(&schedule.world).await;
             schedule.demand_unrivalled();
-            let row = schedule.sink.destination.changes().into_iter().find(|change| change.dot.is_none());
+            // The delete of an expired value is a row too.
+            let mut changes = schedule.sink.destination.changes().into_iter();
+            let row = changes.find(|change| change.dot.is_none() && change.kind != Kind::Delete);
             assert_eq!(
                 row, None,
                 "seed {seed}: no log was trimmed, so every takeover can resume from the log"

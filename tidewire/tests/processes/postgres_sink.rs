@@ -149,7 +149,9 @@ fn needs_stores_a_table_with_foreign_rows_is_written_only_after_its_halt_is_reso
     for (owner, command, expected) in [
         ("", "restart", &["own"][..]),
         ("", "accept", &["foreign", "own"]),
-        ("owner = 'eu'\ndelivery = 'exactly_once'", "takeover", &["foreign", "own"]),
+        // These two start over, and so delete the accepted rows.
+        ("", "reset", &["own"]),
+        ("owner = 'eu'\ndelivery = 'exactly_once'", "takeover", &["own"]),
     ] {
         let schema = Schema::new(&format!("{AUDITED_TABLE}; INSERT INTO out VALUES ('foreign', 1, '')"));
         let mut sites = [Server::new("eu"), Server::new("us")];
@@ -167,7 +169,7 @@ fn needs_stores_a_table_with_foreign_rows_is_written_only_after_its_halt_is_reso
             assert_eq!(schema.run("SELECT key FROM out"), ["foreign"]);
         };
         expect_halt(&sites[0]);
-        if command == "accept" {
+        if command == "reset" {
             for to in ["now", "beginning"] {
                 run(&sites[0], &["sinks", "reset", "out", "--to", to]);
                 expect_halt(&sites[0]);
@@ -181,7 +183,7 @@ fn needs_stores_a_table_with_foreign_rows_is_written_only_after_its_halt_is_reso
             expect_halt(&sites[1]);
             run(&sites[1], &["sinks", "accept", "out"]);
         } else {
-            run(&sites[0], &["sinks", command, "out"]);
+            run(&sites[0], &["sinks", if command == "reset" { "accept" } else { command }, "out"]);
         }
         schema.wait_for("SELECT key FROM out ORDER BY key", expected);
     }

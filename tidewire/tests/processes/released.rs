@@ -143,7 +143,10 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
         runtime::resume(&pair);
     }
     pair.stop();
-    let more = pair.lines("done").len() - delivered;
+    // Older releases sent no delete for the value that had expired, so one may follow now.
+    let is_expiry =
+        |line: &&Value| line["key"] == "a-second" && line["op"] == "delete" && line["dot"].is_null();
+    let more = pair.lines("done")[delivered..].iter().filter(|line| !is_expiry(line)).count();
     assert_eq!(more, 2, "{name}: a sink wrote {more} lines for two changes: it lost its position");
     let rest = pair.lines("rests").split_off(resting);
     let has = |key: &str| rest.iter().any(|line| line["key"] == key);

@@ -76,8 +76,10 @@ impl RecordedClock {
         let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/processes/released/timed_wait.c");
         let (built, offset) =
             (folder.join("timed_wait.so"), format!("-DOFFSET_SECONDS={}", self.offset_seconds));
-        let status =
-            Command::new("cc").args(["-shared", "-fPIC", &offset, source, "-ldl", "-o"]).arg(&built).status();
+        let status = Command::new("cc")
+            .args(["-std=c23", "-shared", "-fPIC", &offset, source, "-ldl", "-o"])
+            .arg(&built)
+            .status();
         assert!(status.expect("cc is installed").success(), "{source} does not compile");
         Self { library: format!("{}:{}", built.display(), self.library), ..self.clone() }.environment()
     }

@@ -27,7 +27,7 @@ const PATIENCE_SECONDS: usize = 5;
 /// Completing its return waits 8 s for them. A comparison waits up to 20 s for its turn, and 10 s for writes in transit.
 const PEER_PATIENCE_SECONDS: usize = 45;
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 20] = [
+const OUT_OF_REACH: [(&str, &str); 21] = [
     ("acceptProblem", "no example knows the ID of a problem"),
     ("acknowledgeWake", "no webhook is allowed"),
     ("acknowledgeWakeOfDefaultTree", "no webhook is allowed"),
@@ -40,6 +40,7 @@ const OUT_OF_REACH: [(&str, &str); 20] = [
     ("replaySinkDeadLetter", "a file takes every record"),
     ("pauseSource", "a source needs Kafka or PostgreSQL"),
     ("resumeSource", "a source needs Kafka or PostgreSQL"),
+    ("removeSource", "a source needs Kafka or PostgreSQL"),
     ("resetSource", "a source needs Kafka or PostgreSQL"),
     ("resyncSource", "a source needs PostgreSQL"),
     ("takeOverSource", "a source needs Kafka or PostgreSQL"),

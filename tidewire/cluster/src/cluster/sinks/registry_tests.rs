@@ -116,8 +116,10 @@ async fn a_sink_that_was_removed_stays_removed_wherever_the_process_ends() {
             bench.cluster.remove_sink("t", "out").await.expect("removed");
         }
         let mut left = bench.meta.list("").await.expect("readable");
-        // The numbers of leases are never given out again.
-        left.retain(|(key, _)| key.contains("out") && !key.starts_with("lease/"));
+        // The numbers of leases are never given out again, and a sink that returns must know of its removal.
+        left.retain(|(key, _)| {
+            key.contains("out") && !key.starts_with("lease/") && key != "sink-removed/t/out"
+        });
         assert_eq!(left, [], "{transactions}");
         bench.cluster.abort().await;
     }
