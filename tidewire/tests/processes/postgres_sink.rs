@@ -149,9 +149,9 @@ fn needs_stores_a_table_with_foreign_rows_is_written_only_after_its_halt_is_reso
     for (owner, command, expected) in [
         ("", "restart", &["own"][..]),
         ("", "accept", &["foreign", "own"]),
-        // These two start over, and so delete the accepted rows.
+        // Starting over deletes the accepted rows.
         ("", "reset", &["own"]),
-        ("owner = 'eu'\ndelivery = 'exactly_once'", "takeover", &["own"]),
+        ("owner = 'eu'\ndelivery = 'exactly_once'", "takeover", &["foreign", "own"]),
     ] {
         let schema = Schema::new(&format!("{AUDITED_TABLE}; INSERT INTO out VALUES ('foreign', 1, '')"));
         let mut sites = [Server::new("eu"), Server::new("us")];

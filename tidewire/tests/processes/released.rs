@@ -144,10 +144,14 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
     }
     pair.stop();
     // Older releases sent no delete for the value that had expired, so one may follow now.
-    let is_expiry =
-        |line: &&Value| line["key"] == "a-second" && line["op"] == "delete" && line["dot"].is_null();
-    let more = pair.lines("done")[delivered..].iter().filter(|line| !is_expiry(line)).count();
-    assert_eq!(more, 2, "{name}: a sink wrote {more} lines for two changes: it lost its position");
+    let is_expiry = |line: &&Value| {
+        ["a-second", "gone-soon"].iter().any(|key| line["key"] == *key)
+            && line["op"] == "delete"
+            && line["dot"].is_null()
+    };
+    let lines = pair.lines("done").split_off(delivered);
+    let more = Vec::from_iter(lines.iter().filter(|line| !is_expiry(line)));
+    assert_eq!(more.len(), 2, "{name}: a sink lost its position, and wrote these for two changes: {more:?}");
     let rest = pair.lines("rests").split_off(resting);
     let has = |key: &str| rest.iter().any(|line| line["key"] == key);
     assert!(!has("mark"), "{name}: the sink that was paused began anew");
