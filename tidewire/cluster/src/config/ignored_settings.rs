@@ -21,6 +21,7 @@ pub(super) fn is_ignored(section: &str, key: &str) -> bool {
 }
 
 /// Returns the ignored setting that an environment variable stands for.
+#[cfg(feature = "server")]
 pub(super) fn of_variable(variable: &str) -> Option<(&'static str, &'static str)> {
     IGNORED.into_iter().find(|(section, key)| super::file::variable_name(section, key) == variable)
 }

@@ -17,7 +17,10 @@ pub(crate) mod file;
 #[cfg(feature = "server")]
 mod former_locations;
 pub(crate) mod hosts;
-#[cfg(feature = "server")]
+#[cfg_attr(
+    not(feature = "server"),
+    allow(dead_code, reason = "only the settings of sinks are ignored without a file")
+)]
 mod ignored_settings;
 mod mailboxes;
 pub(crate) mod members;
