@@ -120,7 +120,7 @@ fn a_hub_that_has_lost_its_disk_asks_its_shops_which_logs_it_had() {
     operator.run(lose_disk);
     operator.run("tidewire restore machines/hub/backups/early --data-dir machines/hub/data; start hub");
     // On a busy machine, the shop may call too late for the one question of a restored site.
-    operator.until("tidewire doctor --fix || true; tidewire scan three", "");
+    operator.until("tidewire doctor --fix || true; tidewire trees list | grep ^three", "");
     recover(&mut operator);
 
     operator.run(lose_disk);
