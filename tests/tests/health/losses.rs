@@ -10,6 +10,7 @@ use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
+use tidewire_core::record::Kind;
 use tidewire_core::sink::MemDestination;
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
@@ -86,6 +87,34 @@ fn existing_keys_under_an_added_prefix_are_delivered_once() {
             demand_healthy(&world, 0);
         }
     });
+}
+
+#[test]
+fn a_sink_that_returns_deletes_forgotten_keys_unless_it_is_an_archive() {
+    for is_archive in [false, true] {
+        virtual_time(async {
+            let (world, destination) = (started(1).await, MemDestination::new());
+            let (cluster, tree) = (world.cluster(0), world.tree(0));
+            let add = async || {
+                let mut options = SinkOptions::default();
+                options.settings.expiry_deletes = !is_archive;
+                cluster.add_sink_with("t", "out", destination.stateful_sink(), options).await.expect("added");
+                sleep(5 * SECOND).await;
+            };
+            tree.put("gone", "v").await.expect("written");
+            add().await;
+            cluster.remove_sink("t", "out").await.expect("removed");
+            tree.delete("gone").await.expect("deleted");
+            for _ in 0..600 {
+                tree.put("filler", "x".repeat(200)).await.expect("written");
+                sleep(SECOND).await;
+            }
+            add().await;
+            let changes = destination.changes();
+            let is_deleted = changes.iter().any(|change| change.key == "gone" && change.kind == Kind::Delete);
+            assert_eq!(is_deleted, !is_archive);
+        });
+    }
 }
 
 #[test]

@@ -169,9 +169,10 @@ fn each_change_reaches_kafka_once_across_a_takeover() {
             sleep(Duration::from_secs(20)).await;
             schedule.sink.demand_complete(&schedule.world).await;
             schedule.demand_unrivalled();
-            // The delete of an expired value is a row too.
+            // The delete of an expired value is a row too, but the plain mix has no deadlines.
+            let may_be_expiry = |kind| kind == Kind::Delete && seed % 3 != 0;
             let mut changes = schedule.sink.destination.changes().into_iter();
-            let row = changes.find(|change| change.dot.is_none() && change.kind != Kind::Delete);
+            let row = changes.find(|change| change.dot.is_none() && !may_be_expiry(change.kind));
             assert_eq!(
                 row, None,
                 "seed {seed}: no log was trimmed, so every takeover can resume from the log"

@@ -157,7 +157,7 @@ impl Sinks {
         options.settings.fit_to(sink.as_ref());
         let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
         let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
-        self.start_over_if_returned(&prepared.0, sink.as_mut()).await?;
+        self.start_over_if_returned(&prepared.0).await?;
         self.run(tree, prepared, sink);
         self.find_gaps(tree, &place, selection).await;
         Ok(())
