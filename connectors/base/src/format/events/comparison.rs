@@ -1,7 +1,8 @@
 //! Finds the differences that a consumer would see between a topic's last messages and those of an [`EventEncoder`].
 //!
 //! The rows are compared even if their envelope or encoding differs, so that no difference hides a forgotten column. Fields
-//! that later releases of Debezium have added to the envelope do not count. A difference never shows a value or a default.
+//! that later releases of Debezium have added to the envelope do not count, and neither do the headers of a tracing library.
+//! A difference never shows a value or a default.
 
 use serde_json::{Value, json};
 
@@ -12,6 +13,12 @@ use super::outbox::MessagePart;
 use super::value_type::ValueType;
 use super::{EventEncoder, MessageShape};
 use crate::format::raw_json;
+
+/// The headers that carry the context of a trace, in the formats of W3C, Zipkin, Jaeger, OpenTracing and several vendors.
+/// A name that ends with a hyphen stands for all that start with it.
+const TRACE_HEADERS: &str = "\
+    traceparent tracestate baggage b3 x-b3- uber-trace-id uberctx- ot-tracer- ot-baggage- x-amzn-trace-id \
+    x-cloud-trace-context x-datadog- dd-pathway- elasticapmtraceparent newrelic sentry-trace sw8 sw8-";
 
 /// What a topic's last messages show.
 #[derive(Debug, Default)]
@@ -51,6 +58,11 @@ impl ExistingValues {
             _ if is_delete => ValueContent::Delete,
             _ => ValueContent::Row,
         }
+    }
+
+    /// Returns the names of the last value's trace headers, which the comparison ignores.
+    pub fn trace_headers(&self) -> Vec<&str> {
+        self.header_names.iter().map(String::as_str).filter(|name| is_trace_header(name)).collect()
     }
 
     /// Returns whether a message has shown how deletes are sent.
@@ -95,9 +107,12 @@ impl EventEncoder {
                 }
                 _ => found.compare_values(&self.value, &self.fields, value, existing.avro_schema.as_deref()),
             }
-            let old = existing.header_names.iter().filter(|name| !name.starts_with("__debezium."));
-            let new = self.outbox_headers().map(|(name, _)| name.to_owned());
-            found.compare_names("header", &Vec::from_iter(old.cloned()), &Vec::from_iter(new));
+            let new: Vec<_> = self.outbox_headers().map(|(name, _)| name.to_owned()).collect();
+            // An outbox can fill a trace header from a column, and then reveals nothing if the topic has it already.
+            let old = existing.header_names.iter().filter(|name| {
+                !name.starts_with("__debezium.") && (!is_trace_header(name) || new.contains(name))
+            });
+            found.compare_names("header", &Vec::from_iter(old.cloned()), &new);
         }
         if matches!(self.shape, MessageShape::Outbox(_)) {
             return found.0;
@@ -121,6 +136,11 @@ impl EventEncoder {
         found.add(difference.to_owned());
         found.0
     }
+}
+
+fn is_trace_header(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    TRACE_HEADERS.split(' ').any(|known| name == known || known.ends_with('-') && name.starts_with(known))
 }
 
 fn is_avro_delete(value: &[u8]) -> bool {

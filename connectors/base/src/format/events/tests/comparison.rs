@@ -160,3 +160,20 @@ fn the_messages_of_an_outbox_differ_exactly_if_their_settings_do() {
     };
     assert_eq!([keys(&text), keys(&all[0])], [[true, false], [false, true]]);
 }
+
+#[test]
+fn trace_headers_are_no_difference_unless_the_sink_adds_one() {
+    let row = json!(["1", "order", "7", "{}", "4711"]);
+    let [untraced, traced] = [json!({}), json!({"headers": ["pin:traceparent"]})].map(routing);
+    let mut existing = written(&untraced, &outbox(), &row);
+    assert!(differences(&traced, &outbox(), &existing)[0].reveals_data);
+
+    let names = ["traceparent", "tracestate", "uber-trace-id", "X-B3-TraceId"];
+    existing.header_names.extend(names.map(str::to_owned));
+    assert_eq!(existing.trace_headers(), names);
+    for settings in [&untraced, &traced] {
+        assert_eq!(differences(settings, &outbox(), &existing), []);
+    }
+    existing.header_names.push("b3x".to_owned());
+    assert_eq!(differences(&untraced, &outbox(), &existing).len(), 1);
+}
