@@ -38,7 +38,7 @@ fn settings(changes: &Value) -> KafkaConfig {
 }
 
 /// Describes the table `t1`, `t2` and so on, which has the columns `id` and `note`.
-fn table(oid: u32, key: &[&str]) -> TableEvent<'static> {
+pub(super) fn table(oid: u32, key: &[&str]) -> TableEvent<'static> {
     let column = |name, kind| json!({"name": name, "type": {"schema": "pg_catalog", "name": kind}});
     let description = json!({
         "schema": "public", "name": format!("t{oid}"), "prefix": format!("t{oid}/"), "oid": oid, "key": key,
@@ -47,7 +47,7 @@ fn table(oid: u32, key: &[&str]) -> TableEvent<'static> {
     TableEvent::Table(serde_json::from_value(json!({"description": description})).unwrap())
 }
 
-fn insert(table: u32, note: &str) -> TableEvent<'_> {
+pub(super) fn insert(table: u32, note: &str) -> TableEvent<'_> {
     let new = Some(vec![Datum::Text("1".into()), Datum::Text(note.into())]);
     TableEvent::Change(RowEvent { table, operation: RowOperation::Insert, lsn: 1, old: None, new })
 }
@@ -57,15 +57,15 @@ fn own_partition() -> i32 {
 }
 
 /// A sink and its source. `brokers` controls the topic of the table `t1`.
-struct EventRig {
+pub(super) struct EventRig {
     world: World,
-    brokers: Brokers,
-    config: KafkaConfig,
+    pub(super) brokers: Brokers,
+    pub(super) config: KafkaConfig,
     ctx: SinkContext,
 }
 
 impl EventRig {
-    fn new(name: &str) -> Self {
+    pub(super) fn new(name: &str) -> Self {
         let (world, mut brokers) = (World::new(), Brokers::given(&format!("events-{name}")));
         let topic = format!("{}.{{schema}}.{{table}}", brokers.topic);
         let config =
@@ -87,7 +87,7 @@ impl EventRig {
     }
 
     /// Runs the sink and the source once. The log has every block twice.
-    async fn run(&mut self, blocks: &[&[TableEvent<'_>]]) -> Result<(), SinkError> {
+    pub(super) async fn run(&mut self, blocks: &[&[TableEvent<'_>]]) -> Result<(), SinkError> {
         let BlockProgress { number, position, .. } = self.committed();
         let mut block = EventBlock {
             run: number + 1,
@@ -121,7 +121,7 @@ impl EventRig {
         result
     }
 
-    async fn halts(&mut self, blocks: &[&[TableEvent<'_>]], expected: &str) {
+    pub(super) async fn halts(&mut self, blocks: &[&[TableEvent<'_>]], expected: &str) {
         let error = self.run(blocks).await.unwrap_err();
         let text = error.to_string();
         assert!(
@@ -131,13 +131,13 @@ impl EventRig {
     }
 
     /// Starts a new instance, as a takeover, `sinks reset` and `sinks accept` do.
-    fn renew(&mut self, is_accepted: bool) {
+    pub(super) fn renew(&mut self, is_accepted: bool) {
         self.ctx.instance = SinkInstance::new(self.ctx.instance.get() + 1);
         (self.ctx.state, self.ctx.restart.is_accepted) = (None, is_accepted);
     }
 
     /// Writes a transaction of a former producer, and waits until it has ended.
-    fn produce(&self, partition: i32, messages: &[[Option<&str>; 2]], commits: bool) {
+    pub(super) fn produce(&self, partition: i32, messages: &[[Option<&str>; 2]], commits: bool) {
         let Brokers { address, topic, .. } = &self.brokers;
         let producer: BaseProducer = ClientConfig::new()
             .set("bootstrap.servers", address)

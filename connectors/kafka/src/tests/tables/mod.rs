@@ -1,6 +1,7 @@
 //! Tests a sink that delivers each table of a source to its own topic.
 
 mod events;
+mod logical_messages;
 mod sharing;
 
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tidewire_connectors_base::internal::{ExistingValues, MessageDifference, event_topic_prefix};
+use tidewire_connectors_base::internal::{EventEncoder, ExistingValues, MessageDifference, TableEncoder, event_topic_prefix};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 
@@ -38,8 +38,8 @@ pub(super) fn hash_of(config: &KafkaConfig, topic: &str) -> u32 {
     let prefix = config.topic_prefix.as_deref().filter(|prefix| *prefix != event_topic_prefix(&config.topic));
     let settings = [
         prefix.map(|prefix| json!({"topic_prefix": prefix})),
-        (!is_default(&config.decimals)).then(|| json!({"decimals": config.decimals})),
-        (!is_default(&config.times)).then(|| json!({"times": config.times})),
+        config.decimals.filter(|it| !is_default(it)).map(|decimals| json!({"decimals": decimals})),
+        config.times.filter(|it| !is_default(it)).map(|times| json!({"times": times})),
         config.outbox.as_ref().map(|outbox| json!({"outbox": [outbox.key, outbox.string_key]})),
     ];
     let given: String = settings.iter().flatten().map(Value::to_string).collect();
@@ -84,7 +84,8 @@ fn note_topics(run: &RunContext, note: &str, topics: &BTreeSet<u32>) {
 }
 
 impl Events {
-    /// Returns each unchecked topic of the new routes and of `needed`, with its routes from the oldest on.
+    /// Returns each unchecked topic of the new routes and of `needed`, with its routes from the oldest on. A new pipeline
+    /// also gets the topics that may have Debezium's logical messages, which have no routes.
     pub(super) fn unchecked_routes(
         &mut self,
         run: &RunContext,
@@ -96,6 +97,16 @@ impl Events {
             let topic = &self.routes.get(route).topic;
             if !adopted.contains(&hash_of(&run.config, topic)) {
                 unchecked.entry(topic.clone()).or_default().push(route);
+            }
+        }
+        if self.routes.expected_topics.is_some() {
+            // A router that changes the start of the tables' topics also changes that of the messages.
+            let prefixes =
+                run.config.topic_prefix.as_deref().into_iter().chain([event_topic_prefix(&run.topic)]);
+            let topics =
+                prefixes.filter(|prefix| !prefix.is_empty()).map(|prefix| format!("{prefix}.message"));
+            for topic in topics.filter(|topic| self.routes.table_in(topic).is_none()) {
+                unchecked.entry(topic.into()).or_default();
             }
         }
         unchecked
@@ -111,9 +122,8 @@ impl Events {
         if routes.is_empty() {
             return Ok(());
         }
-        let (config, topics) = (run.config.clone(), Vec::from_iter(routes.keys().cloned()));
-        let mut found =
-            run.clients.run(move |caller: &CallerHandle| read_last_events(&config, &topics, caller)).await?;
+        let (message_topics, topics) = routes.keys().cloned().partition(|topic| routes[topic].is_empty());
+        let mut found = last_events(run, topics).await?;
         found.retain(|_, last| last.key.is_some() || last.is_forbidden);
         let expected = self.routes.expected_topics.iter().flatten();
         let missing: Vec<_> = expected.filter(|topic| !found.contains_key(*topic)).cloned().collect();
@@ -123,6 +133,9 @@ impl Events {
             // The values in a topic that the sink has written change only if the operator changes its settings.
             if own_topics.iter().any(|own| own.is_used() && own.tracker.name == *topic) {
                 last.values = ExistingValues::default();
+            }
+            if let headers @ [_, ..] = &last.values.trace_headers()[..] {
+                tracing::warn!(%topic, ?headers, "the topic has trace headers, and the sink continues no traces");
             }
             #[cfg(feature = "avro")]
             self.find_schemas(run, &routes[topic], last).await?;
@@ -142,6 +155,7 @@ impl Events {
             run.ctx.findings.store_now().await?;
             return Err(different_messages(&run.ctx, refused.len(), differences));
         }
+        check_logical_messages(run, message_topics, &accepted).await?;
         if !missing.is_empty() {
             let examples = missing[..missing.len().min(SHOWN_TOPICS)].join(", ");
             run.ctx
@@ -174,10 +188,62 @@ impl Events {
     }
 }
 
+async fn last_events(
+    run: &RunContext,
+    topics: Vec<Arc<str>>,
+) -> Result<BTreeMap<Arc<str>, LastEvents>, SinkError> {
+    if topics.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let config = run.config.clone();
+    run.clients.run(move |caller: &CallerHandle| read_last_events(&config, &topics, caller)).await
+}
+
+/// Fails if one of these topics has logical messages, unless the operator has accepted that they end.
+async fn check_logical_messages(
+    run: &RunContext,
+    topics: Vec<Arc<str>>,
+    accepted: &BTreeSet<u32>,
+) -> Result<(), SinkError> {
+    for topic in topics {
+        let hash = hash_of(&run.config, &topic);
+        // The sink never writes to this topic, so it may have no rights on it. Kafka then hides whether it exists.
+        let last = match last_events(run, vec![topic.clone()]).await {
+            Ok(mut found) => found.remove(&topic).unwrap_or_default(),
+            Err(error) if error.kind() == SinkErrorKind::Config => LastEvents::forbidden(),
+            Err(error) => return Err(error),
+        };
+        if last.is_forbidden {
+            tracing::warn!(%topic, "cannot read the topic to check for Debezium's logical messages");
+        } else if last.may_be_logical_message() && !accepted.contains(&hash) {
+            note_topics(run, REFUSED, &[hash].into());
+            run.ctx.findings.store_now().await?;
+            let SinkContext { sink, tree, .. } = &run.ctx;
+            let message = format!(
+                "topic {topic} has logical messages, which Debezium sends for pg_logical_emit_message and this sink \
+                 does not; if a consumer needs them, keep Debezium until they are written to an outbox table \
+                 instead; to continue without them, run `tidewire sinks accept {sink} --tree {tree}`"
+            );
+            return Err(SinkError::new(SinkErrorKind::Config, message));
+        }
+    }
+    Ok(())
+}
+
 /// Returns each difference, after the names of the topic and the table.
 fn differences_of(route: &TableRoute, last: &LastEvents) -> Vec<(String, MessageDifference)> {
-    let key = key_difference(route, last).map(|text| MessageDifference { text, reveals_data: false });
-    let values = route.encoder.value_differences(&last.values).into_iter();
+    let (key, values) = match &route.encoder {
+        _ if last.is_forbidden => {
+            (Some("the sink cannot compare the keys; grant Read on the topic".to_owned()), Vec::new())
+        }
+        TableEncoder::Debezium(encoder) => (key_difference(route, encoder, last), encoder.value_differences(&last.values)),
+        TableEncoder::Exact(_) => {
+            let text = "its messages do not have the format \"exact\"; Debezium's need format = \"debezium\"";
+            let is_exact = last.values.header_names.iter().any(|name| name == super::ID_HEADER);
+            ((!is_exact && last.values.value.is_some()).then(|| text.to_owned()), Vec::new())
+        }
+    };
+    let (key, values) = (key.map(|text| MessageDifference { text, reveals_data: false }), values.into_iter());
     let values = values.map(|it| MessageDifference { text: format!("the values differ: {}", it.text), ..it });
     let place = format!("{} of table {}", route.topic, route.table);
     let on_one_line =
@@ -200,15 +266,12 @@ fn of_shared_topic(mut tables: Vec<Vec<(String, MessageDifference)>>) -> Vec<(St
     combined
 }
 
-fn key_difference(route: &TableRoute, last: &LastEvents) -> Option<String> {
-    if last.is_forbidden {
-        return Some("the sink cannot compare the keys; grant Read on the topic".to_owned());
-    }
+fn key_difference(route: &TableRoute, encoder: &EventEncoder, last: &LastEvents) -> Option<String> {
     let (place, key) = last.key.as_ref()?;
     // The registry's explanation says more than two IDs.
     let unregistered =
         route.unregistered_key.clone().filter(|_| key.as_ref().is_some_and(|key| key.starts_with(&[0])));
-    let difference = unregistered.or_else(|| route.encoder.key_difference(key.as_deref()));
+    let difference = unregistered.or_else(|| encoder.key_difference(key.as_deref()));
     difference.map(|text| format!("its last key differs, so rows could change partitions: {text}")).or_else(|| {
         let (found, own) = (place.partition, partition_of(key.as_ref()?, last.partitions));
         (found != own).then(|| {

@@ -42,6 +42,15 @@ pub(crate) struct LastEvents {
 }
 
 impl LastEvents {
+    pub(super) fn forbidden() -> Self {
+        Self { is_forbidden: true, ..Self::default() }
+    }
+
+    /// Returns whether the last value may be a logical message. Only JSON shows that it is something else.
+    pub(super) fn may_be_logical_message(&self) -> bool {
+        self.values.value.as_deref().is_some_and(|value| has_operation(value, "m").unwrap_or(true))
+    }
+
     fn add(&mut self, message: &KafkaMessage<'_>) {
         let content = self.values.note(message.payload());
         let has_row = content != ValueContent::Null;
@@ -64,11 +73,14 @@ impl LastEvents {
 }
 
 fn is_truncation(value: &[u8]) -> bool {
-    match serde_json::from_slice::<Value>(value) {
-        Ok(json) => json["op"] == "t" || json["payload"]["op"] == "t",
-        // In Avro, a magic byte and the schema's ID precede the two rows, which are both null.
-        Err(_) => matches!(value, [0, _, _, _, _, 0, 0, ..]),
-    }
+    // In Avro, a magic byte and the schema's ID precede the two rows, which are both null.
+    has_operation(value, "t").unwrap_or(matches!(value, [0, _, _, _, _, 0, 0, ..]))
+}
+
+/// Returns `None` if the value is not JSON.
+fn has_operation(value: &[u8], operation: &str) -> Option<bool> {
+    let json = serde_json::from_slice::<Value>(value).ok()?;
+    Some(json["op"] == operation || json["payload"]["op"] == operation)
 }
 
 /// Returns the last events of those topics that exist.
@@ -103,10 +115,7 @@ pub(super) fn read_last_events(
             // The error does not say which topic is forbidden.
             for places in places.chunk_by(|a, b| a.0 == b.0) {
                 if !read_to_ends(&client, places, &mut found)? {
-                    found.insert(
-                        places[0].0.clone(),
-                        LastEvents { is_forbidden: true, ..LastEvents::default() },
-                    );
+                    found.insert(places[0].0.clone(), LastEvents::forbidden());
                 }
             }
         }
