@@ -175,3 +175,59 @@ fn needs_stores_the_printed_sql_selects_the_tables_and_columns_of_the_connector(
     }
     schema.run(&format!("DROP PUBLICATION {name}, tidewire_{name}"));
 }
+
+#[test]
+#[ignore = "needs stores: scripts/test services"]
+fn needs_stores_the_printed_publication_gets_only_new_tables_that_debezium_would_capture() {
+    let schema = Schema::new(
+        "CREATE TABLE orders (id int PRIMARY KEY);
+         CREATE TABLE visits (id int PRIMARY KEY) PARTITION BY RANGE (id);
+         CREATE TABLE visits_old PARTITION OF visits FOR VALUES FROM (0) TO (100)",
+    );
+    let name = schema.run("SELECT current_schema()").concat();
+    let (whole, all) = ("TABLES IN SCHEMA ~", "later orders visits_new visits_old");
+    // Each case has Debezium's publication, the connector's options, and the tables that end up published.
+    for (publication, options, expected) in [
+        (whole, "schema.include.list=~", all),
+        (whole, r"table.include.list=~\\..*", all),
+        (whole, "table.include.list=other.a,~.(.+)", all),
+        (whole, "schema.include.list=~\ntable.exclude.list=other.a", all),
+        (whole, "schema.include.list=~\nplugin.name=wal2json", all),
+        (whole, r"table.include.list=~\\.visits_.*", "visits_new visits_old"),
+        (whole, r"table.include.list=~\\.(?!later).*", "orders visits_new visits_old"),
+        (whole, "schema.include.list=~\ntable.exclude.list=~.later", "orders visits_new visits_old"),
+        (whole, "table.include.list=~.ord.*,~.visits_old", "orders visits_old"),
+        ("TABLE orders, visits", "schema.include.list=~", "orders visits_new visits_old"),
+        ("TABLE orders, visits_old", "schema.include.list=~", "orders visits_old"),
+        ("TABLE orders, visits_old", "publication.autocreate.mode=filtered\nschema.include.list=~", all),
+        (
+            "TABLE visits_old",
+            "publication.autocreate.mode=filtered\nschema.include.list=~",
+            "visits_new visits_old",
+        ),
+        (
+            "TABLE orders WHERE (id > 1)",
+            "publication.autocreate.mode=filtered\nschema.include.list=~",
+            "orders",
+        ),
+        (
+            "TABLES IN SCHEMA ~ WITH (publish_via_partition_root)",
+            "schema.include.list=~",
+            "later orders visits",
+        ),
+    ] {
+        let options = format!("publication.name=~\nslot.name=~\n{options}").replace('~', &name);
+        schema.run(&format!("CREATE PUBLICATION {name} FOR {}", publication.replace('~', &name)));
+        schema.run("BEGIN");
+        schema.run(&statements(&options)[0]);
+        schema.run(
+            "CREATE TABLE later (id int PRIMARY KEY);
+             CREATE TABLE visits_new PARTITION OF visits FOR VALUES FROM (100) TO (200)",
+        );
+        let published = schema.run(&format!(
+            "SELECT tablename FROM pg_publication_tables WHERE pubname = 'tidewire_{name}' ORDER BY 1"
+        ));
+        assert_eq!(published.join(" "), expected, "{publication}: {options}");
+        schema.run(&format!("ROLLBACK; DROP PUBLICATION {name}"));
+    }
+}

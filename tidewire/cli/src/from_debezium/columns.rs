@@ -7,13 +7,35 @@ use super::options::Options;
 use super::patterns::{Alternative, PatternList};
 use super::publication::Publication;
 use super::release::Release;
-use super::report::sql_literal;
+use super::report::{shown_name, sql_literal};
+use super::tables::TableFilter;
 
 /// The only mask that equals Tidewire's.
 const MASK: &str = "column.mask.with.3.chars";
+const KEYS: &str = "message.key.columns";
 
 /// The names of columns by their table, as `SCHEMA.TABLE`. `None` stands for all tables.
 type ColumnNames = BTreeMap<Option<String>, BTreeSet<String>>;
+
+/// Drops the keys, hashes and other rules that Tidewire lacks, if they apply only to tables that are not captured.
+pub(super) fn drop_rules_of_other_tables(options: &mut Options, tables: &TableFilter) {
+    let rules = ["column.mask.", "column.truncate."].into_iter().flat_map(|prefix| options.names(prefix));
+    let mut unused: Vec<_> = rules
+        .filter(|name| name != MASK && tables.excludes_all_of(&PatternList::parse(options.peek(name)), true))
+        .collect();
+    // Each entry has the form `TABLE:COLUMNS`.
+    let mut keyed = options.peek(KEYS).split_terminator(';').map(|entry| entry.rsplit_once(':'));
+    let is_other = |(table, _)| tables.excludes_all_of(&PatternList::parse(table), false);
+    if options.has(KEYS) && keyed.all(|entry| entry.is_some_and(is_other)) {
+        unused.push(KEYS.to_owned());
+    }
+    for name in unused {
+        options.take_raw(&name);
+        options
+            .report
+            .warn(format!("{} names no captured table, so it is not translated.", shown_name(&name)));
+    }
+}
 
 pub(super) fn translate(options: &mut Options, publication: &Publication, sink: &mut Section) {
     let excluded = options.current_name("column.exclude.list", "column.blacklist", Release(1, 3));

@@ -4,6 +4,7 @@ use tidewire_cluster::internal::plaintext_host;
 
 use super::document::Section;
 use super::options::{Options, WORKER};
+use super::release::Release;
 use super::report::shown_name;
 use super::transforms::Shape;
 
@@ -12,6 +13,9 @@ const STRING: &str = "org.apache.kafka.connect.storage.StringConverter";
 const HEADER: &str = "org.apache.kafka.connect.storage.SimpleHeaderConverter";
 const CONFLUENT: &str = "io.confluent.connect.avro.AvroConverter";
 const APICURIO: &str = "io.apicurio.registry.utils.converter.AvroConverter";
+
+/// Earlier releases do not read the defaults of PostgreSQL's columns, so a null stays a null.
+pub(super) const FIRST_WITH_DEFAULTS: Release = Release(1, 6);
 
 /// Stands for a user name that the options do not show.
 const UNKNOWN_USER: &str = "USERNAME";
@@ -123,7 +127,8 @@ pub(super) fn translate(options: &mut Options, shape: &Shape, sink: &mut Section
             "Keys and values must both be JSON, or both be Avro with the same registry.",
         ),
     }
-    if !value.fills_defaults && !matches!(shape, Shape::Row(unwrap) if unwrap.fills_defaults) {
+    let fills_defaults = value.fills_defaults || matches!(shape, Shape::Row(unwrap) if unwrap.fills_defaults);
+    if !fills_defaults || options.release < FIRST_WITH_DEFAULTS {
         sink.set("replace_null_with_default", false);
     }
 

@@ -10,6 +10,9 @@ use super::options::Options;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 pub(super) fn translate(options: &mut Options, source: &mut Section) {
+    options
+        .report
+        .step("Check that the database runs PostgreSQL 15 or later, and upgrade it first if it does not.");
     // Debezium merges these into the options of the JDBC driver, where they take precedence.
     for name in [
         "user",
@@ -88,17 +91,18 @@ fn tls(options: &mut Options) -> (Vec<String>, Option<String>) {
         );
         "verify-full"
     });
+    if mode == "disable" {
+        options.discard("database.ssl");
+        return (parameters, None);
+    }
     let mut ca_file = options.take("database.sslrootcert");
     let has_certificate = options.has("database.sslcert") || options.has("database.sslkey");
-    if options.has("database.sslfactory") && mode != "disable" {
+    if options.has("database.sslfactory") {
         options.report.change(
             "Tidewire has no database.sslfactory. It trusts the source's ca_file, or else the system's CAs.",
         );
     }
     options.discard("database.ssl");
-    if mode == "disable" {
-        return (parameters, None);
-    }
     if mode == "require" {
         options.report.change(
             "With sslmode=require, Tidewire verifies the server's certificate and host name, which Debezium does not. \

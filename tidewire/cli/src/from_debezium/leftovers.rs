@@ -5,9 +5,8 @@ use super::options::{Options, WORKER};
 use super::report::shown_name;
 
 /// Options for which Tidewire has only these values.
-const FIXED: [(&str, &[&str]); 15] = [
+const FIXED: [(&str, &[&str]); 13] = [
     ("hstore.handling.mode", &["json"]),
-    ("include.schema.comments", &["false"]),
     ("include.unknown.datatypes", &["false"]),
     ("interval.handling.mode", &["numeric"]),
     ("money.fraction.digits", &["2"]),
@@ -18,6 +17,7 @@ const FIXED: [(&str, &[&str]); 15] = [
         &[
             "initial",
             "no_data",
+            "schema_only",
             "never",
             "when_needed",
             "always",
@@ -31,13 +31,11 @@ const FIXED: [(&str, &[&str]); 15] = [
     ("toasted.value.placeholder", &["__debezium_unavailable_value"]),
     ("topic.naming.strategy", &["io.debezium.schema.SchemaTopicNamingStrategy"]),
     ("topic.selection.strategy", &["topic_per_schema"]),
-    ("transaction.metadata.factory", &["io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"]),
     ("unavailable.value.placeholder", &["__debezium_unavailable_value"]),
 ];
 
-const UNSUPPORTED: [(&str, &str); 3] = [
+const UNSUPPORTED: [(&str, &str); 2] = [
     ("message.key.columns", "Tidewire's key is always the primary key, or else a unique index."),
-    ("message.prefix.include.list", "Tidewire does not send logical messages."),
     (
         "slot.stream.params",
         "Tidewire passes no parameters to the plugin. Remove this option unless they select tables.",
@@ -75,6 +73,7 @@ const ENDING: [(&str, &[&str], &str); 13] = [
 const HALTS: &str = "Tidewire never skips an event that it cannot send. It halts until you remove the cause.";
 const CONFIRMS: &str =
     "Tidewire advances the slot itself. It first repeats everything since the slot's confirmed position.";
+pub(super) const TRACES_END: &str = "Tracing ends, so messages get no trace headers such as traceparent. The sink's check of the topics ignores them.";
 const SIGNALS: &str = "Signals have no effect. To copy a table again, run `tidewire sources resync`.";
 
 /// Options of a connector that do not affect the messages. A name that ends with a dot stands for all below it.
@@ -86,18 +85,20 @@ const IRRELEVANT: &str = "\
     database.history database.history. database.include.list database.exclude.list database.whitelist \
     database.blacklist database.server.id database.query.timeout.ms database.tcpKeepAlive \
     event.converting.failure.handling.mode executor.shutdown.timeout.ms extended.headers.enabled guardrail. \
-    heartbeat.topics.prefix include.schema.changes incremental.snapshot. internal. legacy.snapshot.max.threads \
+    heartbeat.topics.prefix include.schema.changes include.schema.comments \
+    incremental.snapshot. internal. legacy.snapshot.max.threads \
     log.position.check.enable lsn.flush.timeout.ms lsn.flush.timeout.action max.batch.size max.queue.size \
-    max.queue.size.in.bytes memory.management. message.prefix.exclude.list notification. \
+    max.queue.size.in.bytes memory.management. notification. \
     offset.activity.monitor.interval.ms offset.mismatch.strategy openlineage. poll.interval.ms \
-    poll.dispatch.interval.ms publication.autocreate.mode publish.via.partition.root query.fetch.size \
+    poll.dispatch.interval.ms publish.via.partition.root query.fetch.size \
     queue.provider.type read.only retriable.restart.connector.wait.ms rows.fetch.size schema.history.internal \
     schema.history.internal. schema.refresh.mode signal. slot.failover slot.max.retries slot.retry.delay.ms \
     slot.seek.to.known.offset.on.start snapshot.custom.class snapshot.delay.ms snapshot.fetch.size \
     snapshot.include.collection.list snapshot.isolation.mode snapshot.lock.timeout.ms snapshot.locking. \
     snapshot.max. snapshot.mode. snapshot.query. snapshot.scan.all.columns.force snapshot.select. \
     snapshot.tables.order.by.row.count statistics.metrics.enabled status.update.interval.ms streaming.delay.ms \
-    table.ignore.builtin topic.cache.size topic.heartbeat. topic.transaction transaction.topic xmin.fetch.interval.ms";
+    table.ignore.builtin topic.cache.size topic.heartbeat. topic.transaction transaction.topic \
+    transaction.metadata.factory xmin.fetch.interval.ms";
 
 /// The same for Kafka's clients, after a prefix such as `producer.override.`.
 const IRRELEVANT_IN_CLIENT: &str = "\

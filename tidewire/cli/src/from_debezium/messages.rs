@@ -1,6 +1,6 @@
 //! Translates the options that choose which operations are sent, and how their values and names are written.
 
-use super::converters::Encoding;
+use super::converters::{Encoding, FIRST_WITH_DEFAULTS};
 use super::document::Section;
 use super::options::Options;
 use super::publication::Publication;
@@ -30,6 +30,11 @@ pub(super) fn translate_operations(options: &mut Options, shape: &Shape, sink: &
         options
             .report
             .change("The block source has the fields of later releases, such as ts_ms instead of ts_usec.");
+    }
+    if is_envelope && options.release < FIRST_WITH_DEFAULTS {
+        options.report.change(
+            "Outside a copy, source.snapshot is null instead of false, because the sink keeps nulls.",
+        );
     }
     let sends_truncates = has_truncates && !skips_truncates && is_envelope;
     if sends_truncates {
@@ -68,6 +73,15 @@ pub(super) fn translate_values(
         }
         _ => {}
     }
+    if encoding.has_schemas() {
+        options.take_choice("include.schema.comments", &["false"]);
+        if options.release < FIRST_WITH_DEFAULTS {
+            options.report.change(
+                "The schemas get the defaults of the columns, which a consumer's converter may use in place of a null. \
+                 The sink halts at each such difference before the switch.",
+            );
+        }
+    }
     // Without schemas, JSON has bytes as base64 anyway, and no place for the parameters of a type.
     options.take_choice(
         "binary.handling.mode",
@@ -79,6 +93,35 @@ pub(super) fn translate_values(
         }
         options.take_raw(option);
     }
+}
+
+/// Reports the end of the messages of `pg_logical_emit_message`, which Debezium sends to `topic` by default.
+///
+/// The sink looks for that topic after its `prefix`, and after the fixed start of its `template`.
+pub(super) fn report_logical_messages(
+    options: &mut Options,
+    publication: &Publication,
+    topic: &str,
+    prefix: &str,
+    template: &str,
+) {
+    let excludes_all = options.peek("message.prefix.exclude.list").split(',').any(|item| item.trim() == ".*");
+    if publication.has_pgoutput && options.release >= Release(1, 8) {
+        options.forbid("message.prefix.include.list", "Tidewire does not send logical messages.");
+        if !excludes_all {
+            let start = template.split('{').next().unwrap_or_default().trim_end_matches('.');
+            let is_checked = topic.strip_suffix(".message").is_some_and(|own| [prefix, start].contains(&own));
+            let check = if is_checked {
+                "The sink halts before the switch if that topic has any."
+            } else {
+                "The sink cannot find them there, so check yourself that no consumer needs them."
+            };
+            options.report.change(format!(
+                "Logical messages end. Debezium sends those of pg_logical_emit_message to the topic {topic}. {check}"
+            ));
+        }
+    }
+    options.discard("message.prefix.");
 }
 
 /// Returns the prefix for the names of schemas.

@@ -10,6 +10,7 @@ mod document;
 mod files;
 mod leftovers;
 mod messages;
+mod new_tables;
 mod options;
 mod outbox;
 mod patterns;
@@ -19,6 +20,7 @@ mod release;
 mod report;
 mod routing;
 mod security;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod transforms;
@@ -31,7 +33,6 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use tidewire_cluster::terminal::CommandFailure;
 
-use self::files::Properties;
 use self::release::Release;
 
 /// Far more than any connector needs. It stops the command from reading a wrong, huge file to its end.
@@ -39,20 +40,23 @@ const MAX_FILE_BYTES: u64 = 4 << 20;
 
 #[derive(Debug, Args)]
 pub struct FromDebeziumArgs {
-    /// The connector's options, as JSON or as a properties file, or - for standard input
+    /// The connector as JSON, properties or Strimzi's YAML, or Debezium Server's properties, or - for standard input
     connector: PathBuf,
     /// The release of Debezium that runs the connector, such as 2.7, because defaults differ between releases
     #[arg(long, value_name = "VERSION")]
     release: Release,
-    /// The properties of the Kafka Connect worker, for the brokers, security and converters
+    /// The properties of the Kafka Connect worker, or its Strimzi resource, for the brokers, security and converters
     #[arg(long, value_name = "FILE")]
     worker: Option<PathBuf>,
 }
 
 pub(crate) fn run(args: &FromDebeziumArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let connector = read(&args.connector, files::connector)?;
-    let worker =
-        args.worker.as_deref().map(|file| read(file, files::worker)).transpose()?.unwrap_or_default();
+    let (connector, included_worker) = read(&args.connector, |bytes| {
+        let connector = files::connector(bytes)?;
+        Ok((connector, args.worker.is_none().then(|| files::included_worker(bytes)).transpose()?))
+    })?;
+    let worker = args.worker.as_deref().map(|file| read(file, files::worker)).transpose()?;
+    let worker = worker.or(included_worker).unwrap_or_default();
     let (configuration, report) = translation::translate(args.release, connector, worker);
     if let Some(configuration) = &configuration {
         out.write_all(configuration.as_bytes())?;
@@ -67,7 +71,7 @@ pub(crate) fn run(args: &FromDebeziumArgs, out: &mut dyn Write) -> Result<(), Co
     })
 }
 
-fn read(file: &Path, parse: fn(&[u8]) -> Result<Properties, String>) -> Result<Properties, CommandFailure> {
+fn read<T>(file: &Path, parse: impl Fn(&[u8]) -> Result<T, String>) -> Result<T, CommandFailure> {
     let failure = |cause: String| CommandFailure::usage(format!("{}: {cause}", file.display()));
     let mut bytes = Vec::new();
     let length = crate::input::open(file)

@@ -26,6 +26,11 @@ impl Options {
         self.values.get(name).is_some_and(|value| !value.is_empty())
     }
 
+    /// Returns a value as it is, and keeps it.
+    pub(super) fn peek(&self, name: &str) -> &str {
+        self.values.get(name).map_or("", String::as_str)
+    }
+
     /// Returns the names that start with `prefix` and have a value.
     pub(super) fn names(&self, prefix: &str) -> Vec<String> {
         self.values.keys().filter(|name| name.starts_with(prefix) && self.has(name)).cloned().collect()
@@ -56,10 +61,10 @@ impl Options {
     /// Returns `value`, which is from the option `name`, on one line.
     pub(super) fn printable(&mut self, name: &str, value: &str) -> Option<String> {
         let value = value.replace(['\n', '\r', '\t'], " ");
-        if value.contains("${") {
+        if value.contains("${") || value.contains("{{") {
             self.refuse(
                 name,
-                "has a placeholder, which only the worker can resolve. Replace it with its value.",
+                "has a placeholder, which this command cannot resolve. Replace it with its value.",
             );
         } else if value.contains(char::is_control) {
             self.refuse(name, "contains a control character.");

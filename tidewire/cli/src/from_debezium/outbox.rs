@@ -2,17 +2,17 @@
 
 use super::converters::{Encoding, Format};
 use super::document::Section;
+use super::leftovers::TRACES_END;
 use super::options::Options;
 use super::release::Release;
 use super::routing::Routing;
 
 /// Options that do not change a message whose additional columns are all headers.
-const WITHOUT_EFFECT: [&str; 5] = [
+const WITHOUT_EFFECT: [&str; 4] = [
     "table.field.event.type",
     "table.field.event.schema.version",
     "table.fields.additional.error.on.missing",
     "table.field.additional.missing",
-    "tracing.",
 ];
 
 pub(super) struct Outbox {
@@ -76,6 +76,10 @@ impl Outbox {
                 options.report.change("An update of the outbox is dropped, and does not stop the sink.");
             }
         }
+        if !options.names(&name("tracing.")).is_empty() {
+            options.report.change(TRACES_END);
+        }
+        options.discard(&name("tracing."));
         WITHOUT_EFFECT.iter().for_each(|option| options.discard(&name(option)));
         options
             .report

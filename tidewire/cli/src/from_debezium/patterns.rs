@@ -11,6 +11,7 @@ use super::report::sql_literal;
 const MAX_ALTERNATIVES: usize = 4096;
 /// Java's syntax that PostgreSQL lacks or reads differently.
 const ONLY_JAVA: [&str; 10] = [r"\Q", r"\p", r"\P", r"\b", r"\B", r"\z", "&&", "*+", "++", "?+"];
+const LOOKAROUND: [&str; 4] = ["(?=", "(?!", "(?<=", "(?<!"];
 
 #[derive(Clone, Copy, PartialEq)]
 enum Token {
@@ -33,16 +34,17 @@ pub(super) struct PatternList {
 }
 
 impl PatternList {
+    pub(super) fn parse(list: &str) -> Self {
+        let items = split_unescaped(list, &[',']).into_iter().map(str::trim).filter(|item| !item.is_empty());
+        Self { patterns: items.map(|item| item.replace(r"\,", ",").replace("(?i)", "")).collect() }
+    }
+
+    /// Takes a list, and refuses it unless PostgreSQL can evaluate it.
     pub(super) fn take(options: &mut Options, name: &str) -> Self {
-        let list = options.take(name).unwrap_or_default();
-        let patterns =
-            split_unescaped(&list, &[',']).into_iter().map(str::trim).filter(|item| !item.is_empty());
-        let patterns: Vec<_> = patterns.map(|item| item.replace(r"\,", ",").replace("(?i)", "")).collect();
+        let Self { patterns } = Self::parse(&options.take(name).unwrap_or_default());
         for pattern in &patterns {
             // Both Java and PostgreSQL have lookaround, but this parser does not.
-            let plain = ["(?=", "(?!", "(?<=", "(?<!"]
-                .iter()
-                .fold(pattern.clone(), |text, start| text.replace(start, "("));
+            let plain = LOOKAROUND.iter().fold(pattern.clone(), |text, start| text.replace(start, "("));
             let has_special_group = plain.replace("(?:", "(").contains("(?");
             if has_special_group
                 || ONLY_JAVA.iter().any(|syntax| plain.contains(syntax))
@@ -59,6 +61,20 @@ impl PatternList {
 
     pub(super) fn is_empty(&self) -> bool {
         self.patterns.is_empty()
+    }
+
+    /// Returns the patterns that have a wildcard, and so can match names that do not exist yet.
+    pub(super) fn with_wildcards(&self) -> Self {
+        let open = self.alternatives().filter(|(_, alternative)| alternative.parts.contains(&None));
+        let mut patterns: Vec<_> = open.map(|(pattern, _)| pattern.to_owned()).collect();
+        patterns.dedup();
+        Self { patterns }
+    }
+
+    /// Returns the patterns that make no exception through lookaround.
+    pub(super) fn without_lookaround(mut self) -> Self {
+        self.patterns.retain(|pattern| !LOOKAROUND.iter().any(|start| pattern.contains(start)));
+        self
     }
 
     /// Returns an SQL condition that is true if the list matches `expression`.

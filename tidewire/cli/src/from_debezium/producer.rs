@@ -3,6 +3,7 @@
 use toml::{Table, Value};
 
 use super::document::Section;
+use super::leftovers::TRACES_END;
 use super::options::{Options, WORKER};
 use super::security;
 
@@ -67,7 +68,14 @@ pub(super) fn translate_topics(options: &mut Options, sends_truncates: bool, sin
             class.ends_with(".internals.DefaultPartitioner")
                 || class.ends_with(".MonitoringProducerInterceptor")
         };
-        if !options.take_list(&option).iter().all(|class| is_harmless(class)) {
+        let (tracers, classes): (Vec<_>, Vec<_>) = options
+            .take_list(&option)
+            .into_iter()
+            .partition(|class| class.ends_with("TracingProducerInterceptor"));
+        if !tracers.is_empty() {
+            options.report.change(TRACES_END);
+        }
+        if !classes.iter().all(|class| is_harmless(class)) {
             options.refuse(&option, reason);
         }
     }

@@ -1,10 +1,10 @@
-//! Translates the slot, the publication and the lists of tables, with the SQL that creates what is missing.
+//! Translates the slot and the publication, with the SQL that creates what is missing.
 
 use super::document::Section;
+use super::new_tables;
 use super::options::Options;
-use super::patterns::PatternList;
-use super::release::Release;
 use super::report::sql_literal;
+use super::tables::{TableFilter, sql_and};
 
 /// PostgreSQL's limit for a name, in bytes.
 const MAX_NAME_BYTES: usize = 63;
@@ -18,61 +18,12 @@ const SQL_TABLES: &str = "pg_tables JOIN pg_class c\n  \
 const SQL_IS_ORDINARY: &str = "relkind = 'r' AND relpersistence = 'p'\n  \
     AND schemaname NOT IN ('pg_catalog', 'information_schema') AND tablename <> 'spatial_ref_sys'";
 
-/// The tables that the connector captures.
-pub(super) struct TableFilter {
-    schemas: PatternList,
-    excluded_schemas: PatternList,
-    tables: PatternList,
-    excluded_tables: PatternList,
-}
-
-impl TableFilter {
-    pub(super) fn take(options: &mut Options) -> Self {
-        let mut list = |new, old| {
-            let name = options.current_name(new, old, Release(1, 3));
-            PatternList::take(options, name)
-        };
-        Self {
-            schemas: list("schema.include.list", "schema.whitelist"),
-            excluded_schemas: list("schema.exclude.list", "schema.blacklist"),
-            tables: list("table.include.list", "table.whitelist"),
-            excluded_tables: list("table.exclude.list", "table.blacklist"),
-        }
-    }
-
-    /// Returns the schema and the name of each table that may be captured. `None` stands for any name.
-    pub(super) fn candidates(&self) -> Vec<(Option<String>, Option<String>)> {
-        let single = |parts: Vec<Option<String>>| <[_; 1]>::try_from(parts).ok().and_then(|[name]| name);
-        let mut schemas: Vec<_> =
-            self.schemas.alternatives().map(|(_, schema)| single(schema.parts)).collect();
-        if schemas.is_empty() {
-            schemas.push(None);
-        }
-        let of_any_table = || schemas.iter().map(|schema| (schema.clone(), None)).collect();
-        if self.tables.is_empty() {
-            return of_any_table();
-        }
-        let candidates = self.tables.alternatives().flat_map(|(_, table)| match &table.parts[..] {
-            [Some(schema), name] => vec![(Some(schema.clone()), name.clone())],
-            _ => of_any_table(),
-        });
-        candidates.collect()
-    }
-
-    fn sql_conditions(&self) -> Vec<String> {
-        let lists = [
-            ("", &self.schemas, "schemaname"),
-            ("NOT ", &self.excluded_schemas, "schemaname"),
-            ("", &self.tables, "schemaname || '.' || tablename"),
-            ("NOT ", &self.excluded_tables, "schemaname || '.' || tablename"),
-        ];
-        let given = lists.into_iter().filter(|(_, list, _)| !list.is_empty());
-        given.map(|(not, list, name)| format!("{not}{}", list.sql_match(name))).collect()
-    }
-}
-
 /// The publication that the source reads.
-pub(super) struct Publication(String);
+pub(super) struct Publication {
+    name: String,
+    /// Whether Debezium reads a publication too, which only the plugin `pgoutput` does.
+    pub(super) has_pgoutput: bool,
+}
 
 impl Publication {
     /// Returns a query for the published columns that meet `condition`.
@@ -81,7 +32,7 @@ impl Publication {
             "SELECT schemaname, tablename, attname FROM pg_publication_tables\n\
              JOIN pg_attribute ON attrelid = format('%I.%I', schemaname, tablename)::regclass AND attname = ANY (attnames)\n\
              WHERE pubname = {} AND {condition};",
-            sql_literal(&self.0)
+            sql_literal(&self.name)
         )
     }
 }
@@ -94,6 +45,10 @@ pub(super) fn translate(options: &mut Options, filter: &TableFilter, source: &mu
     {
         options.refuse("slot.name", "must have at most 63 lowercase letters, digits or underscores.");
     }
+    let has_pgoutput = plugin == "pgoutput";
+    if !has_pgoutput {
+        options.discard("publication.");
+    }
     // Debezium does not quote this name, so PostgreSQL folds it.
     let existing = options
         .take("publication.name")
@@ -104,26 +59,21 @@ pub(super) fn translate(options: &mut Options, filter: &TableFilter, source: &mu
     let drops_slot =
         ["slot.drop.on.stop", "slot.drop_on_stop"].map(|name| options.take_flag(name)).contains(&Some(true));
     let own_name: String = format!("tidewire_{slot}").chars().take(MAX_NAME_BYTES).collect();
-    let (conditions, has_publication) = (filter.sql_conditions(), plugin == "pgoutput");
-    let (keeps_publication, keeps_slot) =
-        (has_publication && conditions.is_empty(), has_publication && !drops_slot);
+    // In this mode, Debezium adds the new tables to its publication whenever it starts.
+    let adds_tables = options
+        .take_raw("publication.autocreate.mode")
+        .is_some_and(|mode| mode.eq_ignore_ascii_case("filtered"));
+    let keeps_publication = has_pgoutput && !adds_tables && filter.sql_conditions().is_empty();
+    let keeps_slot = has_pgoutput && !drops_slot;
 
-    if !has_publication {
-        options.report.sql_step(
-            "Create a publication of the captured tables, as their owner. First give each of them a primary key or a \
-             replica identity, because PostgreSQL refuses to update a published table that has neither.",
-            sql_from_catalog(&own_name, &conditions),
-        );
-    } else if !keeps_publication {
-        options.report.sql_step(
-            "Tidewire sends every table of its publication, so create one with only the captured tables, as their owner.",
-            sql_from_publication(&own_name, &existing, &conditions),
-        );
-    }
     if !keeps_publication {
-        options
-            .report
-            .change(format!("A new table is captured only after you add it to the publication {own_name}."));
+        create_publication(
+            options,
+            filter,
+            &own_name,
+            has_pgoutput.then_some(existing.as_str()),
+            adds_tables,
+        );
     }
     if !keeps_slot {
         replace_slot(options, &slot, &own_name, plugin, drops_slot);
@@ -144,7 +94,56 @@ pub(super) fn translate(options: &mut Options, filter: &TableFilter, source: &mu
     source
         .comment("Continue from the slot, without copying the tables. Remove this line for a new pipeline.");
     source.set("first_copy", false);
-    Publication(publication)
+    Publication { name: publication, has_pgoutput }
+}
+
+/// Reports how to create the publication `name`, and which new tables it will lack. `existing` is Debezium's own.
+fn create_publication(
+    options: &mut Options,
+    filter: &TableFilter,
+    name: &str,
+    existing: Option<&str>,
+    adds_tables: bool,
+) {
+    const NEEDS_KEYS: &str = "First give each of them a primary key or a replica identity, because PostgreSQL refuses \
+        to update a published table that has neither.";
+    const NEW_TABLES_NEED_KEYS: &str = "PostgreSQL refuses to update a new published table until it has a primary key or a replica identity.";
+    let (report, conditions) = (&mut options.report, filter.sql_conditions());
+    if existing.is_none() && conditions.is_empty() {
+        report.change(NEW_TABLES_NEED_KEYS);
+        return report.sql_step(
+            format!("Create a publication of all tables, as a superuser. {NEEDS_KEYS}"),
+            format!("CREATE PUBLICATION {name} FOR ALL TABLES;"),
+        );
+    }
+    let role = if filter.sql_covers_schema().is_some() { "a superuser" } else { "their owner" };
+    let (text, query) = match existing {
+        Some(existing) => (
+            format!(
+                "Tidewire sends every table of its publication, so create one with only the captured tables, as {role}."
+            ),
+            sql_from_publication(name, existing),
+        ),
+        None => (
+            format!("Create a publication of the captured tables, as {role}. {NEEDS_KEYS}"),
+            sql_from_catalog(name),
+        ),
+    };
+    let widening = new_tables::sql_widening(filter, name, existing.filter(|_| !adds_tables));
+    report
+        .sql_step(text, sql_block(&(query + &sql_and(&conditions)), widening.as_deref().unwrap_or_default()));
+    if widening.is_none() {
+        return report
+            .change(format!("A new table is captured only after you add it to the publication {name}."));
+    }
+    report.change(format!(
+        "If Debezium captures a whole schema or a whole partitioned table, the publication {name} gets its new tables \
+         or partitions, and the SQL above says so in a notice. Any other new table is captured only after you add it, \
+         even if it matches a pattern, so add it in the migration that creates it."
+    ));
+    if existing.is_none() || adds_tables {
+        report.change(NEW_TABLES_NEED_KEYS);
+    }
 }
 
 fn replace_slot(options: &mut Options, slot: &str, own_name: &str, plugin: &str, drops_slot: bool) {
@@ -168,18 +167,17 @@ fn replace_slot(options: &mut Options, slot: &str, own_name: &str, plugin: &str,
 }
 
 /// Selects from the tables of the database.
-fn sql_from_catalog(name: &str, conditions: &[String]) -> String {
-    let query = format!(
+fn sql_from_catalog(name: &str) -> String {
+    format!(
         "SELECT 'CREATE PUBLICATION {name} FOR TABLE ' || string_agg('ONLY ' || c.oid::regclass, ', ')\n\
          FROM {SQL_TABLES}\n\
          WHERE {SQL_IS_ORDINARY}"
-    );
-    sql_execute(&query, conditions)
+    )
 }
 
 /// Selects from Debezium's publication if it exists, and keeps its column lists and row filters, which may hide data.
-fn sql_from_publication(name: &str, existing: &str, conditions: &[String]) -> String {
-    let query = format!(
+fn sql_from_publication(name: &str, existing: &str) -> String {
+    format!(
         "SELECT 'CREATE PUBLICATION {name} FOR TABLE ' || string_agg(concat('ONLY ', c.oid::regclass,
     (SELECT ' (' || string_agg(quote_ident(a), ', ') || ')' FROM unnest(attnames) a WHERE prattrs IS NOT NULL),
     ' WHERE (' || rowfilter || ')'), ', ')
@@ -192,19 +190,17 @@ LEFT JOIN pg_publication_tables USING (pubname, schemaname, tablename)
 LEFT JOIN pg_publication_rel ON prpubid = p.oid AND prrelid = c.oid
 WHERE (attnames IS NOT NULL OR p.oid IS NULL AND {SQL_IS_ORDINARY})",
         sql_literal(existing)
-    );
-    sql_execute(&query, conditions)
+    )
 }
 
-/// Returns a block that runs the statement that `query` returns.
-fn sql_execute(query: &str, conditions: &[String]) -> String {
-    let conditions: String = conditions.iter().map(|condition| format!("\n  AND {condition}")).collect();
+/// Returns a block that runs the statement that `query` returns, and then the lines of `rest`.
+fn sql_block(query: &str, rest: &str) -> String {
     let body = format!(
         " DECLARE command text := (\n  {}\n); BEGIN\n  \
            IF command IS NULL THEN RAISE 'no table matches the lists of the connector'; END IF;\n  \
            EXECUTE command;\n\
-         END ",
-        format!("{query}{conditions}").replace('\n', "\n  ")
+         {rest}END ",
+        query.replace('\n', "\n  ")
     );
     // A pattern can contain any quote.
     let mut quote = "$sql$".to_owned();

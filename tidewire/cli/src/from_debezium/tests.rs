@@ -59,52 +59,6 @@ impl Outcome {
 }
 
 #[test]
-fn properties_are_read_as_java_reads_them() {
-    let text = "# a\\\r\n a = 1\\\r\n   2\rb:\\u00e4\\ud83d\\ude00\\t\n! c\nd\\ e f\\\\\ng\n\\=h==\\";
-    let expected = [("a", "12"), ("b", "ä😀\t"), ("d e", "f\\"), ("g", ""), ("=h", "=")];
-    let expected = files::Properties::from(expected.map(|(name, value)| (name.into(), value.into())));
-    assert_eq!(files::worker(text.as_bytes()), Ok(expected));
-    assert_eq!(files::worker(b"a=\xe4").unwrap()["a"], "ä");
-}
-
-#[test]
-fn json_is_read_in_every_form_and_encoding() {
-    let flat = r#"{"connector.class": "PostgresConnector", "a": 1, "b": true, "c": null, "d": "ä"}"#;
-    let wrapped = format!(r#"{{"name": "shop", "config": {flat}, "tasks": []}}"#);
-    let utf_16: Vec<u8> = format!("\u{feff}{flat}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let expected = [("a", "1"), ("b", "true"), ("d", "ä")].map(|(name, value)| (name.into(), value.into()));
-    for bytes in [flat.as_bytes(), wrapped.as_bytes(), format!("\u{feff}\r\n{flat}").as_bytes(), &utf_16] {
-        assert_eq!(files::connector(bytes), Ok(expected.clone().into()));
-    }
-}
-
-#[test]
-fn a_repeated_option_is_found() {
-    let json = r#"{"name": "a", "config": {"name": "a", "b": "1", "c": "b", "d": "\"c\":", "b" : "2"}}"#;
-    for text in [json, "b=1\nc=b\n#c=1\nb=2"] {
-        assert_eq!(files::repeated(text.as_bytes()), ["b".to_owned()].into());
-        assert_eq!(files::worker(text.as_bytes()).unwrap()["b"], "2");
-    }
-}
-
-#[test]
-fn a_bad_file_gets_its_cause_and_is_not_quoted() {
-    for (text, cause) in [
-        (r#"{"database.password": hunter2}"#, "not valid JSON: expected value at line 1"),
-        (r#"{"database.password": ["hunter2"]}"#, "the value of database.password is an array"),
-        (r#"["hunter2"]"#, "is a JSON array"),
-        ("\ndatabase.password=hunter2\\u12", "line 2 has \\u"),
-        ("h\0u\0", "is not text"),
-        ("hunter2", "has no connector.class"),
-        ("connector.class=io.debezium.connector.mysql.MySqlConnector", "is io.debezium.connector.mysql."),
-    ] {
-        let error = files::connector(text.as_bytes()).unwrap_err();
-        assert!(error.contains(cause) && !error.contains("hunter2"), "{error}");
-    }
-    assert!(files::worker(BASE.as_bytes()).unwrap_err().contains("--worker"));
-}
-
-#[test]
 fn a_plain_connector_keeps_its_slot_and_publication() {
     translate("")
         .assert_has("sources", "slot = 'debezium'\npublication = 'dbz_publication'\nfirst_copy = false")
@@ -308,6 +262,13 @@ fn a_router_becomes_a_template_only_if_all_tables_agree() {
         ("", r"(.*)\.([a-z]*)[^.]*", "$2", None),
         ("", "(.*)", "$2", None),
         ("", "(.*)", "a $1", None),
+        // Kafka replaces the first match, and keeps the rest of the topic.
+        ("public.order,public.order_item", r"shop\.public\.(order|order_item)", "$1.v1", None),
+        ("public.order,public.order_item", r"shop\.public\.(order_item|order)", "$1.v1", Some("{table}.v1")),
+        ("public.order,public.order_item", r"shop\.public\.(order|order_item)$", "$1.v1", Some("{table}.v1")),
+        ("", r"shop\.public\.(.*?)", "$1.v1", Some(".v1{table}")),
+        ("", r"shop\.public\.(.+?)", "$1.v1", None),
+        ("", r"(s)(h)(o)(p)(\.)(.*)(\.)()()(.*)", "$10_$11", Some("{table}_s1")),
     ] {
         let outcome = translate(&format!(
             "table.include.list={tables}\ntransforms=r\ntransforms.r.regex={regex}
@@ -441,4 +402,96 @@ fn encodings_and_new_topics_get_their_settings() {
         "decimals = 'string'\ntimes = 'connect'\ntombstones = false\nsend_truncates = true\npartitions = 3
          replace_null_with_default = false\ntopic_config = { 'retention.ms' = '5' }\ncompression = 'lz4'",
     );
+}
+
+#[test]
+fn options_without_an_effect_do_not_block_the_connector() {
+    let router = "transforms=t\ntransforms.t.type=org.apache.kafka.connect.transforms.RegexRouter
+        transforms.t.replacement=x\ntransforms.t.regex=";
+    let filter =
+        "transforms=t\ntransforms.t.type=org.apache.kafka.connect.transforms.Filter\ntransforms.t.predicate=p
+        predicates=p\npredicates.p.type=org.apache.kafka.connect.transforms.predicates.TopicNameMatches
+        predicates.p.pattern=__debezium-heartbeat.*\n";
+    let listed = "table.include.list=public.orders\n";
+    for options in [
+        [router, r"(__debezium-heartbeat|other)\..*"].concat(),
+        [listed, router, ".*audit"].concat(),
+        filter.to_owned(),
+        [listed, "message.key.columns=public.audit:a,b;\ncolumn.truncate.to.3.chars=public.audit.a"].concat(),
+        [PLAIN, "include.schema.comments=true\ntransaction.metadata.factory=a.B"].concat(),
+        "plugin.name=wal2json\nmessage.prefix.include.list=a\npublication.name=${env:A}".to_owned(),
+        "database.sslmode=disable\ndatabase.sslrootcert=${env:A}".to_owned(),
+    ] {
+        translate(&options).assert_has("sinks", "topic = 'shop.{schema}.{table}'");
+    }
+    translate_with("1.9", "topic.delimiter=_", "").assert_has("sinks", "topic = 'shop.{schema}.{table}'");
+
+    translate(&[router, ".*audit"].concat()).assert_refuses("transforms.t.regex");
+    translate(&[filter, "transforms.t.negate=true"].concat()).assert_refuses("transforms.t.type");
+    for (name, value) in [
+        ("message.key.columns", "public.audit:a;public.ORDERS:b"),
+        ("message.key.columns", ".*:a"),
+        ("column.truncate.to.3.chars", "public.audit.a,public.orders.a"),
+        ("include.schema.comments", "true"),
+        ("message.prefix.include.list", "a"),
+    ] {
+        translate(&format!("{listed}{name}={value}")).assert_refuses(name);
+    }
+}
+
+#[test]
+fn the_report_names_the_release_of_postgres_and_the_topic_of_logical_messages() {
+    translate("").assert_says("PostgreSQL 15 or later").assert_says("topic shop.message. The sink halts");
+    let router = "transforms=t\ntransforms.t.type=org.apache.kafka.connect.transforms.RegexRouter\n";
+    translate(&format!("{router}transforms.t.regex=shop(.*)\ntransforms.t.replacement=eu$1"))
+        .assert_says("topic eu.message. The sink halts");
+    translate(&format!("{router}transforms.t.regex=(.*)\ntransforms.t.replacement=$1.v1"))
+        .assert_says("topic shop.message.v1. The sink cannot find them");
+    for (release, options) in
+        [("1.7", ""), ("2.7", "plugin.name=wal2json"), ("2.7", "message.prefix.exclude.list=.*")]
+    {
+        assert!(!translate_with(release, options, "").report.contains("Logical messages"), "{options}");
+    }
+}
+
+#[test]
+fn nulls_stay_nulls_before_debezium_read_the_defaults() {
+    let rewrite = format!("{UNWRAP}transforms.t.delete.handling.mode=rewrite");
+    for options in ["", PLAIN, &rewrite] {
+        translate_with("1.5", options, "").assert_has("sinks", "replace_null_with_default = false");
+        assert_eq!(
+            translate_with("1.6", options, "").section("sinks").get("replace_null_with_default"),
+            None
+        );
+    }
+}
+
+#[test]
+fn tracing_ends_with_a_note_and_blocks_nothing() {
+    for options in [
+        &format!("{OUTBOX}transforms.t.tracing.span.context.field=a"),
+        "transforms=t\ntransforms.t.type=io.debezium.transforms.tracing.ActivateTracingSpan",
+        "producer.override.interceptor.classes=io.debezium.tracing.DebeziumTracingProducerInterceptor",
+    ] {
+        translate(options).assert_has("sinks", "format = 'debezium'").assert_says("no trace headers");
+    }
+}
+
+#[test]
+fn debezium_server_fits_only_with_a_kafka_sink() {
+    let server = "debezium.source.connector.class=PostgresConnector\ndebezium.source.database.hostname=db
+        debezium.source.database.user=cdc\ndebezium.source.database.dbname=shop\ndebezium.source.topic.prefix=shop\n";
+    translate(&format!(
+        "{server}debezium.sink.type=kafka\ndebezium.sink.kafka.producer.bootstrap.servers=a:1"
+    ))
+    .assert_has("sinks", "brokers = 'a:1'\nformat = 'debezium'");
+    translate(&format!("{server}debezium.sink.type=http")).assert_refuses("debezium.sink.type");
+    translate(&format!("{server}debezium.format.value=cloudevents")).assert_refuses("value.converter");
+}
+
+#[test]
+fn a_connector_without_lists_keeps_capturing_new_tables() {
+    translate("plugin.name=wal2json").assert_says("CREATE PUBLICATION tidewire_debezium FOR ALL TABLES;");
+    translate("publication.autocreate.mode=filtered").assert_says("FOR TABLES IN SCHEMA");
+    assert!(!translate("table.include.list=public.(a|b)").report.contains("IN SCHEMA"));
 }

@@ -1,10 +1,15 @@
 //! Follows the connector's chain of transforms and their predicates.
 
+use super::leftovers::TRACES_END;
 use super::options::Options;
 use super::outbox::Outbox;
 use super::report::shown_name;
 use super::routing::Routing;
 use super::unwrap::Unwrap;
+
+const REGEX_ROUTER: &str = "org.apache.kafka.connect.transforms.RegexRouter";
+const LOGICAL_ROUTERS: [&str; 2] =
+    ["io.debezium.transforms.ByLogicalTableRouter", "io.debezium.transforms.ToLogicalTopicRouter"];
 
 /// What the value of a message is after the transforms.
 pub(super) enum Shape {
@@ -19,6 +24,14 @@ pub(super) fn translate(options: &mut Options, routing: &mut Routing, has_tombst
     for alias in options.take_list("transforms") {
         let prefix = format!("transforms.{alias}.");
         let type_option = format!("{prefix}type");
+        if !may_apply(options, &prefix, &conditions, routing) {
+            options.report.warn(format!(
+                "{} matches the topic of no captured table, so it is not translated.",
+                shown_name(prefix.trim_end_matches('.'))
+            ));
+            options.discard(&prefix);
+            continue;
+        }
         let class = options.take_required(&type_option);
         check_predicate(options, &prefix, &conditions, routing);
         match class.as_str() {
@@ -35,14 +48,18 @@ pub(super) fn translate(options: &mut Options, routing: &mut Routing, has_tombst
                     shape = Shape::Row(Unwrap::take(options, &prefix, has_tombstones));
                 }
             }
-            "org.apache.kafka.connect.transforms.RegexRouter" => route(options, &prefix, routing),
-            "io.debezium.transforms.ByLogicalTableRouter" | "io.debezium.transforms.ToLogicalTopicRouter" => {
+            REGEX_ROUTER => route(options, &prefix, routing),
+            class if LOGICAL_ROUTERS.contains(&class) => {
                 let uniqueness = format!("{prefix}key.enforce.uniqueness");
                 if options.take_flag(&uniqueness) != Some(false) {
                     options.refuse(&uniqueness, "adds a field to every key unless it is false.");
                 }
                 route(options, &format!("{prefix}topic."), routing);
                 routing.schema_renames.push(type_option);
+                options.discard(&prefix);
+            }
+            "io.debezium.transforms.tracing.ActivateTracingSpan" => {
+                options.report.change(TRACES_END);
                 options.discard(&prefix);
             }
             _ => {
@@ -56,6 +73,30 @@ pub(super) fn translate(options: &mut Options, routing: &mut Routing, has_tombst
         }
     }
     shape
+}
+
+/// Returns false if a transform certainly leaves all tables alone, because of its predicate or its own pattern. Such a
+/// router can still rename the topic of logical messages, which this function follows.
+fn may_apply(
+    options: &Options,
+    prefix: &str,
+    predicates: &[(String, String)],
+    routing: &mut Routing,
+) -> bool {
+    let value = |name: &str| options.peek(&format!("{prefix}{name}"));
+    let predicate = predicates.iter().find(|(alias, _)| alias == value("predicate"));
+    if predicate.is_some_and(|(_, pattern)| !routing.may_match(pattern))
+        && !value("negate").eq_ignore_ascii_case("true")
+    {
+        return false;
+    }
+    let (pattern, replacement) = match value("type") {
+        REGEX_ROUTER => (value("regex"), value("replacement")),
+        class if LOGICAL_ROUTERS.contains(&class) => (value("topic.regex"), value("topic.replacement")),
+        _ => return true,
+    };
+    routing.route_messages(pattern, replacement);
+    routing.may_match(pattern)
 }
 
 fn route(options: &mut Options, prefix: &str, routing: &mut Routing) {

@@ -49,12 +49,14 @@ impl Unwrap {
             "Tidewire cannot add headers. With add.fields, the same data is in the value.",
         );
         options.forbid(&name("route.by.field"), "Tidewire chooses the topic by a column only for an outbox.");
-        options
-            .forbid(&name("drop.fields.header.name"), "Tidewire cannot drop the fields that a header names.");
         options.take_choice(&name("operation.header"), &["false"]);
-        for without_effect in
-            ["add.headers.prefix", "drop.fields.from.key", "drop.fields.keep.schema.compatible"]
-        {
+        // Only a transform that is refused could add the header with the fields to drop.
+        for without_effect in [
+            "add.headers.prefix",
+            "drop.fields.header.name",
+            "drop.fields.from.key",
+            "drop.fields.keep.schema.compatible",
+        ] {
             options.take_raw(&name(without_effect));
         }
         if options.release < Release(3, 0) {
