@@ -7,6 +7,6 @@ pub use tidewire_connectors_postgres::causes;
 #[doc(hidden)]
 pub use tidewire_connectors_postgres::files_in_url;
 pub use tidewire_connectors_postgres::{
-    OnLargeRow, OnMigration, OnTransientRow, PostgresSink, PostgresSinkConfig, PostgresSource,
+    FirstCopy, OnLargeRow, OnMigration, OnTransientRow, PostgresSink, PostgresSinkConfig, PostgresSource,
     PostgresSourceConfig, PostgresSourceMode,
 };

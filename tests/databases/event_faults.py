@@ -51,6 +51,8 @@ class Reader:
         for message in (message for batch in batches for message in batch):
             event = json.loads(message.value)
             row, is_copy = event["after"], event["op"] == "r"
+            if event["op"] == "e":
+                continue
             self.events += 1
             if "id" in row:
                 assert row["n"] == self.counters.get(row["id"], 0) + (not is_copy), f"out of sequence: {event}"

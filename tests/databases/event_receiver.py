@@ -1,63 +1,59 @@
-"""A receiver of change events that keeps a table in SQLite, and discards repeats by their IDs.
-
-As a program, it takes a port, a token and the path of the database, and serves webhooks.
-"""
+"""Runs the manual's receiver of change events, and reads the tables that it keeps."""
 
 import json
 import sqlite3
+import subprocess
 import sys
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Any
 
-TABLES = """
-    PRAGMA journal_mode = wal;
-    PRAGMA synchronous = off;
-    CREATE TABLE IF NOT EXISTS people (id integer PRIMARY KEY, event text, name text, email text, visits integer);
-    CREATE TABLE IF NOT EXISTS counts AS SELECT 0 AS received, 0 AS applied;
-"""
-# A deleted row stays with the ID of its delete, so that no repeat brings it back.
-APPLY = """
-    INSERT INTO people VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
-    SET event = excluded.event, name = excluded.name, email = excluded.email, visits = excluded.visits WHERE excluded.event > event
-"""
+import tables
+from sites import free_port
 
 
-class EventTable:
-    def __init__(self, path: str) -> None:
+class ReceivedTables:
+    def __init__(self, path: Path) -> None:
         self.database = sqlite3.connect(path, timeout=60)
-        self.database.executescript(TABLES)
+        self.database.executescript(f"PRAGMA journal_mode = wal; PRAGMA synchronous = off; {tables.SCHEMA}")
 
-    def apply(self, events: list[dict[str, Any]]) -> None:
-        rows = []
-        for event in events:
-            assert event["table"] == "public.people", event
-            key, value = (part and part.get("payload", part) for part in (event["key"], event["value"]))
-            after = (value and value["after"]) or {}
-            rows.append((key["id"], event["id"], after.get("name"), after.get("email"), after.get("visits")))
+    def apply(self, events: Iterable[dict[str, Any]]) -> None:
         with self.database:
-            applied = self.database.executemany(APPLY, rows).rowcount
-            self.database.execute("UPDATE counts SET received = received + ?, applied = applied + ?", (len(rows), applied))
+            for event in events:
+                tables.apply(self.database, event)
 
-    def counts(self) -> tuple[int, int]:
-        """Returns the number of events that have arrived, and of those that were no repeats."""
-        return self.database.execute("SELECT received, applied FROM counts").fetchone()
+    def applied(self) -> int:
+        """Returns about the number of events that were no repeats. Each has written a new last row."""
+        return self.database.execute("SELECT coalesce(max(rowid), 0) FROM rows").fetchone()[0]
 
+    def names(self) -> set[str]:
+        """Returns the tables that have rows."""
+        return {name for (name,) in self.database.execute("SELECT DISTINCT name FROM rows WHERE row IS NOT NULL")}
 
-def serve(port: int, token: str, table: EventTable) -> None:
-    class Handler(BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-
-        def do_POST(self) -> None:
-            body = self.rfile.read(int(self.headers["Content-Length"]))
-            is_allowed = self.headers["Authorization"] == f"Bearer {token}"
-            if is_allowed:
-                table.apply(json.loads(body))
-            self.send_response_only(204 if is_allowed else 401)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
-
-    HTTPServer(("127.0.0.1", port), Handler).serve_forever()
+    def rows(self, table: str, order: str = "key") -> Iterator[dict[str, Any]]:
+        query = f"SELECT row FROM rows WHERE name = ? AND row IS NOT NULL ORDER BY {order}"
+        return (json.loads(row) for (row,) in self.database.execute(query, [table]))
 
 
-if __name__ == "__main__":
-    serve(int(sys.argv[1]), sys.argv[2], EventTable(sys.argv[3]))
+class Webhook:
+    """The receiver in a process of its own, which keeps its tables in `copy.db`."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.port = folder, free_port()
+        self.settings: dict[str, object] = {"url": f"http://127.0.0.1:{self.port}/"}
+        self.start()
+
+    def start(self) -> None:
+        with (self.folder / "receiver.log").open("a") as log:
+            self.process = subprocess.Popen([sys.executable, "-B", tables.__file__, str(self.port), self.folder / "copy.db"], stderr=log)
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def restart(self) -> None:
+        self.close()
+        self.start()
+
+    def poll(self, _: ReceivedTables) -> None:
+        assert self.process.poll() is None, (self.folder / "receiver.log").read_text()

@@ -54,8 +54,9 @@ def send_large_table(pipeline: Pipeline, gib: float) -> None:
             assert not (problems := site.status()["problems"]), problems
         for batch in consumer.poll(timeout_ms=100).values():
             for message in batch:
-                assert json.loads(message.value)["after"] == {"id": arrived, "body": bodies[arrived % BODIES]}, f"row {arrived} differs"
-                arrived += 1
+                if row := json.loads(message.value)["after"]:
+                    assert row == {"id": arrived, "body": bodies[arrived % BODIES]}, f"row {arrived} differs"
+                    arrived += 1
     memory = int(Path(f"/proc/{site.process.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) >> 10
     print(f"{count} rows arrived in {time.monotonic() - began:.0f} s, with at most {memory} MiB of memory and {disk} MiB of disk")
     assert memory <= MEMORY_MIB and disk <= DISK_MIB

@@ -57,7 +57,7 @@ class Pipeline:
         """Returns a tree with a source and a sink of change events. Both get the settings in `shared`."""
         shared = {"tree": "shop", "mode": "changes", **shared}
         login = {"url": self.url("postgres"), "password_file": str(self.postgres.password_file)}
-        sink |= {"topic": "shop.{schema}.{table}", "format": "debezium", "schemas_enable": False, "delivery": "exactly_once"}
+        sink |= {"topic": "shop.{schema}.{table}"}
         return (
             section("[[trees]]", name="shop")
             + section("[[sources]]", name="db", type="postgres", publication="everything", slot="shop", **login, **shared)

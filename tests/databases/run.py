@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from event_faults import survive_faults
+from event_migrations import follow_migrations
 from large_events import send_large_table
 from large_table import copy_large_table
 from migrations import apply_migrations
@@ -31,6 +32,8 @@ def run_with_kafka(pipeline: Pipeline, options: argparse.Namespace) -> None:
         measure_quiet_tables(pipeline, options.tables, options.seconds, options.idle_seconds, options.messages, options.seed)
     elif options.scenario == "mixed-takeovers":
         move_between_versions(pipeline, options.other.resolve(), options.tables, options.seed)
+    elif options.events:
+        follow_migrations(pipeline, options.skip, options.limit)
     else:
         apply_migrations(pipeline, options.on_migration, options.skip, options.limit)
 
@@ -41,6 +44,7 @@ def main() -> None:
     scenarios = parser.add_subparsers(dest="scenario", required=True)
     migrations = scenarios.add_parser("migrations")
     migrations.add_argument("--on-migration", choices=("auto", "report", "resync"), default="auto")
+    migrations.add_argument("--events", action="store_true")
     migrations.add_argument("--skip", type=int, default=0)
     migrations.add_argument("--limit", type=int)
     scenarios.add_parser("large").add_argument("--limit-mib", type=int, default=256)
@@ -51,7 +55,6 @@ def main() -> None:
     events.add_argument("--sink", choices=SINKS, default="http")
     events.add_argument("--rows", type=int, default=1_000_000)
     events.add_argument("--limit-mib", type=int, default=130)
-    events.add_argument("--schemas", action="store_true")
     events.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     quiet = scenarios.add_parser("quiet-tables")
     quiet.add_argument("--tables", type=int, default=500)
@@ -69,7 +72,7 @@ def main() -> None:
         try:
             if options.scenario == "sink-events":
                 binary = options.binary.resolve()
-                memory_mib = send_to_sink(binary, Path(folder), stack, options.sink, options.rows, options.schemas, options.seed)
+                memory_mib = send_to_sink(binary, Path(folder), stack, options.sink, options.rows, options.seed)
                 assert memory_mib <= options.limit_mib, "the site needs too much memory"
             else:
                 run_with_kafka(Pipeline(options.binary.resolve(), Path(folder), stack), options)

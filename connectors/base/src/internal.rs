@@ -6,10 +6,12 @@
 #[cfg(feature = "json")]
 pub use crate::format::columns::has_no_value;
 #[cfg(feature = "json")]
+pub use crate::format::event_format::{TableEncoder, check_format};
+#[cfg(feature = "json")]
 pub use crate::format::events::{
-    DecimalEncoding, EventEncoder, EventSettings, ExistingValues, MessageDifference, OutboxConfig,
-    TimeEncoding, UnwrapConfig, UnwrapDeletes, ValueContent, event_topic, event_topic_prefix, schema_id,
-    split_quoted,
+    DecimalEncoding, EventEncoder, EventSettings, ExistingValues, GivenEventSettings, MessageDifference,
+    OutboxConfig, TimeEncoding, UnwrapConfig, UnwrapDeletes, ValueContent, event_topic, event_topic_prefix,
+    schema_id,
 };
 #[cfg(feature = "json")]
 pub use crate::format::hidden::{ColumnGuard, HiddenColumns};
@@ -28,8 +30,9 @@ pub use crate::route::{Route, RouteStream};
 #[cfg(feature = "json")]
 pub use crate::tables::{
     ColumnDefinition, ColumnDescription, Datum, DescriptionWatch, EventParts, EventPlace, EventTable,
-    EventTransaction, POSITION_FORMAT_2, ParentLink, RowEvent, RowOperation, TableDescription, TableEvent,
-    TableState, TypeDescription, TypeKind, check_prefixes, is_consistent, is_selected,
+    EventTransaction, ExactTable, POSITION_FORMAT_2, ParentLink, RowEvent, RowOperation, Scalar,
+    TableDescription, TableEvent, TableState, TypeDescription, TypeKind, ValueKind, check_prefixes,
+    is_consistent, is_selected, write_string,
 };
 
 /// Walks through JSON text without converting its values.

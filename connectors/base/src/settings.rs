@@ -69,7 +69,12 @@ impl SettingDeclaration {
 
     /// Allows only the formats that produce JSON.
     pub fn json_formats(self) -> Self {
-        Self { choices: Some(&["json", "flat", "debezium"]), ..self }
+        Self { choices: Some(&["json", "flat", "debezium", "exact"]), ..self }
+    }
+
+    /// Allows only the formats of change events.
+    pub fn event_formats(self) -> Self {
+        Self { choices: Some(&["exact", "debezium"]), ..self }
     }
 
     /// Moves the setting in the example.

@@ -24,7 +24,8 @@ use error::{PostgresError, PostgresErrorKind};
 use names::TableName;
 pub use sink::{PostgresSink, PostgresSinkConfig};
 pub use source::{
-    OnLargeRow, OnMigration, OnTransientRow, PostgresSource, PostgresSourceConfig, PostgresSourceMode,
+    FirstCopy, OnLargeRow, OnMigration, OnTransientRow, PostgresSource, PostgresSourceConfig,
+    PostgresSourceMode,
 };
 // Public only so that `tidewire-connectors` can validate and open a store, and the server can check files.
 #[doc(hidden)]

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tidewire_connectors::event_sink::{
     Datum, EventPlace, EventSink, EventSinkConfig, EventTransaction, RowEvent, RowOperation, TableEvent,
 };
+use tidewire_connectors::format::FormatName;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::sink::{Sink, SinkContext};
@@ -62,7 +63,8 @@ pub(super) struct Webhook {
 impl Webhook {
     pub(super) fn wrapped(systems: SharedSystems, site: usize) -> EventSink<Self> {
         let mut config = EventSinkConfig::new(SOURCE);
-        (config.schemas_enable, config.tombstones) = (Some(false), false);
+        (config.format, config.schemas_enable, config.tombstones) =
+            (FormatName::Debezium, Some(false), Some(false));
         config.mask_fields = vec!["/secret".to_owned()];
         let webhook = Self { systems, site, ctx: None, unsent: Vec::new(), written: None, returned: None };
         EventSink::new(webhook, config).expect("the settings are valid")

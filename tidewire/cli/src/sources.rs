@@ -31,9 +31,9 @@ pub enum SourcesCommand {
     /// Compare the tables of a PostgreSQL source with the tree, and write only the rows that differ; with mode = "changes",
     /// send all their rows again
     Resync {
-        /// The table to resync, such as orders or sales.orders; the default is all tables
+        /// A table to resync, such as orders or sales.orders; repeat it for several; the default is all tables
         #[arg(long, value_name = "TABLE")]
-        table: Option<String>,
+        table: Vec<String>,
         /// The source
         #[command(flatten)]
         source: SourceArgs,
@@ -72,11 +72,7 @@ pub fn run(command: &SourcesCommand, out: &mut dyn Write) -> Result<(), CommandF
         }
         SourcesCommand::Reset(args) => args.run(|source, tree| ResetSource { source, tree }, "reset", out),
         SourcesCommand::Tables(connection) => list_tables(connection, out),
-        SourcesCommand::Resync { table, source } => source.run(
-            |source, tree| ResyncSource { source, tree, table: table.clone() },
-            "requested a resync of",
-            out,
-        ),
+        SourcesCommand::Resync { table, source } => resync(source, table, out),
         SourcesCommand::Takeover(args) => take_over(args, out),
         SourcesCommand::Remove { keep_slot, source } => {
             source.run(|source, tree| RemoveSource { source, tree, keep_slot: *keep_slot }, "removed", out)
@@ -95,6 +91,16 @@ impl SourceArgs {
         let request = request(self.name.clone(), self.tree.clone());
         self.connection.run(&request, out, |_| format!("{done} {}", self.name))
     }
+}
+
+/// Sends one request for each table. If one is refused, the output has shown those that are stored.
+fn resync(source: &SourceArgs, tables: &[String], out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let all = tables.is_empty().then_some(None);
+    tables.iter().cloned().map(Some).chain(all).try_for_each(|table| {
+        let named = table.as_ref().filter(|_| tables.len() > 1).map(|table| format!(" table {table} of"));
+        let done = format!("requested a resync of{}", named.unwrap_or_default());
+        source.run(|source, tree| ResyncSource { source, tree, table }, &done, out)
+    })
 }
 
 fn take_over(args: &SourceArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {

@@ -15,6 +15,7 @@ use super::{TREE, eventually};
 
 const EVENTS: &str = "mode = 'changes'\nsource = 'db'\nowner = 'a'\n";
 const BARE: &str = "schemas_enable = false\nmask_fields = ['/email']\n";
+const PEER: &str = "[[peers]]\nid = 'b'\nurl = 'http://127.0.0.1:1'\n";
 const NOWHERE: &str = "http://127.0.0.1:1/";
 
 fn hook(name: &str, url: &str, more: &str) -> String {
@@ -41,7 +42,18 @@ fn settings_that_do_not_suit_events_in_a_webhook_are_refused() {
         (with("") + &file_sink(&server, "second", EVENTS), false, "sink out already does"),
         (absent_source("rows") + &with(""), false, "in both sections"),
         (hook("out", NOWHERE, "mode = 'changes'\nowner = 'a'"), false, "sinks[0].source: must name"),
-        (hook("out", NOWHERE, "mode = 'changes'\nsource = 'db'"), false, "needs an owner"),
+        (hook("out", NOWHERE, "mode = 'changes'\nsource = 'db'"), true, "ok"),
+        (hook("out", NOWHERE, "mode = 'changes'\nsource = 'db'") + PEER, false, "needs an owner"),
+        (with("") + &file_sink(&server, "other", &EVENTS.replace("db", "second")), false, "their own tree"),
+        (source.replace("'db'", "'second'") + &with(""), false, "their own tree"),
+        (
+            source.clone() + "first_copy = 'skip'\n" + &with("schemas_enable = false\nsend_truncates = true"),
+            true,
+            "ok",
+        ),
+        (source.clone() + "first_copy = 'never'", false, "\"skip\""),
+        (with("times = 'connect'"), false, "sinks[0].times: needs format = \"debezium\""),
+        (hook("out", NOWHERE, "format = 'exact'"), false, "sinks[0].format"),
         (hook("out", NOWHERE, "mode = 'change'"), false, "sinks[0].mode"),
         (hook("out", NOWHERE, "tombstones = false"), false, "sinks[0].tombstones: applies only"),
         (with("format = 'flat'"), false, "sinks[0].format"),
@@ -49,7 +61,7 @@ fn settings_that_do_not_suit_events_in_a_webhook_are_refused() {
         (with("delivery = 'exactly_once'"), false, "sinks[0].delivery"),
         (with("on_poison = 'dead_letter'"), false, "sinks[0].on_poison"),
         (with("mask_fields = ['email']"), false, "sinks[0].mask_fields"),
-        (with("send_truncates = true\nunwrap = {}"), false, "needs an envelope"),
+        (with("format = 'debezium'\nsend_truncates = true\nunwrap = {}"), false, "needs an envelope"),
         (with("outbox = { fallback_topic = 'x' }"), false, "only to Kafka"),
     ] {
         server.configure(&[], &sections);
@@ -82,6 +94,9 @@ fn a_command_warns_of_a_sink_that_gets_no_change_events() {
     }
 }
 
+/// The key of the row that the receiver rejects.
+const REJECTED: u32 = 7_777;
+
 /// The events that a receiver has been sent, and the number of further requests that it accepts.
 type Received = Arc<Mutex<(Vec<Value>, usize)>>;
 
@@ -103,7 +118,9 @@ fn start_receiver() -> (String, Received) {
                 continue;
             };
             let (all, accepts) = &mut *shared.lock().expect("not poisoned");
-            let status = if head.iter().any(|line| line == "authorization: Bearer letmein") {
+            let status = if events.iter().any(|event| event["key"]["id"] == REJECTED) {
+                422
+            } else if head.iter().any(|line| line == "authorization: Bearer letmein") {
                 all.extend(events);
                 if std::mem::replace(accepts, accepts.saturating_sub(1)) > 0 { 200 } else { 503 }
             } else {
@@ -128,7 +145,7 @@ fn people(rows: u32) -> (Schema, String) {
 /// Applies events, without the repeats, and returns the rows as `Schema::run` does.
 fn rows_after(events: &[Value]) -> Vec<String> {
     let (mut rows, mut seen) = (BTreeMap::new(), BTreeMap::new());
-    for event in events {
+    for event in events.iter().filter(|event| event["value"]["op"] != "e") {
         let (id, key) = (event["id"].as_str().expect("an ID"), event["key"]["id"].as_u64().expect("a key"));
         let after = &event["value"]["after"];
         if let Some(known) = seen.insert(id, (key, after)) {
@@ -185,6 +202,14 @@ fn needs_stores_a_webhook_gets_every_change_event_across_kills_and_outages() {
     assert!(ids.len() == 400 && ids.values().all(|table| **table == format!("{name}.people")), "{ids:?}");
     assert!(!json!(all).to_string().contains(SECRET) && !server.log().contains(SECRET));
     assert!(server.api().scan().is_empty());
+
+    schema.run(&format!("INSERT INTO people SELECT generate_series({REJECTED} - 25, {REJECTED} + 25)"));
+    // The last part of the ID counts the earlier changes of the transaction.
+    let named = format!("-100000000019-0 of table {name}.people");
+    eventually("the halt names the event", 120, || {
+        let sink = &server.api().json("/v1/status")?["sinks"][0];
+        (sink["state"] == "halted" && sink["reason"].as_str()?.contains(&named)).then_some(())
+    });
     server.kill();
     schema.wait_for(&format!("SELECT 1 FROM pg_drop_replication_slot('{name}')"), &["1"]);
 }
@@ -194,8 +219,10 @@ fn needs_stores_a_webhook_gets_every_change_event_across_kills_and_outages() {
 fn needs_stores_a_file_gets_change_events_and_never_a_hidden_column() {
     let ((schema, name), mut server) = (people(1), Server::new("a"));
     let configure = |server: &Server, masks: &str| {
-        let settings =
-            format!("{EVENTS}{}unwrap = {{ add_fields = ['op'] }}", BARE.replace("'/email'", masks));
+        let settings = format!(
+            "{EVENTS}{}format = 'debezium'\nunwrap = {{ add_fields = ['op'] }}",
+            BARE.replace("'/email'", masks)
+        );
         server.configure(
             &[],
             &(schema.source(&name) + "mode = 'changes'\n" + &file_sink(server, "out", &settings)),

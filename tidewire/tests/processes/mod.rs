@@ -30,6 +30,8 @@ mod dumped_streams;
 mod dumps;
 #[cfg(feature = "postgres")]
 mod event_sinks;
+#[cfg(feature = "postgres")]
+mod exact_events;
 mod file_size_limit;
 #[cfg(all(feature = "postgres", feature = "avro"))]
 mod from_debezium;

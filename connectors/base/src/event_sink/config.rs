@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use crate::format::events::{DecimalEncoding, EventSettings, OutboxConfig, TimeEncoding, UnwrapConfig};
+use crate::format::events::{
+    DecimalEncoding, EventSettings, GivenEventSettings, OutboxConfig, TimeEncoding, UnwrapConfig,
+};
 use crate::format::{FormatName, FormatSettings, OnNewColumn, TableRules};
 use crate::{InvalidSettings, format_option, settings};
 
@@ -23,23 +25,27 @@ settings! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct EventSinkConfig {
-        /// "rows" (default), or "changes" for the events of a `source` with that mode, which also needs `owner`. See
-        /// docs/connect/change-events.md.
+        /// "rows" (default), or "changes" for the events of a `source` with that mode. See docs/connect/change-events.md.
         pub mode: SinkMode = SinkMode::Rows,
         /// In the mode "changes", the name of a PostgreSQL source of the tree.
         pub source: Option<String> = None,
-        /// Whether the mode "changes" sends an event for `TRUNCATE`. Off by default, as in Debezium.
-        pub send_truncates: bool = false,
+        /// The format in the mode "changes": "exact" (default) or "debezium".
+        #[setting(event_formats)]
+        pub format: FormatName = FormatName::Exact,
+        /// Whether the format "debezium" sends an event for `TRUNCATE` in the mode "changes". Off by default.
+        pub send_truncates: Option<bool> = None,
         /// In the mode "changes", Debezium's `topic.prefix`, which names the source and the schemas. Defaults to `source`.
         pub topic_prefix: Option<String> = None,
-        /// How the mode "changes" encodes `numeric` and `money`: "precise" (bytes, default), "string" or "double".
-        pub decimals: DecimalEncoding = DecimalEncoding::default(),
-        /// How the mode "changes" encodes dates and times: "adaptive" (default), or "connect" for Kafka Connect's types.
-        pub times: TimeEncoding = TimeEncoding::default(),
-        /// Whether a null value follows each delete in the mode "changes". Defaults to `true`.
-        pub tombstones: bool = true,
-        /// Whether the mode "changes" sends a column's default in place of a null. Defaults to `true`, as in Debezium.
-        pub replace_null_with_default: bool = true,
+        /// How the format "debezium" encodes `numeric` and `money` in the mode "changes": "precise" (bytes, default),
+        /// "string" or "double".
+        pub decimals: Option<DecimalEncoding> = None,
+        /// How the format "debezium" encodes dates and times in the mode "changes": "adaptive" (default), or "connect"
+        /// for Kafka Connect's types.
+        pub times: Option<TimeEncoding> = None,
+        /// Whether a null value follows each delete in the mode "changes". On by default only in the format "debezium".
+        pub tombstones: Option<bool> = None,
+        /// Whether the format "debezium" sends a column's default in place of a null in the mode "changes". On by default.
+        pub replace_null_with_default: Option<bool> = None,
         /// Whether JSON keys contain their schema in the mode "changes". Defaults to `schemas_enable`.
         pub key_schemas_enable: Option<bool> = None,
         /// Sends rows without their envelope in the mode "changes": `deletes`, `add_fields`, `json_null`. See
@@ -74,22 +80,23 @@ impl EventSinkConfig {
             mask_fields: self.mask_fields.clone(),
             tables: self.tables.clone(),
             on_new_column: self.on_new_column,
-            ..FormatSettings::new(FormatName::Debezium)
+            ..FormatSettings::new(self.format)
         };
         let prefix = self.topic_prefix.as_deref().or(self.source.as_deref()).unwrap_or_default();
-        let settings = EventSettings {
+        let settings = GivenEventSettings {
+            format,
+            topic_prefix: prefix.to_owned(),
+            is_avro: false,
             key_schemas_enable: self.key_schemas_enable,
+            send_truncates: self.send_truncates,
             decimals: self.decimals,
             times: self.times,
             tombstones: self.tombstones,
             replace_null_with_default: self.replace_null_with_default,
             unwrap: self.unwrap.clone(),
             outbox: self.outbox.clone(),
-            ..EventSettings::new(format, prefix)
         };
-        let mut problems =
-            [settings.format.problems(), settings.conflicts(self.send_truncates), settings.problems()]
-                .concat();
+        let mut problems = settings.problems();
         let has_fallback = self.outbox.as_ref().is_some_and(|outbox| outbox.fallback_topic.is_some());
         for (key, is_wrong, rule) in [
             (
@@ -103,6 +110,6 @@ impl EventSinkConfig {
             problems.extend(is_wrong.then(|| (key, rule.to_owned())));
         }
         let problems = problems.into_iter().map(|(key, message)| (key.to_owned(), message));
-        InvalidSettings::unless_empty(problems.collect()).map(|()| settings)
+        InvalidSettings::unless_empty(problems.collect()).map(|()| settings.resolve())
     }
 }

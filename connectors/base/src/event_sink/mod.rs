@@ -14,7 +14,8 @@ use std::sync::atomic::Ordering;
 use async_trait::async_trait;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
-use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
+use tidewire_core::ownership::FIRST_EPOCH;
+use tidewire_core::sink::{Sink, SinkContext, SinkTenure, StatefulSink};
 
 pub use self::config::{EventSinkConfig, SinkMode};
 use self::queue::EventQueue;
@@ -23,12 +24,16 @@ use self::reader::EventReader;
 pub(crate) use self::reader::RECORD_START;
 use self::view::EventView;
 use crate::InvalidSettings;
+use crate::format::event_format::check_format;
 use crate::format::events::EventSettings;
 use crate::format::hidden::ColumnGuard;
 // The simulation's source writes these.
 pub use crate::tables::{
     Datum, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent,
 };
+
+/// The note with the format of the events that the destination gets.
+const FORMAT_NOTE: &str = "event_format";
 
 /// Returns whether a sink's changes are the records of an [`EventSink`], which it must pass on as they are.
 pub(crate) fn has_events(ctx: &SinkContext) -> bool {
@@ -40,7 +45,6 @@ pub struct EventSink<S> {
     sink: S,
     source: String,
     settings: EventSettings,
-    send_truncates: bool,
     queue: Option<EventQueue>,
     /// Whether the last run ended with a failure that a retry can overcome. The next one then continues the queue, so the
     /// source need not read its slot again, or take another snapshot.
@@ -59,11 +63,25 @@ impl<S: Sink> EventSink<S> {
             sink,
             settings: config.event_settings()?,
             source: config.source.unwrap_or_default(),
-            send_truncates: config.send_truncates,
             queue: None,
             is_interrupted: false,
             returned: None,
         })
+    }
+
+    /// Halts if the destination has had another format, and otherwise records the format for later runs and standbys.
+    async fn keep_format(&mut self, ctx: &SinkContext, tenure: &SinkTenure) -> Result<(), SinkError> {
+        let is_exact = self.settings.is_exact();
+        let has_delivered = tenure.ownership().owner.epoch > FIRST_EPOCH.into()
+            || tenure.stored_blocks()?.is_some_and(|stored| !stored.position.is_empty());
+        if has_delivered {
+            // Release 0.6 had only Debezium's format, and left no note.
+            check_format(ctx, ctx.findings.note(FORMAT_NOTE).as_deref() == Some("exact"), is_exact)?;
+        }
+        ctx.findings.set_note(FORMAT_NOTE, Some(if is_exact { "exact" } else { "debezium" }));
+        ctx.findings.share_notes();
+        tenure.set_event_needs(self.settings.needs());
+        Ok(ctx.findings.store_now().await?)
     }
 
     fn note_failure(&mut self, error: &SinkError) {
@@ -96,6 +114,7 @@ impl<S: Sink> Sink for EventSink<S> {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         let no_owner = || SinkError::new(SinkErrorKind::Config, "a sink of change events needs an owner");
         let tenure = ctx.tenure.clone().ok_or_else(no_owner)?;
+        self.keep_format(ctx, &tenure).await?;
         let changes = Arc::new(EventView(ctx.changes.clone()));
         let position = self.sink.resume(&SinkContext { changes, ..ctx.clone() }).await?;
         self.returned = Some(position.unwrap_or(ctx.checkpoint));
@@ -104,12 +123,7 @@ impl<S: Sink> Sink for EventSink<S> {
             Some(queue) => (queue.ctx, queue.synced) = (ctx.clone(), None),
             None => {
                 let guard = ColumnGuard::of_tables(&self.settings.format, Some(&self.source), ctx, &[]);
-                let reader = EventReader::new(
-                    self.settings.clone(),
-                    self.send_truncates,
-                    ctx.key_prefixes.clone(),
-                    guard,
-                );
+                let reader = EventReader::new(self.settings.clone(), ctx.key_prefixes.clone(), guard);
                 self.queue.insert(EventQueue::new(ctx, tenure, reader)?).report().await?;
             }
         }

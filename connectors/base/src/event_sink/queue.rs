@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tidewire_core::error::SinkError;
+use serde_json::Value;
+use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor, StateRow};
 use tidewire_core::id::{Hlc, Version};
 use tidewire_core::sink::{BlockFollower, BlockProgress, EventBlock, Sink, SinkContext, SinkTenure};
@@ -115,11 +116,14 @@ impl EventQueue {
             let count = self.step.min(self.rows.len());
             let step = std::mem::replace(&mut self.step, count.div_ceil(2));
             let batch = Batch::of_rows(self.rows[..count].to_vec(), at);
-            self.synced = Some(self.send(sink, batch).await?);
+            let sent = self.send(sink, batch).await;
+            self.synced = Some(sent.map_err(|error| name_rejected(error, &self.rows[..count]))?);
             self.bytes -= self.rows.drain(..count).map(|row| row.bytes()).sum::<u64>();
             self.step = MAX_EVENTS.min(2 * step);
             self.ctx.publication.note_response();
-            self.tenure.is_retrying_events.store(false, Ordering::Relaxed);
+            if self.rows.is_empty() {
+                self.tenure.is_retrying_events.store(false, Ordering::Relaxed);
+            }
         }
         self.report().await
     }
@@ -151,5 +155,19 @@ impl EventQueue {
             self.reported = Some(self.read.clone());
         }
         Ok(())
+    }
+}
+
+/// Names the event that the destination has rejected. If it was one of several, the next run sends half as many.
+fn name_rejected(error: SinkError, events: &[StateRow]) -> SinkError {
+    match events {
+        _ if error.kind() != SinkErrorKind::Record => error,
+        [event] => {
+            let record: Value =
+                serde_json::from_slice(event.value.as_deref().unwrap_or_default()).unwrap_or_default();
+            let [id, table] = ["id", "table"].map(|member| record[member].as_str().unwrap_or_default());
+            SinkError::new(SinkErrorKind::Record, format!("event {id} of table {table}: {error}"))
+        }
+        _ => SinkError::new_run("it searches for a rejected event"),
     }
 }

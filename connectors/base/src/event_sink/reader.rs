@@ -1,7 +1,6 @@
 //! [`EventReader`]: turns the blocks of a source into JSON records with an ID, a table, a key and a value. Does no I/O.
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +10,8 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::EventBlock;
 
 use crate::format::Message;
-use crate::format::events::{EventEncoder, EventSettings};
+use crate::format::event_format::TableEncoder;
+use crate::format::events::EventSettings;
 use crate::format::hidden::ColumnGuard;
 use crate::tables::{
     EventParts, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent, check_prefixes,
@@ -21,10 +21,11 @@ use crate::tables::{
 /// The bytes with which every record starts.
 pub(crate) const RECORD_START: &str = r#"{"id":""#;
 
-/// The encoder for one description of a table, and the table's name.
+/// The encoder for one description of a table.
 struct DescribedTable {
-    name: String,
-    encoder: EventEncoder,
+    /// The text between the ID and the key of each record.
+    name: Vec<u8>,
+    encoder: TableEncoder,
 }
 
 /// What the earlier blocks of one run of the source have said.
@@ -39,7 +40,6 @@ struct SourceRun {
 
 pub(super) struct EventReader {
     settings: EventSettings,
-    send_truncates: bool,
     prefixes: Arc<[String]>,
     guard: ColumnGuard,
     run: SourceRun,
@@ -48,17 +48,13 @@ pub(super) struct EventReader {
     /// The prefixes of the tables that the block has described, unless the source has a position.
     announced: Option<Vec<String>>,
     messages: [Message; 3],
+    id: String,
 }
 
 impl EventReader {
-    pub(super) fn new(
-        settings: EventSettings,
-        send_truncates: bool,
-        prefixes: Arc<[String]>,
-        guard: ColumnGuard,
-    ) -> Self {
-        let (run, rest, messages) = Default::default();
-        Self { settings, send_truncates, prefixes, guard, run, rest, announced: None, messages }
+    pub(super) fn new(settings: EventSettings, prefixes: Arc<[String]>, guard: ColumnGuard) -> Self {
+        let (run, rest, messages, id) = Default::default();
+        Self { settings, prefixes, guard, run, rest, announced: None, messages, id }
     }
 
     /// Starts the next block. The previous one must have been read.
@@ -93,15 +89,15 @@ impl EventReader {
             TableEvent::Place(place) => self.run.place = Some(place),
             TableEvent::Change(event) => {
                 self.guard.check_described()?;
-                let place = self.run.place.ok_or_else(|| {
+                let mut next = self.run.place.ok_or_else(|| {
                     let message = "the source gives its events no IDs; upgrade the site that runs it";
                     SinkError::new(SinkErrorKind::Config, message)
                 })?;
-                if event.operation != RowOperation::Truncate || self.send_truncates {
+                let place = next.take();
+                if event.operation != RowOperation::Truncate || self.settings.send_truncates {
                     self.encode(&event, place, add)?;
                 }
-                // Events that are left out count too, so that IDs do not depend on the sink's settings.
-                self.run.place = Some(EventPlace { earlier: place.earlier + 1, ..place });
+                self.run.place = Some(next);
             }
         }
         self.rest = block.slice(block.len() - rest.len()..);
@@ -110,8 +106,9 @@ impl EventReader {
 
     fn describe(&mut self, table: &EventTable) -> Result<(), SinkError> {
         let description = &table.description;
-        let encoder = is_selected(table, &self.prefixes)?.then(|| EventEncoder::new(&self.settings, table));
-        let name = format!("{}.{}", description.schema, description.name);
+        let encoder = is_selected(table, &self.prefixes)?.then(|| TableEncoder::new(&self.settings, table));
+        let mut name = Vec::new();
+        write_member(&mut name, r#"","table":"#, &format!("{}.{}", description.schema, description.name));
         let described = encoder.transpose()?.map(|encoder| DescribedTable { name, encoder });
         if described.is_some() {
             self.guard.describe(description);
@@ -135,12 +132,11 @@ impl EventReader {
         for (index, message) in messages.iter().enumerate() {
             let mut record = Vec::with_capacity(message.len() + name.len() + 96);
             record.extend_from_slice(RECORD_START.as_bytes());
-            // The new row of an update has the same number whether or not a delete and a tombstone precede it.
-            let is_new_row = event.operation == RowOperation::Update && index + 1 == messages.len();
-            write_id(&mut record, place, event.operation, if is_new_row { 2 } else { index });
-            let id = RECORD_START.len()..record.len();
-            write_member(&mut record, r#"","table":"#, name);
-            write_part(&mut record, r#","key":"#, message.key(), outbox.is_some_and(|it| it.string_key));
+            place.write_id(&mut self.id, event.operation, index, messages.len());
+            record.extend_from_slice(self.id.as_bytes());
+            record.extend_from_slice(name);
+            let key = message.key().filter(|_| !event.operation.removes_earlier_rows());
+            write_part(&mut record, r#","key":"#, key, outbox.is_some_and(|it| it.string_key));
             write_part(
                 &mut record,
                 r#","value":"#,
@@ -157,21 +153,10 @@ impl EventReader {
                 write_member(&mut record, r#","headers":"#, &headers);
             }
             record.push(b'}');
-            add(Bytes::copy_from_slice(message.key().unwrap_or(&record[id])), record.into());
+            add(Bytes::copy_from_slice(key.unwrap_or(self.id.as_bytes())), record.into());
         }
         Ok(())
     }
-}
-
-/// Writes the ID of one of an event's messages. Its parts have a fixed width, so that IDs sort in commit order as text.
-///
-/// A transaction can commit at the very place of a snapshot that lacks it, so changes sort after copied rows.
-fn write_id(record: &mut Vec<u8>, place: EventPlace, operation: RowOperation, index: usize) {
-    use RowOperation::{Delete, Insert, Truncate, Update};
-    let EventPlace { reset, lsn, earlier } = place;
-    let phase = u8::from(matches!(operation, Insert | Update | Delete | Truncate));
-    write!(record, "{reset:012x}-{lsn:016x}-{phase}{earlier:011x}-{index}")
-        .expect("writing to memory succeeds");
 }
 
 /// Writes a key or a value, which is JSON already unless it is an outbox's plain text.
@@ -230,13 +215,9 @@ mod tests {
     ) -> Result<Vec<(Bytes, Value)>, SinkError> {
         let config: EventSinkConfig = serde_json::from_value(settings).unwrap();
         let config = EventSinkConfig { source: Some("db".to_owned()), schemas_enable: Some(false), ..config };
+        let config = EventSinkConfig { format: crate::format::FormatName::Debezium, ..config };
         let prefixes = prefixes.iter().map(ToString::to_string).collect();
-        let mut reader = EventReader::new(
-            config.event_settings().unwrap(),
-            config.send_truncates,
-            prefixes,
-            ColumnGuard::default(),
-        );
+        let mut reader = EventReader::new(config.event_settings().unwrap(), prefixes, ColumnGuard::default());
         let (mut bytes, mut records) = (Vec::new(), Vec::new());
         events.iter().for_each(|event| event.write(&mut bytes));
         for (events, _) in EventParts::split(&bytes, 100) {

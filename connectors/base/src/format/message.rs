@@ -65,6 +65,11 @@ impl Message {
         &mut self.buffer
     }
 
+    /// Returns the buffer of a value that [`write`](Self::write) has begun.
+    pub(super) fn buffer(&mut self) -> &mut Vec<u8> {
+        &mut self.buffer
+    }
+
     /// Removes the value, which makes the message a tombstone.
     pub fn clear(&mut self) {
         self.value = Value::None;

@@ -37,6 +37,8 @@ pub enum FormatName {
     Avro,
     /// JSON, with the ID of its JSON Schema in a registry. Only the Kafka sink supports it.
     JsonSchema,
+    /// Change events with exactly the database's values. It needs `mode = "changes"`, and is the default there.
+    Exact,
 }
 
 impl FormatName {
@@ -50,12 +52,14 @@ impl FormatName {
 const NEEDS_REGISTRY: &str =
     "\"avro\" and \"json_schema\" need a schema registry, and work only in a Kafka sink";
 
-/// Stands in for a format that needs a registry, until its schema is registered.
-struct UnregisteredFormat;
+const NEEDS_EVENTS: &str = "\"exact\" applies only to mode = \"changes\"; set that, or use another format";
 
-impl Format for UnregisteredFormat {
+/// Stands in for a format that cannot encode keys, or not before its schema is registered. It fails with this message.
+struct UnusableFormat(&'static str);
+
+impl Format for UnusableFormat {
     fn encode(&self, _: &Change, _: &mut Message) -> Result<(), SinkError> {
-        Err(SinkError::new(SinkErrorKind::Config, NEEDS_REGISTRY))
+        Err(SinkError::new(SinkErrorKind::Config, self.0))
     }
 }
 
@@ -139,8 +143,15 @@ impl FormatSettings {
     /// Like [`problems`](Self::problems), for a sink that supports a schema registry.
     #[doc(hidden)]
     pub fn problems_with_registry(&self) -> Vec<(&'static str, String)> {
+        let mut problems = self.problems_of_fields();
+        problems.extend((self.format == FormatName::Exact).then(|| ("format", NEEDS_EVENTS.to_owned())));
+        problems
+    }
+
+    /// Returns the problems of all settings but `format`.
+    pub(super) fn problems_of_fields(&self) -> Vec<(&'static str, String)> {
         let mut problems = Vec::new();
-        let has_rows = matches!(self.format, FormatName::Flat | FormatName::Debezium);
+        let has_rows = matches!(self.format, FormatName::Flat | FormatName::Debezium | FormatName::Exact);
         let given = [
             ("schemas_enable", self.schemas_enable.is_some()),
             ("columns", !self.columns.is_empty() && !self.format.needs_registry()),
@@ -175,7 +186,9 @@ impl FormatSettings {
     #[cfg(feature = "jsonl")]
     pub(crate) fn beginning(&self, tree: &TreeName) -> String {
         match self.format {
-            FormatName::Value | FormatName::Avro | FormatName::JsonSchema => String::new(),
+            FormatName::Value | FormatName::Avro | FormatName::JsonSchema | FormatName::Exact => {
+                String::new()
+            }
             FormatName::Json => format!(r#"{{"tree":"{tree}","key"#),
             _ if self.has_schemas() => r#"{"schema":{"type":"struct","fields":["#.to_owned(),
             FormatName::Flat => r#"{"key"#.to_owned(),
@@ -191,7 +204,8 @@ impl FormatSettings {
             FormatName::Json => Box::new(JsonFormat::new(identity.tree.clone(), view)),
             FormatName::Flat => Box::new(FlatFormat::new(RowWriter::new(self), self, identity, view)),
             FormatName::Debezium => Box::new(DebeziumFormat::new(RowWriter::new(self), self, identity, view)),
-            FormatName::Avro | FormatName::JsonSchema => Box::new(UnregisteredFormat),
+            FormatName::Avro | FormatName::JsonSchema => Box::new(UnusableFormat(NEEDS_REGISTRY)),
+            FormatName::Exact => Box::new(UnusableFormat(NEEDS_EVENTS)),
         }
     }
 }

@@ -4,11 +4,13 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
 
 use bytes::{Buf as _, BufMut as _};
 use serde::{Deserialize, Serialize};
 
 use super::description::TableDescription;
+use super::values::ValueKind;
 
 /// The lengths that stand for a missing row, a null and an unchanged value.
 const NO_ROW: u16 = u16::MAX;
@@ -27,12 +29,12 @@ pub enum TableEvent<'a> {
     /// The end of the descriptions of all tables, with which a new source starts. It lists those whose rows the
     /// destination should have already, because they are not copied.
     Announced(Vec<u32>),
-    /// Follows each transaction if the sink delivers at least once. Older versions, which have no such sink, cannot read it.
+    /// Follows each transaction if the sink gives its events IDs, and surrounds each [closing](RowOperation::Close).
     Place(EventPlace),
 }
 
 /// Where the following changes are in the database's history. It is the same whenever they are read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventPlace {
     /// A number that grows with each reset of the source, after which the database may be another one.
     pub reset: u64,
@@ -40,6 +42,29 @@ pub struct EventPlace {
     pub lsn: u64,
     /// The number of earlier changes in that transaction or snapshot.
     pub earlier: u64,
+}
+
+impl EventPlace {
+    /// Returns the place of the next change, and moves on. Changes that a sink leaves out count too, so that IDs do not
+    /// depend on its settings.
+    #[must_use]
+    pub fn take(&mut self) -> Self {
+        std::mem::replace(self, Self { earlier: self.earlier + 1, ..*self })
+    }
+
+    /// Sets `id` to the ID of the message at `index` among the `count` messages of the change at this place. Its parts have
+    /// a fixed width, so that IDs sort in commit order as text.
+    pub fn write_id(self, id: &mut String, operation: RowOperation, index: usize, count: usize) {
+        use RowOperation::{Delete, Insert, Truncate, Update};
+        let Self { reset, lsn, earlier } = self;
+        // A transaction can commit at the very place of a snapshot that lacks it, so changes sort after copied rows.
+        let phase = u8::from(matches!(operation, Insert | Update | Delete | Truncate));
+        // The new row of an update has the same number whether or not a delete and a tombstone precede it.
+        let part = if operation == Update && index + 1 == count { 2 } else { index };
+        id.clear();
+        write!(id, "{reset:012x}-{lsn:016x}-{phase}{earlier:011x}-{part}")
+            .expect("writing to memory succeeds");
+    }
 }
 
 /// Everything from which the schemas of a table's messages are derived.
@@ -52,6 +77,21 @@ pub struct EventTable {
     pub description: TableDescription,
     /// The default expression of each column that has one. It is SQL from another system: parse it, but never run it.
     pub defaults: BTreeMap<String, String>,
+    /// Set if the sink has asked for the format `exact`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exact: Option<ExactTable>,
+}
+
+/// The facts about a table that only the format `exact` needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ExactTable {
+    /// The conversion of each column.
+    pub kinds: Vec<ValueKind>,
+    /// Whether an old row has all columns. Otherwise its nulls stand for values that PostgreSQL has not sent.
+    pub has_whole_old_rows: bool,
+    /// If the description is only that of a former name, the table's present `SCHEMA.TABLE`.
+    pub renamed_to: Option<String>,
 }
 
 /// A transaction, or the snapshot of a copy.
@@ -102,6 +142,8 @@ pub enum RowOperation {
     CopyLastOfTable = 7,
     /// The last row of a whole copy.
     CopyLast = 8,
+    /// The end of a table's copy, or of its name. It has no rows, and its place is where the copy began.
+    Close = 9,
 }
 
 /// The value of one column.
@@ -174,8 +216,13 @@ impl<'a> TableEvent<'a> {
 }
 
 impl RowOperation {
+    /// Returns whether the operation removes all rows of its table that have lower IDs.
+    pub fn removes_earlier_rows(self) -> bool {
+        matches!(self, Self::Truncate | Self::Close)
+    }
+
     /// All operations, in the order of their numbers.
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Insert,
         Self::Update,
         Self::Delete,
@@ -185,6 +232,7 @@ impl RowOperation {
         Self::CopyFirstOfTable,
         Self::CopyLastOfTable,
         Self::CopyLast,
+        Self::Close,
     ];
 }
 

@@ -9,14 +9,19 @@ mod event_parts;
 mod events;
 mod position;
 mod selection;
+mod values;
 mod watch;
 
 pub use description::{
     ColumnDefinition, ColumnDescription, ParentLink, TableDescription, TableState, TypeDescription, TypeKind,
 };
 pub use event_parts::EventParts;
-pub use events::{Datum, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent};
+pub use events::{
+    Datum, EventPlace, EventTable, EventTransaction, ExactTable, RowEvent, RowOperation, TableEvent,
+};
 pub use position::{POSITION_FORMAT_2, is_consistent};
 pub use selection::{check_prefixes, is_selected};
+pub(crate) use values::split_quoted;
+pub use values::{Scalar, ValueKind, write_string};
 pub use watch::DescriptionWatch;
 pub(crate) use watch::descriptions_in;

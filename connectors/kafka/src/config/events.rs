@@ -1,9 +1,8 @@
 //! The settings of the mode "changes", and their rules.
 
-use tidewire_connectors_base::format::FormatName;
-use tidewire_connectors_base::internal::{EventSettings, event_topic_prefix};
+use tidewire_connectors_base::internal::{EventSettings, GivenEventSettings, event_topic_prefix};
 
-use super::{KafkaConfig, is_default, topic_names};
+use super::{KafkaConfig, topic_names};
 
 /// The placeholder in `topic` for the column that routes an outbox's events.
 pub(crate) const ROUTE: &str = "{route}";
@@ -11,7 +10,12 @@ pub(crate) const ROUTE: &str = "{route}";
 impl KafkaConfig {
     /// Returns the settings of the encoder. `template` is `topic` with the name of the tree filled in.
     pub(crate) fn event_settings(&self, template: &str) -> EventSettings {
-        EventSettings {
+        self.given_event_settings(template).resolve()
+    }
+
+    fn given_event_settings(&self, template: &str) -> GivenEventSettings {
+        GivenEventSettings {
+            send_truncates: self.send_truncates,
             format: self.format(),
             topic_prefix: self.topic_prefix.as_deref().unwrap_or(event_topic_prefix(template)).to_owned(),
             is_avro: self.schema_registry.is_some(),
@@ -28,13 +32,14 @@ impl KafkaConfig {
 
 pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
     if !config.has_events() {
+        problems.extend(config.format().problems_with_registry());
         let given = [
-            ("send_truncates", config.send_truncates),
+            ("send_truncates", config.send_truncates.is_some()),
             ("topic_prefix", config.topic_prefix.is_some()),
-            ("decimals", !is_default(&config.decimals)),
-            ("times", !is_default(&config.times)),
-            ("tombstones", !config.tombstones),
-            ("replace_null_with_default", !config.replace_null_with_default),
+            ("decimals", config.decimals.is_some()),
+            ("times", config.times.is_some()),
+            ("tombstones", config.tombstones.is_some()),
+            ("replace_null_with_default", config.replace_null_with_default.is_some()),
             ("key_schemas_enable", config.key_schemas_enable.is_some()),
             ("unwrap", config.unwrap.is_some()),
             ("outbox", config.outbox.is_some()),
@@ -47,8 +52,6 @@ pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
         (config.schema_registry.is_some(), "conflicts with schema_registry, which selects Avro");
     for (key, is_wrong, rule) in [
         ("source", config.source.is_none(), "must name a PostgreSQL source"),
-        ("delivery", !config.is_exactly_once(), "must be \"exactly_once\""),
-        ("format", config.format != Some(FormatName::Debezium), "must be \"debezium\", even for Avro,"),
         ("schemas_enable", is_avro && config.schemas_enable.is_some(), avro),
         ("key_schemas_enable", is_avro && config.key_schemas_enable.is_some(), avro),
         ("set_op", config.set_op.is_some(), "must not be set"),
@@ -57,12 +60,10 @@ pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
     ] {
         problems.extend(is_wrong.then(|| (key, format!("{rule} with mode = \"changes\""))));
     }
-    let settings = config.event_settings(&config.topic);
-    problems.extend(settings.conflicts(config.send_truncates));
     let fallback = config.outbox.as_ref().and_then(|outbox| outbox.fallback_topic.as_ref());
     for (key, name) in [("topic_prefix", config.topic_prefix.as_ref()), ("outbox", fallback)] {
         let invalid = name.filter(|name| !topic_names::is_valid(name));
         problems.extend(invalid.map(|name| (key, format!("{name:?} {}", topic_names::NAME_RULE))));
     }
-    problems.extend(settings.problems());
+    problems.extend(config.given_event_settings(&config.topic).problems());
 }

@@ -110,7 +110,7 @@ pub enum KafkaMode {
     /// The keys or stream items that the tree stores.
     #[default]
     Rows,
-    /// The change events of a source with the same mode, as Debezium would send them.
+    /// The change events of a source with the same mode.
     Changes,
 }
 
@@ -173,29 +173,31 @@ settings! {
         /// docs/connect/kafka-tables.md.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub source: Option<String> = None,
-        /// "rows" (default), or "changes" for the events of a `source` with that mode, which also needs `owner`,
-        /// `exactly_once` and the format "debezium". See docs/reference/change-events.md.
+        /// "rows" (default), or "changes" for the events of a `source` with that mode, which are delivered exactly once.
+        /// See docs/connect/change-events.md.
         #[serde(skip_serializing_if = "is_default")]
         pub mode: KafkaMode = KafkaMode::default(),
-        /// Whether the mode "changes" sends an event for `TRUNCATE`. Off by default, as in Debezium.
-        #[serde(skip_serializing_if = "std::ops::Not::not")]
-        pub send_truncates: bool = false,
+        /// Whether the format "debezium" sends an event for `TRUNCATE` in the mode "changes". Off by default.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub send_truncates: Option<bool> = None,
         /// In the mode "changes", Debezium's `topic.prefix`, which names the source and the schemas. Defaults to the
         /// start of `topic`. With it, `topic` needs no `{schema}` or `{table}`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub topic_prefix: Option<String> = None,
-        /// How the mode "changes" encodes `numeric` and `money`: "precise" (bytes, default), "string" or "double".
-        #[serde(skip_serializing_if = "is_default")]
-        pub decimals: DecimalEncoding = DecimalEncoding::default(),
-        /// How the mode "changes" encodes dates and times: "adaptive" (default), or "connect" for Kafka Connect's types.
-        #[serde(skip_serializing_if = "is_default")]
-        pub times: TimeEncoding = TimeEncoding::default(),
-        /// Whether a null value follows each delete in the mode "changes". Defaults to `true`.
-        #[serde(skip_serializing_if = "Clone::clone")]
-        pub tombstones: bool = true,
-        /// Whether the mode "changes" sends a column's default in place of a null. Defaults to `true`, as in Debezium.
-        #[serde(skip_serializing_if = "Clone::clone")]
-        pub replace_null_with_default: bool = true,
+        /// How the format "debezium" encodes `numeric` and `money` in the mode "changes": "precise" (bytes, default),
+        /// "string" or "double".
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub decimals: Option<DecimalEncoding> = None,
+        /// How the format "debezium" encodes dates and times in the mode "changes": "adaptive" (default), or "connect"
+        /// for Kafka Connect's types.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub times: Option<TimeEncoding> = None,
+        /// Whether a null value follows each delete in the mode "changes". On by default only in the format "debezium".
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub tombstones: Option<bool> = None,
+        /// Whether the format "debezium" sends a column's default in place of a null in the mode "changes". On by default.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub replace_null_with_default: Option<bool> = None,
         /// Whether JSON keys contain their schema in the mode "changes". Defaults to `schemas_enable`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub key_schemas_enable: Option<bool> = None,
@@ -210,7 +212,7 @@ settings! {
         /// Selects the format "value" (default) or "json" if `format` is not set.
         pub value: ValueFormat = ValueFormat::default(),
         /// The message format: "value" (the bytes as written, default), "json", "flat", "debezium", "avro" or
-        /// `"json_schema"`. See docs/connect/formats.md.
+        /// `"json_schema"`. The mode "changes" has "exact" (default) and "debezium". See docs/connect/formats.md.
         pub format: Option<FormatName> = None,
         #[doc = format_option!(schemas_enable)]
         pub schemas_enable: Option<bool> = None,
@@ -311,6 +313,7 @@ impl KafkaConfig {
     /// Returns the format settings.
     pub(crate) fn format(&self) -> FormatSettings {
         let of_value = match self.value {
+            ValueFormat::Value if self.has_events() => FormatName::Exact,
             ValueFormat::Value => FormatName::Value,
             ValueFormat::Json => FormatName::Json,
         };
@@ -329,7 +332,7 @@ impl KafkaConfig {
 
     /// Whether each change is to arrive once.
     pub(crate) fn is_exactly_once(&self) -> bool {
-        self.delivery == KafkaDelivery::ExactlyOnce
+        self.delivery == KafkaDelivery::ExactlyOnce || self.has_events()
     }
 
     /// Whether the sink has a topic for each table of a source.
@@ -349,7 +352,6 @@ impl KafkaConfig {
         events::check(self, &mut problems);
         self.check_ranges(&mut problems);
         self.check_security(&mut problems);
-        problems.extend(self.format().problems_with_registry());
         registry::check(self, &mut problems);
         if self.value == ValueFormat::Json && self.format.is_some_and(|format| format != FormatName::Json) {
             problems.push(("value", "\"json\" conflicts with format; remove value".into()));
@@ -392,7 +394,7 @@ impl KafkaConfig {
         }
         let is_compacted =
             self.topic_config.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"));
-        if is_compacted && self.send_truncates {
+        if is_compacted && self.send_truncates == Some(true) && self.format == Some(FormatName::Debezium) {
             refuse(
                 "a compacted topic rejects truncations, which have no key; remove send_truncates or cleanup.policy",
             );

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use postgres_protocol::escape::escape_literal;
-use tidewire_connectors_base::internal::{ColumnDescription, TypeDescription, TypeKind};
+use tidewire_connectors_base::internal::{ColumnDescription, Scalar, TypeDescription, TypeKind, ValueKind};
 use tidewire_source::SourceError;
 use tokio::time::Instant;
 use tokio_postgres::types::{ToSql, Type};
@@ -19,7 +19,6 @@ use super::rows::RowLayout;
 use super::shapes::TableShape;
 use super::standbys::{Rights, StandbyMode};
 use super::tables::{Column, KeyColumn, TABLES, Table};
-use super::values::{Scalar, ValueKind};
 use super::{
     PostgresSourceConfig, PostgresSourceMode, RESET_ADVICE, connection_error, is_undecodable, server_error,
     timed_out,
@@ -288,11 +287,18 @@ impl<'a> Catalog<'a> {
         table: &'t Table,
         columns: &[Column],
     ) -> Result<RowLayout<'t>, SourceError> {
+        let names = columns.iter().map(|column| column.name.clone());
+        let kinds = self.value_kinds(columns).await?;
+        RowLayout::new(table, names.zip(kinds).collect())
+    }
+
+    /// Returns how the values of `columns` appear in JSON.
+    pub(super) async fn value_kinds(&self, columns: &[Column]) -> Result<Vec<ValueKind>, SourceError> {
         let mut kinds = Vec::with_capacity(columns.len());
         for column in columns {
-            kinds.push((column.name.clone(), self.resolve_type(column.type_oid, column.modifier).await?.1));
+            kinds.push(self.resolve_type(column.type_oid, column.modifier).await?.1);
         }
-        RowLayout::new(table, kinds)
+        Ok(kinds)
     }
 
     /// Describes `columns` for sinks, without their former names.
@@ -349,10 +355,9 @@ impl<'a> Catalog<'a> {
                 let (item, value) = Box::pin(self.resolve_type(item, modifier)).await?;
                 (TypeKind::Array(Box::new(item)), ValueKind::array_of(value, delimiter.unwrap_or(b',')))
             }
-            _ => (
-                if row.get(6) { TypeKind::Enum } else { TypeKind::Plain },
-                ValueKind::Scalar(Scalar::of(oid)),
-            ),
+            _ => {
+                (if row.get(6) { TypeKind::Enum } else { TypeKind::Plain }, ValueKind::Scalar(scalar_of(oid)))
+            }
         };
         let (schema, name) = (row.get(3), row.get(4));
         let resolved =
@@ -537,5 +542,18 @@ impl<'a> Catalog<'a> {
         let values =
             rows.next().map(|row| (1..row.len()).map(|index| row.get(index).map(str::to_owned)).collect());
         Ok((read_at, values))
+    }
+}
+
+/// Returns the mapping for a type that is neither a domain nor an array.
+fn scalar_of(type_oid: u32) -> Scalar {
+    match Type::from_oid(type_oid) {
+        Some(Type::BOOL) => Scalar::Boolean,
+        Some(Type::INT2 | Type::INT4 | Type::INT8 | Type::OID | Type::FLOAT4 | Type::FLOAT8) => {
+            Scalar::Number
+        }
+        Some(Type::TIMESTAMP | Type::TIMESTAMPTZ) => Scalar::Timestamp,
+        Some(Type::JSON | Type::JSONB) => Scalar::Json,
+        _ => Scalar::Text,
     }
 }

@@ -23,6 +23,33 @@ pub enum PostgresSourceMode {
     Changes,
 }
 
+/// Where a new source of change events starts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "serde_json::Value")]
+#[non_exhaustive]
+pub enum FirstCopy {
+    /// `true`: create the slot, and copy the tables.
+    #[default]
+    Copy,
+    /// `"skip"`: create the slot, and copy nothing.
+    Skip,
+    /// `false`: continue from an existing slot, and copy nothing.
+    ExistingSlot,
+}
+
+impl TryFrom<serde_json::Value> for FirstCopy {
+    type Error = &'static str;
+
+    fn try_from(value: serde_json::Value) -> Result<Self, Self::Error> {
+        match value.as_bool() {
+            Some(true) => Ok(Self::Copy),
+            Some(false) => Ok(Self::ExistingSlot),
+            None if value == "skip" => Ok(Self::Skip),
+            None => Err("expected true, false or \"skip\""),
+        }
+    }
+}
+
 /// What a source does with a row that one transaction inserts and deletes, as in an outbox table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -86,8 +113,8 @@ settings! {
         pub ca_file: Option<PathBuf> = None,
         /// "rows" (default) stores each row in the tree. "changes" only passes change events to one sink.
         pub mode: PostgresSourceMode = PostgresSourceMode::default(),
-        /// With mode = "changes", false continues from an existing slot without copying the tables. True by default.
-        pub first_copy: bool = true,
+        /// With mode = "changes", true (default) copies the tables, "skip" only creates the slot, and false continues from an existing one.
+        pub first_copy: FirstCopy = FirstCopy::default(),
         /// Text to put in front of every key. Empty by default.
         pub key_prefix: String = String::new(),
         /// For rows that one transaction inserts and deletes: "auto" (default) delivers them, "deliver" also reports every row that a copy misses, and "skip" does neither.
@@ -144,8 +171,8 @@ impl PostgresSourceConfig {
                 problems
                     .push((key, format!("does not apply to mode = \"changes\", which {reason}; remove it")));
             }
-        } else if !self.first_copy {
-            problems.push(("first_copy", "can be false only with mode = \"changes\"".to_owned()));
+        } else if self.first_copy != FirstCopy::Copy {
+            problems.push(("first_copy", "applies only to mode = \"changes\"".to_owned()));
         }
         InvalidSettings::unless_empty(
             problems.into_iter().map(|(key, text)| (key.to_owned(), text)).collect(),

@@ -56,7 +56,7 @@ async fn has_keys(tree: &Tree, prefix: &str) -> Result<bool, SourceError> {
 
 /// Moves `known` on to `columns` if they only add some that were null in all rows, and returns whether it did. `xid` is
 /// the transaction in which the stream has shown them, if it has.
-async fn adopt_null_columns(
+pub(super) async fn adopt_null_columns(
     catalog: &Catalog<'_>,
     known: &mut Fingerprint,
     (table, columns): (&Table, &[Column]),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::BufMut as _;
+use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::internal::TableState;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::health::Cause;
@@ -43,7 +44,7 @@ pub(super) const STALE: u16 = COLUMNS_CHANGED | PARTITION_REMOVED | PARTITION_AT
 /// The number of tables that health names for each finding.
 const NAMED_TABLES: usize = 10;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Member {
     /// 0 for a partition that only the stream has shown so far.
     file: u32,
@@ -51,20 +52,27 @@ struct Member {
     /// Whether the tree may have rows from it.
     has_rows: bool,
     /// Whether the stream has shown it since the last shape, so that the next one may be from before its creation.
+    #[serde(skip)]
     is_recent: bool,
 }
 
-/// The findings about a table, and hashes of its [`TableShape`].
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// The findings about a table, and hashes of its [`TableShape`]. A source of change events stores the latter as JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fingerprint {
+    #[serde(skip)]
     pub(super) name: TableName,
+    #[serde(skip)]
     pub(super) findings: u16,
     /// Tells the table's [loss](Self::loss) from earlier ones. A new loss has 0 until it is stored.
+    #[serde(skip)]
     pub(super) occurrence: u32,
     /// Why the table is left out, or the first row that was too large.
+    #[serde(skip)]
     pub(super) detail: String,
     /// The rows that the last copy has read, and the number that it expected.
+    #[serde(skip)]
     pub(super) rows: u64,
+    #[serde(skip)]
     pub(super) estimated_rows: u64,
     pub(super) columns: u32,
     /// 0 if the columns have changed while the table was empty. The next shape then sets it and the labels.

@@ -31,7 +31,6 @@ mod tables;
 mod tests;
 mod timeline;
 mod transaction;
-mod values;
 mod wire;
 
 use std::sync::Arc;
@@ -47,7 +46,9 @@ use tidewire_source::{Source, SourceContext, SourceError, SourceFinding, SourceR
 use self::catalog::Catalog;
 use self::changes::{CopyRequests, EventCounts, EventPosition};
 use self::claims::slot::{Impasse, SlotIdentity};
-pub use self::config::{OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig, PostgresSourceMode};
+pub use self::config::{
+    FirstCopy, OnLargeRow, OnMigration, OnTransientRow, PostgresSourceConfig, PostgresSourceMode,
+};
 use self::fingerprints::Fingerprint;
 use self::ledger::{Ledger, StoredTables};
 use self::position::Position;

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BufMut as _;
+use serde::{Deserialize, Serialize};
 use tidewire_source::SourceError;
 use tokio_postgres::Row;
 
@@ -34,11 +35,27 @@ pub(super) const REVISIONS: &str = "
     FROM family JOIN pg_class c ON c.oid = member, pg_publication p WHERE p.pubname = $1";
 
 /// A hash of those traces for each published table and each of its partitions, by the OIDs of both.
-#[derive(Clone, Debug, Default, Eq)]
+#[derive(Clone, Debug, Default, Eq, Serialize, Deserialize)]
+#[serde(from = "RevisionList", into = "RevisionList")]
 pub(super) struct Revisions {
     hashes: BTreeMap<(u32, u32), u32>,
     /// The hashes that they would have without TOAST tables, since a new column can bring the first one. Not stored.
     without_toast: BTreeMap<(u32, u32), u32>,
+}
+
+/// The form in which a source of change events stores them.
+type RevisionList = Vec<((u32, u32), u32)>;
+
+impl From<RevisionList> for Revisions {
+    fn from(hashes: RevisionList) -> Self {
+        Self { hashes: hashes.into_iter().collect(), ..Self::default() }
+    }
+}
+
+impl From<Revisions> for RevisionList {
+    fn from(revisions: Revisions) -> Self {
+        revisions.hashes.into_iter().collect()
+    }
 }
 
 impl PartialEq for Revisions {

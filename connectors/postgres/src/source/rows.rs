@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use tidewire_connectors_base::internal::raw_json;
+use tidewire_connectors_base::internal::{Scalar, ValueKind, raw_json, write_string};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::logging::redacted;
 use tidewire_source::{BatchLimits, SourceBatch, SourceContext, SourceError};
@@ -11,7 +11,6 @@ use tidewire_source::{BatchLimits, SourceBatch, SourceContext, SourceError};
 use super::fingerprints::{Fingerprint, LARGE_ROWS};
 use super::pgoutput::RowChange;
 use super::tables::Table;
-use super::values::{Scalar, ValueKind, write_string};
 use super::wire::malformed;
 
 /// PostgreSQL stores values out of line only in rows of about 2 kB or more. Only such rows may have to be read back, so

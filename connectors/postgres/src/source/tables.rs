@@ -243,6 +243,11 @@ impl Table {
         }
     }
 
+    /// Returns a table of which nothing else is known.
+    pub(super) fn with_oid(oid: u32) -> Self {
+        Self { oid, ..Self::default() }
+    }
+
     /// Returns the name and the columns in the form in which the stream has them.
     pub(super) fn relation(&self) -> Relation {
         Relation {

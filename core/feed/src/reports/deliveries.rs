@@ -1,5 +1,6 @@
 //! The lines of a report in which sinks of change events tell their sources what they have delivered.
 
+use std::fmt;
 use std::sync::Arc;
 
 use super::attachments;
@@ -14,6 +15,27 @@ const ATTACHMENT: &str = attachments::SINK_STATES.name;
 const KEY_SUFFIX: &str = "/blocks";
 /// The word that follows the progress of a sink that may repeat events. Older versions ignore it.
 pub(crate) const AT_LEAST_ONCE: &str = "at_least_once";
+
+/// The words for the fields of [`EventNeeds`], which end a line. Older versions ignore them.
+const EXACT: &str = "exact";
+const TABLES: &str = "tables";
+
+/// What a sink of change events asks of its source. A sink of release 0.6 asks for nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EventNeeds {
+    /// Whether it has the format `exact`.
+    pub is_exact: bool,
+    /// Whether its receivers keep tables. Those of an outbox need each row once and in order instead.
+    pub keeps_tables: bool,
+}
+
+impl fmt::Display for EventNeeds {
+    /// Writes each word after a space.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = [self.is_exact.then_some(EXACT), self.keeps_tables.then_some(TABLES)];
+        words.into_iter().flatten().try_for_each(|word| write!(f, " {word}"))
+    }
+}
 
 /// The last commit of a sink of change events on one site.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +52,8 @@ pub struct DeliveryReport {
     pub is_at_least_once: bool,
     /// Changes every few seconds while such a destination responds, but needs long for one block.
     pub heartbeat: u64,
+    /// What the sink asks of the source.
+    pub needs: EventNeeds,
 }
 
 /// Returns the name of the sink and the rest, if this is such a line.
@@ -71,15 +95,15 @@ impl ReportBoard {
                 let (sink, rest) = split_line(line)?;
                 let mut words = rest.strip_prefix(source)?.strip_prefix(' ')?.split(' ');
                 let (epoch, progress) = (words.next()?.parse().ok()?, words.next()?.to_owned());
-                let (sink, is_at_least_once) = (sink.to_owned(), words.next() == Some(AT_LEAST_ONCE));
-                let heartbeat = words.next().and_then(|count| count.parse().ok()).unwrap_or_default();
+                let has = |word| words.clone().any(|given| given == word);
                 Some(DeliveryReport {
-                    sink,
+                    sink: sink.to_owned(),
                     site: site.clone(),
                     epoch,
                     progress,
-                    is_at_least_once,
-                    heartbeat,
+                    is_at_least_once: has(AT_LEAST_ONCE),
+                    heartbeat: words.clone().find_map(|count| count.parse().ok()).unwrap_or_default(),
+                    needs: EventNeeds { is_exact: has(EXACT), keeps_tables: has(TABLES) },
                 })
             };
             found.extend(String::from_utf8_lossy(&attachment).lines().filter_map(parse));

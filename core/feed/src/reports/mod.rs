@@ -32,7 +32,7 @@ pub use board::ReportBoard;
 #[doc(hidden)]
 pub use clean_stops::CleanStops;
 #[doc(hidden)]
-pub use deliveries::DeliveryReport;
+pub use deliveries::{DeliveryReport, EventNeeds};
 #[doc(hidden)]
 pub use freshness::Freshness;
 pub(crate) use freshness::FreshnessLink;

@@ -16,6 +16,7 @@ use tidewire_core::tree::SourceKeys;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::window::CopyWindow;
 use crate::run::BatchQueue;
 use crate::runner::SourceShared;
 
@@ -24,12 +25,20 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 /// The time after the last delivery at which the last block is deleted from the tree.
 const CLEAR_AFTER: Duration = Duration::from_secs(5);
 
+struct PendingBlock {
+    bytes: u64,
+    /// The size of all undelivered blocks just after this one was written.
+    queued: u64,
+    written_at: Instant,
+}
+
 /// A run that the sink has begun to follow.
 struct FollowedRun {
     delivered: BlockProgress,
-    /// The size of each undelivered block, in order, and their sum.
-    pending: VecDeque<u64>,
+    /// The undelivered blocks, in order, and their size.
+    pending: VecDeque<PendingBlock>,
     pending_bytes: u64,
+    window: CopyWindow,
     /// The time of the last delivery, or of the first write after a pause. `None` once the last block is deleted.
     since: Option<Instant>,
     heartbeat: u64,
@@ -117,9 +126,9 @@ impl Delivery {
         status.lock().note_followed();
         let position = delivered.position.clone();
         queue.push_delivered(&position);
-        let since = Some(Instant::now());
+        let (since, pending, window) = (Some(Instant::now()), VecDeque::new(), CopyWindow::default());
         *self.run.lock() =
-            Some(FollowedRun { delivered, pending: VecDeque::new(), pending_bytes: 0, since, heartbeat: 0 });
+            Some(FollowedRun { delivered, pending, pending_bytes: 0, window, since, heartbeat: 0 });
         self.written.notify_one();
         position
     }
@@ -144,9 +153,15 @@ impl Delivery {
             run.since = Some(Instant::now());
             self.written.notify_one();
         }
-        run.pending.push_back(block.len() as u64);
-        run.pending_bytes += block.len() as u64;
+        let bytes = block.len() as u64;
+        run.pending_bytes += bytes;
+        run.pending.push_back(PendingBlock { bytes, queued: run.pending_bytes, written_at: Instant::now() });
         queue.push([], vec![Mutation::set(self.key.clone(), block)], None, false);
+    }
+
+    /// Returns the size of the blocks that the sink delivers in about a second.
+    pub(super) fn window(&self) -> u64 {
+        self.run.lock().as_ref().map_or(0, |run| run.window.bytes)
     }
 
     /// Waits until the undelivered blocks have at most `bytes`.
@@ -190,7 +205,10 @@ impl Delivery {
         let progress = progress.ok_or("the sink has restarted, or follows another run")?;
         if progress.number > run.delivered.number {
             let count = usize::try_from(progress.number - run.delivered.number).unwrap_or(usize::MAX);
-            run.pending_bytes -= run.pending.drain(..count.min(run.pending.len())).sum::<u64>();
+            for block in run.pending.drain(..count.min(run.pending.len())) {
+                run.pending_bytes -= block.bytes;
+                run.window.note_delivery(block.queued, block.written_at.elapsed());
+            }
             queue.push_delivered(&progress.position);
             (run.delivered, run.since) = (progress, Some(Instant::now()));
             status.lock().sink_wait.end();

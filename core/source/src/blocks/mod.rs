@@ -4,6 +4,7 @@
 //! repaired by a new run, which starts from the sink's report. `delivery` follows that report while a run lasts.
 
 pub(crate) mod delivery;
+mod window;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::ownership::FIRST_EPOCH;
 use tidewire_core::record::Mutation;
+use tidewire_core::reports::EventNeeds;
 use tidewire_core::sink::EventBlock;
 use tokio::time::{Instant, sleep};
 
@@ -52,6 +54,9 @@ pub struct BlockWriter {
     position: Option<Bytes>,
     /// The epoch of the sink's owner, if it delivers at least once.
     at_least_once_epoch: Option<u64>,
+    needs: EventNeeds,
+    /// Set while the source copies, but pauses by itself when [`has_room_for_copy`](Self::has_room_for_copy) says so.
+    pub can_pause_copy: bool,
     /// The size of the blocks since the collector was last asked to run, and the time of that request.
     uncollected: (u64, Instant),
 }
@@ -74,9 +79,23 @@ impl BlockWriter {
         let queue = ctx.queue().clone();
         let committed = queue.delivery.begin(&queue).await;
         let position = Some(committed).filter(|position| !position.is_empty()).or_else(|| ctx.position());
-        let report = queue.delivery.reports().pop().filter(|report| report.is_at_least_once);
-        let at_least_once_epoch = report.map(|report| report.epoch);
-        Self { queue, limits, position, at_least_once_epoch, uncollected: (0, Instant::now()) }
+        let report = queue.delivery.reports().pop();
+        let needs = report.as_ref().map(|report| report.needs).unwrap_or_default();
+        let at_least_once_epoch = report.filter(|report| report.is_at_least_once).map(|report| report.epoch);
+        let uncollected = (0, Instant::now());
+        Self { queue, limits, position, at_least_once_epoch, needs, can_pause_copy: false, uncollected }
+    }
+
+    /// Returns what the sink asks of this run.
+    pub fn needs(&self) -> EventNeeds {
+        self.needs
+    }
+
+    /// Waits until the sink is at most about a second behind. Returns the size that the next block should not exceed.
+    pub async fn keep_pace(&self) -> usize {
+        let window = self.queue.delivery.window();
+        self.queue.delivery.wait_for_backlog(window - window / 4).await;
+        usize::try_from(window / 4).unwrap_or(usize::MAX)
     }
 
     /// Returns whether the sink may repeat events, and therefore needs their places in the other system for their IDs.
@@ -132,7 +151,7 @@ impl BlockWriter {
         tokio::task::coop::consume_budget().await;
         self.queue.delivery.wait_for_backlog(self.limits.budget.saturating_sub(bytes as u64)).await;
         let is_copying = ctx.reporter().0.lock().phase == SourcePhase::Snapshot;
-        self.bound_log(is_copying).await;
+        self.bound_log(is_copying && !self.can_pause_copy).await;
         self.queue.wait_for_room().await;
         self.queue.delivery.push(&self.queue, events, position);
         self.uncollected.0 += bytes as u64;
@@ -161,7 +180,11 @@ impl BlockWriter {
         self.queue.flush().await;
     }
 
-    fn check_size(&self, subject: &str, bytes: usize) -> Result<(), SourceError> {
+    /// Checks that a record of the tree can hold `bytes`.
+    ///
+    /// # Errors
+    /// Returns a halt that names `subject`.
+    pub fn check_size(&self, subject: &str, bytes: usize) -> Result<(), SourceError> {
         if bytes <= self.max_bytes() {
             return Ok(());
         }
@@ -173,32 +196,40 @@ impl BlockWriter {
 
     /// Asks the collector to run when that is due, and pauses a copy while the log is too large.
     async fn bound_log(&mut self, is_copying: bool) {
-        let (tree, status) = (self.queue.tree(), &self.queue.delivery.shared.status);
+        let tree = self.queue.tree();
         // Such a pass takes snapshots, which are not worth their cost if the tree also has many keys.
         let is_small = || tree.last_snapshot().is_none_or(|last| last.bytes < self.limits.collect_every / 8);
         if self.uncollected.0 >= self.limits.collect_every && is_small() {
             tree.source_access().request_collection();
             self.uncollected = (0, Instant::now());
         }
-        while is_copying && tree.bounds().retained_bytes > self.limits.copy_log {
-            let cause = match tree.source_access().log_holder() {
-                Some(holder) => format!("it is retained for {holder}"),
-                None => "the collector has not run".to_owned(),
-            };
-            let reason = format!(
-                "the copy is paused while the log exceeds {} MiB; {cause}; see `tidewire gc {}`",
-                self.limits.copy_log >> 20,
-                tree.identity().tree
-            );
-            let paused_for = status.lock().log_wait.extend(reason);
-            if self.uncollected.1.elapsed()
-                >= (paused_for / 2).clamp(Duration::from_secs(1), delivery::PATIENCE)
-            {
-                tree.source_access().request_collection();
-                self.uncollected = (0, Instant::now());
-            }
+        while is_copying && !self.has_room_for_copy() {
             sleep(LOG_POLL).await;
         }
-        status.lock().log_wait.end();
+    }
+
+    /// Returns whether the log is small enough for a copy. If not, the status says so until a later call finds room.
+    pub fn has_room_for_copy(&mut self) -> bool {
+        let (tree, status) = (self.queue.tree(), &self.queue.delivery.shared.status);
+        if tree.bounds().retained_bytes <= self.limits.copy_log {
+            status.lock().log_wait.end();
+            return true;
+        }
+        let cause = match tree.source_access().log_holder() {
+            Some(holder) => format!("it is retained for {holder}"),
+            None => "the collector has not run".to_owned(),
+        };
+        let reason = format!(
+            "the copy is paused while the log exceeds {} MiB; {cause}; see `tidewire gc {}`",
+            self.limits.copy_log >> 20,
+            tree.identity().tree
+        );
+        let paused_for = status.lock().log_wait.extend(reason);
+        if self.uncollected.1.elapsed() >= (paused_for / 2).clamp(Duration::from_secs(1), delivery::PATIENCE)
+        {
+            tree.source_access().request_collection();
+            self.uncollected = (0, Instant::now());
+        }
+        false
     }
 }

@@ -6,6 +6,7 @@ use tidewire_core::feed::{Cursor, FeedSource};
 use tidewire_core::id::SinkName;
 use tidewire_core::random::Random;
 use tidewire_core::record::Mutation;
+use tidewire_core::reports::EventNeeds;
 use tidewire_core::sink::{BlockFollower, BlockProgress, EventBlock, SinkHost, SinkSettings};
 use tidewire_core::tree::{LogView, SourceKeys, SourceWrite, Tree};
 
@@ -21,6 +22,8 @@ pub struct BlockSink {
     random: Random,
     /// The blocks that were delivered, including the empty first block of each run.
     pub blocks: Vec<EventBlock>,
+    /// What its next reports ask of the source.
+    pub needs: EventNeeds,
 }
 
 impl BlockSink {
@@ -35,6 +38,7 @@ impl BlockSink {
             follower,
             random,
             blocks: Vec::new(),
+            needs: EventNeeds::default(),
         };
         sink.report();
         sink
@@ -79,7 +83,8 @@ impl BlockSink {
 
     fn report(&self) {
         let name = SinkName::new("events").expect("the name is valid");
-        assert!(self.tree.reports().report_delivery(&name, &self.source, 1, &self.progress().to_string()));
+        let line = format!("{}{}", self.progress(), self.needs);
+        assert!(self.tree.reports().report_delivery(&name, &self.source, 1, &line));
     }
 }
 

@@ -123,7 +123,7 @@ impl Types {
 
     /// Returns whether a wrapper provides `mode = "changes"` for this type of sink. A plugin that has, or may have, its
     /// own `mode` or `source` keeps them.
-    pub(super) fn can_wrap(&self, kind: &str) -> bool {
+    pub(crate) fn can_wrap(&self, kind: &str) -> bool {
         if !self.is_plugin_sink(kind) {
             return SinkType::available()
                 .any(|built_in| built_in.name == kind && built_in.change_events == ChangeEvents::Wrapped);

@@ -241,7 +241,7 @@ fn visible_type(
 }
 
 /// Checks that the rows have all columns of the key.
-pub(super) fn check_key(table: &TableDescription) -> Result<(), SinkError> {
+pub(in crate::format) fn check_key(table: &TableDescription) -> Result<(), SinkError> {
     let Some(column) = table.key.iter().find(|name| table.column(name).is_none()) else { return Ok(()) };
     let message = format!(
         "column {column:?} is part of the key of table {:?}, but it is generated and PostgreSQL does not publish it; \

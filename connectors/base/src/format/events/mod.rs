@@ -24,7 +24,8 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 
 pub use self::comparison::{ExistingValues, MessageDifference, ValueContent};
 use self::envelope::Envelope;
-use self::fields::{EventField, check_key, unsendable, write_columns, write_row};
+pub(super) use self::fields::check_key;
+use self::fields::{EventField, unsendable, write_columns, write_row};
 use self::frame::Frame;
 pub use self::frame::schema_id;
 pub use self::names::{event_topic, event_topic_prefix};
@@ -32,17 +33,17 @@ use self::outbox::OutboxRouter;
 use self::output::Encoding;
 use self::schema::ConnectSchema;
 pub use self::settings::{
-    DecimalEncoding, EventSettings, OutboxConfig, TimeEncoding, UnwrapConfig, UnwrapDeletes,
+    DecimalEncoding, EventSettings, GivenEventSettings, OutboxConfig, TimeEncoding, UnwrapConfig,
+    UnwrapDeletes,
 };
 use self::unwrapped::UnwrappedRow;
-pub use self::values::split_quoted;
 use super::Message;
 use super::hidden::HiddenColumns;
 use crate::tables::{Datum, EventTable, EventTransaction, RowEvent, RowOperation, TableDescription};
 
 /// How to leave out a table whose key is hidden. The position of a copy contains a key, even if `key_prefixes` leaves its
 /// table out.
-const OTHER_TABLES: &str =
+pub(super) const OTHER_TABLES: &str =
     "remove the table from the publication and leave its pending changes out with key_prefixes";
 /// The headers that link the delete and the create of a row whose key has changed.
 const NEW_KEY: &str = "__debezium.newkey";
@@ -70,6 +71,15 @@ pub struct EventEncoder {
     key: Frame,
     value: Frame,
     shape: MessageShape,
+}
+
+/// Checks that the rows of an event have a value for each column.
+pub(super) fn check_length(table: &TableDescription, event: &RowEvent<'_>) -> Result<(), SinkError> {
+    if event.old.iter().chain(&event.new).all(|row| row.len() == table.columns.len()) {
+        return Ok(());
+    }
+    let message = format!("a row of table {:?} does not match its description", table.display_name());
+    Err(SinkError::new(SinkErrorKind::Config, message))
 }
 
 impl EventEncoder {
@@ -151,7 +161,7 @@ impl EventEncoder {
     /// # Errors
     /// Like [`encode`](Self::encode).
     pub fn outbox_route(&self, event: &RowEvent<'_>) -> Result<Option<Option<String>>, SinkError> {
-        self.check_length(event)?;
+        check_length(&self.table, event)?;
         let (MessageShape::Outbox(outbox), Some(new)) = (&self.shape, &event.new) else { return Ok(None) };
         let route = || {
             let is_created = event.operation != RowOperation::Update || self.changes_key(event)?;
@@ -177,22 +187,13 @@ impl EventEncoder {
         now_us: i64,
         messages: &'m mut [Message; 3],
     ) -> Result<&'m [Message], SinkError> {
-        self.check_length(event)?;
+        check_length(&self.table, event)?;
         if let MessageShape::Envelope { envelope, .. } = &mut self.shape {
             envelope.begin(transaction, event, now_us);
         }
         let count =
             self.write_messages((transaction, event, now_us), messages).map_err(|index| self.unfit(index))?;
         Ok(&messages[..count])
-    }
-
-    fn check_length(&self, event: &RowEvent<'_>) -> Result<(), SinkError> {
-        if event.old.iter().chain(&event.new).all(|row| row.len() == self.table.columns.len()) {
-            return Ok(());
-        }
-        let message =
-            format!("a row of table {:?} does not match its description", self.table.display_name());
-        Err(SinkError::new(SinkErrorKind::Config, message))
     }
 
     fn unfit(&self, index: usize) -> SinkError {

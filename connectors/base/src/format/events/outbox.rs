@@ -8,9 +8,8 @@ use super::fields::EventField;
 use super::frame::Frame;
 use super::output::Encoding;
 use super::settings::{EventSettings, OutboxConfig};
-use super::values::split_quoted;
 use crate::format::Message;
-use crate::tables::{Datum, EventTable};
+use crate::tables::{Datum, EventTable, TableDescription, split_quoted};
 
 pub(super) struct OutboxRouter {
     encoding: Encoding,
@@ -31,6 +30,35 @@ pub(super) struct MessagePart {
     pub(super) expanded_as: Option<String>,
 }
 
+impl OutboxConfig {
+    /// Returns the halt for a column that `setting` names, but that the messages of `table` lack.
+    pub(in crate::format) fn unusable_column(
+        table: &TableDescription,
+        column: &str,
+        setting: &str,
+    ) -> SinkError {
+        let problem = match table.column(column) {
+            Some(_) => "is excluded or has a type that is never sent; mask it, or name another",
+            None => "does not exist; correct the setting, or select only outboxes with key_prefixes",
+        };
+        refusal(table, column, setting, problem)
+    }
+
+    pub(in crate::format) fn hidden_route(&self, table: &TableDescription) -> SinkError {
+        let problem =
+            "is hidden, but the names of topics would show it; name another column or stop hiding it";
+        refusal(table, &self.route_by, "route_by", problem)
+    }
+}
+
+fn refusal(table: &TableDescription, column: &str, setting: &str, problem: &str) -> SinkError {
+    let message = format!(
+        "column {column:?} of table {:?}, which outbox.{setting} names, {problem}, and reload the configuration",
+        table.display_name()
+    );
+    SinkError::new(SinkErrorKind::Config, message)
+}
+
 impl OutboxRouter {
     pub(super) fn new(
         config: &OutboxConfig,
@@ -38,32 +66,15 @@ impl OutboxRouter {
         table: &EventTable,
         encoding: Encoding,
     ) -> Result<Self, SinkError> {
-        let refusal = |column: &str, setting: &str, problem: &str| {
-            let table = table.description.display_name();
-            let message = format!(
-                "column {column:?} of table {table:?}, which outbox.{setting} names, {problem}, and reload the configuration"
-            );
-            SinkError::new(SinkErrorKind::Config, message)
-        };
         // Debezium's router reads a null as the column's default, whatever the converter would do.
         let settings = EventSettings { replace_null_with_default: true, ..settings.clone() };
         let field = |column: &str, setting: &str, encoding| {
-            let Some(index) = table.description.columns.iter().position(|known| known.name == column) else {
-                let problem =
-                    "does not exist; correct the setting, or select only outboxes with key_prefixes";
-                return Err(refusal(column, setting, problem));
-            };
-            let mut field = EventField::list(table, [index].into_iter(), &settings, encoding)?
-                .pop()
-                .ok_or_else(|| {
-                    refusal(
-                        column,
-                        setting,
-                        "is excluded or has a type that is never sent; mask it, or name another",
-                    )
-                })?;
+            let index = table.description.columns.iter().position(|known| known.name == column);
+            let field = EventField::list(table, index.into_iter(), &settings, encoding)?.pop();
+            let mut field =
+                field.ok_or_else(|| OutboxConfig::unusable_column(&table.description, column, setting))?;
             field.label.clear();
-            Ok(field)
+            Ok::<_, SinkError>(field)
         };
         let part = |column: &str, setting, is_plain_text, expands: bool| {
             let (field, text) =
@@ -73,9 +84,7 @@ impl OutboxRouter {
         };
         let route = field(&config.route_by, "route_by", Encoding::Header)?;
         if route.is_hidden() {
-            let problem =
-                "is hidden, but the names of topics would show it; name another column or stop hiding it";
-            return Err(refusal(&config.route_by, "route_by", problem));
+            return Err(config.hidden_route(&table.description));
         }
         let headers = config.header_columns().enumerate().map(|(at, (column, name))| {
             Ok((

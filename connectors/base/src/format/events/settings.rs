@@ -1,9 +1,10 @@
-//! [`EventSettings`]: the settings that shape change events. Each corresponds to options of Debezium.
+//! [`EventSettings`]: the settings that shape change events. Most correspond to options of Debezium.
 
 use serde::{Deserialize, Serialize};
+use tidewire_core::reports::EventNeeds;
 
 use super::unwrapped::AddedField;
-use crate::format::FormatSettings;
+use crate::format::{FormatName, FormatSettings};
 
 /// How change events encode `numeric` and `money`, like Debezium's `decimal.handling.mode`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,16 +106,92 @@ impl Default for OutboxConfig {
 
 impl OutboxConfig {
     /// Returns the column and the name of each header, in the order in which they are sent.
-    pub(super) fn header_columns(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(in crate::format) fn header_columns(&self) -> impl Iterator<Item = (&str, &str)> {
         let further = self.headers.iter().map(|entry| entry.split_once(':').unwrap_or((entry, entry)));
         std::iter::once((self.id.as_str(), "id")).chain(further)
+    }
+}
+
+/// The settings of change events as a sink's configuration has them. Their defaults depend on the format.
+#[derive(Clone, Debug, Default)]
+#[expect(missing_docs, reason = "the fields are those of `EventSettings`")]
+pub struct GivenEventSettings {
+    pub format: FormatSettings,
+    pub topic_prefix: String,
+    pub is_avro: bool,
+    pub key_schemas_enable: Option<bool>,
+    pub send_truncates: Option<bool>,
+    pub decimals: Option<DecimalEncoding>,
+    pub times: Option<TimeEncoding>,
+    pub tombstones: Option<bool>,
+    pub replace_null_with_default: Option<bool>,
+    pub unwrap: Option<UnwrapConfig>,
+    pub outbox: Option<OutboxConfig>,
+}
+
+impl GivenEventSettings {
+    /// Fills in the defaults.
+    pub fn resolve(self) -> EventSettings {
+        let is_exact = self.format.format == FormatName::Exact;
+        EventSettings {
+            format: self.format,
+            topic_prefix: self.topic_prefix,
+            is_avro: self.is_avro,
+            key_schemas_enable: self.key_schemas_enable,
+            send_truncates: self.send_truncates.unwrap_or(is_exact && self.outbox.is_none()),
+            decimals: self.decimals.unwrap_or_default(),
+            times: self.times.unwrap_or_default(),
+            tombstones: self.tombstones.unwrap_or(!is_exact),
+            replace_null_with_default: self.replace_null_with_default.unwrap_or(!is_exact),
+            unwrap: self.unwrap,
+            outbox: self.outbox,
+        }
+    }
+
+    /// Returns the key and the message of each problem.
+    pub fn problems(&self) -> Vec<(&'static str, String)> {
+        let mut problems = match self.format.format {
+            FormatName::Debezium => Vec::new(),
+            FormatName::Exact => self.imitations(),
+            _ => {
+                return vec![(
+                    "format",
+                    "must be \"exact\" or \"debezium\" with mode = \"changes\"".to_owned(),
+                )];
+            }
+        };
+        let settings = self.clone().resolve();
+        problems
+            .extend([self.format.problems_of_fields(), settings.conflicts(), settings.problems()].concat());
+        problems
+    }
+
+    /// Returns a problem for each setting that only imitates Debezium.
+    fn imitations(&self) -> Vec<(&'static str, String)> {
+        let settings = [
+            ("schema_registry", self.is_avro),
+            ("schemas_enable", self.format.schemas_enable == Some(true)),
+            ("key_schemas_enable", self.key_schemas_enable == Some(true)),
+            ("send_truncates", self.send_truncates == Some(false) && self.outbox.is_none()),
+            ("decimals", self.decimals.is_some_and(|decimals| decimals != DecimalEncoding::String)),
+            ("times", self.times.is_some()),
+            ("replace_null_with_default", self.replace_null_with_default == Some(true)),
+            ("unwrap", self.unwrap.is_some()),
+        ];
+        let message =
+            "needs format = \"debezium\"; set that, or remove this setting to get the format \"exact\"";
+        settings
+            .into_iter()
+            .filter(|(_, is_given)| *is_given)
+            .map(|(key, _)| (key, message.to_owned()))
+            .collect()
     }
 }
 
 /// Everything that decides the bytes of a sink's change events, apart from the table.
 #[derive(Clone, Debug)]
 pub struct EventSettings {
-    /// The masks, and whether values have schemas.
+    /// The format, the masks, and whether values have schemas.
     pub format: FormatSettings,
     /// Debezium's `topic.prefix`.
     pub topic_prefix: String,
@@ -122,6 +199,8 @@ pub struct EventSettings {
     pub is_avro: bool,
     /// Whether JSON keys have schemas, if that differs from the values.
     pub key_schemas_enable: Option<bool>,
+    /// Whether a truncation has a message.
+    pub send_truncates: bool,
     /// The encoding of decimals.
     pub decimals: DecimalEncoding,
     /// The encoding of times.
@@ -137,20 +216,19 @@ pub struct EventSettings {
 }
 
 impl EventSettings {
-    /// Returns Debezium's defaults, in JSON.
+    /// Returns the defaults of a format, in JSON.
     pub fn new(format: FormatSettings, topic_prefix: &str) -> Self {
-        Self {
-            format,
-            topic_prefix: topic_prefix.to_owned(),
-            is_avro: false,
-            key_schemas_enable: None,
-            decimals: DecimalEncoding::default(),
-            times: TimeEncoding::default(),
-            tombstones: true,
-            replace_null_with_default: true,
-            unwrap: None,
-            outbox: None,
-        }
+        GivenEventSettings { format, topic_prefix: topic_prefix.to_owned(), ..Default::default() }.resolve()
+    }
+
+    /// Returns whether the format is `exact`.
+    pub fn is_exact(&self) -> bool {
+        self.format.format == FormatName::Exact
+    }
+
+    /// Returns what a sink with these settings asks of its source.
+    pub fn needs(&self) -> EventNeeds {
+        EventNeeds { is_exact: self.is_exact(), keeps_tables: self.outbox.is_none() }
     }
 
     /// Returns whether keys and whether values contain their schemas.
@@ -160,14 +238,14 @@ impl EventSettings {
     }
 
     /// Returns the settings that conflict with each other, and why.
-    pub fn conflicts(&self, send_truncates: bool) -> Vec<(&'static str, String)> {
+    fn conflicts(&self) -> Vec<(&'static str, String)> {
         let mut problems = Vec::new();
         let (has_unwrap, has_outbox) = (self.unwrap.is_some(), self.outbox.is_some());
         for (key, is_wrong, rule) in [
             ("unwrap", has_unwrap && has_outbox, "conflicts with outbox; remove one of them"),
             (
                 "send_truncates",
-                send_truncates && (has_unwrap || has_outbox),
+                self.send_truncates && (has_unwrap || has_outbox),
                 "needs an envelope, which unwrap and outbox remove; remove it",
             ),
         ] {
@@ -182,7 +260,7 @@ impl EventSettings {
     }
 
     /// Returns the problems within `unwrap` and `outbox`, each with the name of that setting.
-    pub fn problems(&self) -> Vec<(&'static str, String)> {
+    fn problems(&self) -> Vec<(&'static str, String)> {
         let (mut problems, mut names) = (Vec::new(), vec!["__deleted".to_owned()]);
         for entry in self.unwrap.iter().flat_map(|unwrap| &unwrap.add_fields) {
             let problem = match AddedField::parse(entry) {

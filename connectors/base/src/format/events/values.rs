@@ -9,6 +9,7 @@ use crate::format::avro_binary::decimal_length;
 use crate::format::row::write_text;
 use crate::format::table::fields::{FieldType, from_hex};
 use crate::format::table::times::{DateTime, MICROS_PER_DAY, as_number, time_of_day};
+use crate::tables::split_quoted;
 
 /// Debezium's placeholder for a large value that PostgreSQL has not sent, and its form for an array of UUIDs.
 const UNAVAILABLE: &str = "__debezium_unavailable_value";
@@ -283,22 +284,4 @@ fn take_item<'a>(text: &mut &'a str) -> Option<Cow<'a, str>> {
     let word;
     (word, *text) = text.split_at(text.find(',').unwrap_or(text.len()));
     (word != "NULL").then_some(word.into())
-}
-
-/// Returns the unescaped text before the closing quote of an array's item, and the text after it.
-pub fn split_quoted(quoted: &str) -> (Cow<'_, str>, &str) {
-    let end = quoted.find(['"', '\\']).unwrap_or(quoted.len());
-    let (plain, rest) = quoted.split_at(end);
-    if let Some(rest) = rest.strip_prefix('"') {
-        return (Cow::Borrowed(plain), rest);
-    }
-    let (mut text, mut characters) = (plain.to_owned(), rest.chars());
-    while let Some(character) = characters.next() {
-        match character {
-            '"' => break,
-            '\\' => text.extend(characters.next()),
-            _ => text.push(character),
-        }
-    }
-    (Cow::Owned(text), characters.as_str())
 }

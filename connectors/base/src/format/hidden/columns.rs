@@ -17,7 +17,7 @@ pub(in crate::format) enum ColumnHiding {
     Excluded,
     /// A pointer selects the column, or leads into a type that cannot be searched.
     Masked,
-    /// Only change events turn an `hstore` into JSON. Elsewhere, it is masked.
+    /// Only Debezium's change events turn an `hstore` into JSON. Elsewhere, it is masked.
     InHstore(Redaction),
     InJson(Redaction),
     /// See [`hide_in_text`].

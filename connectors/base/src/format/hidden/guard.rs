@@ -75,7 +75,10 @@ impl ColumnGuard {
 
     /// Notes the shape of rows that follow. The next check reports its problems.
     pub fn describe(&mut self, table: &TableDescription) {
-        let Some(active) = &mut self.0 else { return };
+        // The former name of a table has no rows, and no OID.
+        let Some(active) = self.0.as_mut().filter(|_| table.oid != 0 || !table.columns.is_empty()) else {
+            return;
+        };
         active.described.push(table.clone());
         active.is_checked = false;
     }

@@ -17,6 +17,6 @@ mod tests;
 pub use self::columns::HiddenColumns;
 pub(super) use self::columns::{ColumnHiding, hide_in_text};
 pub use self::guard::ColumnGuard;
-pub(super) use self::rows::OTHER_TABLES;
 pub use self::rows::RowRedactor;
+pub(super) use self::rows::{OTHER_TABLES, write_column};
 pub use self::settings::{OnNewColumn, TableRules};

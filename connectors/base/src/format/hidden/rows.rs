@@ -66,7 +66,11 @@ impl TableRows {
 }
 
 /// Appends the JSON value of a column. Returns whether anything in it was hidden.
-fn write_column(into: &mut Vec<u8>, hiding: &ColumnHiding, json: &str) -> Result<bool, SinkError> {
+pub(in crate::format) fn write_column(
+    into: &mut Vec<u8>,
+    hiding: &ColumnHiding,
+    json: &str,
+) -> Result<bool, SinkError> {
     let written = match hiding {
         ColumnHiding::Nothing => json,
         ColumnHiding::InJson(rules) | ColumnHiding::InAnyJson(rules) => return rules.write(into, json),

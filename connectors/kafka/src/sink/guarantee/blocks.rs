@@ -23,6 +23,7 @@ pub(crate) struct BlockCommits {
     pub(crate) sent: Option<BlockProgress>,
     /// See [`EventProgress::adopted`].
     pub(crate) adopted: BTreeSet<u32>,
+    pub(crate) is_exact: bool,
     /// The contents at which earlier runs have failed, those of the open transaction, and those of the current block.
     failed: BlockContents,
     open: BlockContents,
@@ -58,6 +59,7 @@ impl BlockCommits {
         EventProgress {
             block: self.sent.as_ref().map(BlockProgress::to_string),
             adopted: self.adopted.clone(),
+            is_exact: self.is_exact,
         }
     }
 

@@ -24,7 +24,6 @@ use super::context::RunContext;
 use super::output::Output;
 use super::progress::prepare_topic;
 use super::progress::writer::ProgressWriter;
-use crate::config::KafkaDelivery;
 
 /// What a sink has learned about delivering in its earlier runs.
 #[derive(Default)]
@@ -44,14 +43,14 @@ pub(crate) enum Guarantee {
 
 impl Guarantee {
     pub(crate) fn new(run: &RunContext, memory: &GuaranteeMemory) -> Self {
-        match run.config.delivery {
-            KafkaDelivery::AtLeastOnce => Self::AtLeastOnce(Box::new(AtLeastOnce::new(run))),
-            KafkaDelivery::ExactlyOnce => Self::ExactlyOnce(Box::new(ExactlyOnce::new(
-                run,
-                memory.pace,
-                BlockCommits::after(memory.undelivered),
-            ))),
+        if !run.config.is_exactly_once() {
+            return Self::AtLeastOnce(Box::new(AtLeastOnce::new(run)));
         }
+        Self::ExactlyOnce(Box::new(ExactlyOnce::new(
+            run,
+            memory.pace,
+            BlockCommits::after(memory.undelivered),
+        )))
     }
 
     /// Returns the transactions of the run, if it has any.

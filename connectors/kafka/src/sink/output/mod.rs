@@ -86,18 +86,18 @@ impl Output {
         Ok(())
     }
 
-    /// Sends a message to a partition of the topic at index `at`. `hops` is one more header.
+    /// Sends a message to a partition of the topic at index `at`. `extra` is one more header.
     pub(crate) async fn send(
         &mut self,
         at: usize,
         partition: i32,
         message: &Message,
-        hops: Option<&(&'static str, String)>,
+        extra: Option<&(&'static str, String)>,
     ) -> Result<(), SinkError> {
         let address = MessageAddress { topic: at, partition, number: self.next_number() };
         let headers = || {
-            let hops = hops.map(|(name, text)| (*name, text.as_str()));
-            message.headers().iter().chain(hops).map(|(name, text)| (name, text.as_bytes()))
+            let extra = extra.map(|(name, text)| (*name, text.as_str()));
+            message.headers().iter().chain(extra).map(|(name, text)| (name, text.as_bytes()))
         };
         if !self.burst.accepts(message) {
             return self

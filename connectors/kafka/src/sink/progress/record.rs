@@ -106,6 +106,9 @@ pub(crate) struct EventProgress {
     pub(crate) block: Option<String>,
     /// A hash of each topic whose keys need no further check. A partial record may have only the new ones.
     pub(crate) adopted: BTreeSet<u32>,
+    /// Whether the messages have the format `exact`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) is_exact: bool,
 }
 
 /// A [`SnapshotPosition`].

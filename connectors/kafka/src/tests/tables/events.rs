@@ -7,7 +7,8 @@ use bytes::Bytes;
 use rdkafka::ClientConfig;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use serde_json::{Value, json};
-use tidewire_connectors_base::internal::{Datum, RowEvent, RowOperation, TableEvent, TableState};
+use tidewire_connectors_base::format::FormatName;
+use tidewire_connectors_base::internal::{Datum, EventPlace, RowEvent, RowOperation, TableEvent, TableState};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::FeedSource as _;
 use tidewire_core::id::SinkInstance;
@@ -44,7 +45,8 @@ pub(super) fn table(oid: u32, key: &[&str]) -> TableEvent<'static> {
         "schema": "public", "name": format!("t{oid}"), "prefix": format!("t{oid}/"), "oid": oid, "key": key,
         "columns": [column("id", "int4"), column("note", "text")],
     });
-    TableEvent::Table(serde_json::from_value(json!({"description": description})).unwrap())
+    let exact = json!({"kinds": [{"Scalar": "Number"}, {"Scalar": "Text"}]});
+    TableEvent::Table(serde_json::from_value(json!({"description": description, "exact": exact})).unwrap())
 }
 
 pub(super) fn insert(table: u32, note: &str) -> TableEvent<'_> {
@@ -191,7 +193,8 @@ fn settings_without_a_meaning_for_events_are_refused() {
         (json!({"unwrap": {"deletes": "rewrite_with_tombstone"}, "tombstones": false}), "tombstones"),
         (json!({"mode": "rows", "decimals": "string"}), "decimals"),
         (json!({"source": null, "topic": "t"}), "source"),
-        (json!({"delivery": "at_least_once"}), "delivery"),
+        (json!({"format": null, "times": "connect"}), "times"),
+        (json!({"mode": "rows", "format": "exact"}), "format"),
         (json!({"format": "flat"}), "format"),
         (json!({"set_op": "c"}), "set_op"),
         (json!({"resolved": true}), "resolved"),
@@ -236,7 +239,8 @@ async fn needs_kafka_only_selected_tables_and_requested_truncations_are_sent() {
     rig.ctx.key_prefixes = ["t1/7".to_owned()].into();
     rig.halts(&[&events], "only whole tables").await;
     for (prefix, send_truncates, total) in [("t1/", false, 1), ("t2/", true, 1), ("t", true, 3)] {
-        (rig.ctx.key_prefixes, rig.config.send_truncates) = ([prefix.to_owned()].into(), send_truncates);
+        (rig.ctx.key_prefixes, rig.config.send_truncates) =
+            ([prefix.to_owned()].into(), Some(send_truncates));
         rig.run(&[&events]).await.unwrap();
         assert_eq!(rig.read().len(), total, "{prefix}");
     }
@@ -306,11 +310,11 @@ async fn needs_kafka_an_earlier_delete_shows_that_tombstones_are_off() {
     messages.extend([[Some(KEY), Some(&*created)]; 40]);
     rig.produce(own_partition(), &messages, true);
     rig.halts(&[&[table(1, &["id"])]], "its deletes have no tombstones").await;
-    rig.config.tombstones = false;
+    rig.config.tombstones = Some(false);
     rig.run(&[&[table(1, &["id"]), insert(1, "a")]]).await.unwrap();
 
     // Only the keys of a running pipeline are checked again.
-    (rig.config.unwrap, rig.config.decimals) = (Some(UnwrapConfig::default()), DecimalEncoding::String);
+    (rig.config.unwrap, rig.config.decimals) = (Some(UnwrapConfig::default()), Some(DecimalEncoding::String));
     rig.run(&[&[table(1, &["id"]), insert(1, "b")]]).await.unwrap();
     rig.config.key_schemas_enable = Some(true);
     rig.halts(&[&[table(1, &["id"])]], "key_schemas_enable = false").await;
@@ -466,4 +470,49 @@ async fn needs_kafka_a_new_pipeline_is_checked_again_until_its_configuration_fit
                 .all(|notice| notice.description.contains("for 1 of") && notice.description.contains(".t2"))
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_exact_events_have_ids_and_reach_every_partition_if_they_remove_rows() {
+    let mut rig = EventRig::new("exact");
+    rig.config.format = None;
+    let place = |earlier| TableEvent::Place(EventPlace { reset: 0, lsn: 2, earlier });
+    let rowless =
+        |operation| TableEvent::Change(RowEvent { table: 1, operation, lsn: 1, old: None, new: None });
+    let (truncation, closing) = (rowless(RowOperation::Truncate), rowless(RowOperation::Close));
+    rig.run(&[&[table(1, &["id"]), place(0), closing, place(0), insert(1, "a"), truncation]]).await.unwrap();
+    let messages = rig.read();
+    for partition in 0..3 {
+        let own = messages.iter().filter(|message| message.partition == partition);
+        let found: Vec<_> =
+            own.map(|it| format!("{} {}", &it.header("tw-id")[30..], it.key.clone().unwrap())).collect();
+        let mut expected = vec![
+            r#"000000000000-0 {"__op":"e","__table":"public.t1"}"#,
+            r#"100000000001-0 {"__op":"t","__table":"public.t1"}"#,
+        ];
+        if partition == own_partition() {
+            expected.insert(1, r#"100000000000-0 {"id":1}"#);
+        }
+        assert_eq!(found, expected);
+    }
+    let large = "x".repeat(2 << 20);
+    let rejected = [table(1, &["id"]), place(7), insert(1, "b"), insert(1, &large)];
+    rig.halts(&[&rejected], "-100000000008-0 of table public.t1").await;
+
+    rig.config.format = Some(FormatName::Debezium);
+    rig.halts(&[], "set format = \"exact\"").await;
+    rig.renew(true);
+    rig.run(&[&[table(1, &["id"]), insert(1, "c")]]).await.unwrap();
+    rig.run(&[&[table(1, &["id"]), insert(1, "d")]]).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_exact_events_do_not_continue_a_topic_of_another_format() {
+    let mut rig = EventRig::new("foreign");
+    rig.config.format = None;
+    rig.brokers.create_topic(3, &[]).await;
+    rig.produce(own_partition(), &[[Some(KEY), Some(r#"{"op":"c"}"#)]], true);
+    rig.halts(&[&[table(1, &["id"]), insert(1, "a")]], "need format = \"debezium\"").await;
 }

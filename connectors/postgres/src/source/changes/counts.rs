@@ -17,6 +17,7 @@ impl EventCounts {
             RowOperation::Update => &mut counts.updates,
             RowOperation::Delete => &mut counts.deletes,
             RowOperation::Truncate => &mut counts.truncates,
+            RowOperation::Close => return,
             RowOperation::Copy
             | RowOperation::CopyFirst
             | RowOperation::CopyFirstOfTable

@@ -5,11 +5,16 @@
 mod copy;
 mod counts;
 mod history;
+mod large_values;
+mod listing;
 mod position;
 mod retention;
 mod schemas;
 mod sender;
 mod stream;
+mod table_copy;
+mod turn;
+mod watch;
 
 use std::time::Duration;
 
@@ -17,15 +22,17 @@ use parking_lot::Mutex;
 use tidewire_source::{BlockWriter, SourceContext, SourceError};
 
 pub(super) use self::counts::EventCounts;
+use self::position::CopyProgress;
 pub(super) use self::position::{CopyRequests, EventPosition, POSITION_FORMAT_3};
 use self::schemas::Schemas;
 use self::sender::EventSender;
+use self::watch::WatchedTables;
 use super::catalog::{Catalog, Slot};
 use super::claims::slot::SlotIdentity;
 use super::position::fingerprint;
 use super::revisions::Revisions;
 use super::standbys::Standbys;
-use super::{PostgresSource, RESET_ADVICE, Session, claims, preflight};
+use super::{FirstCopy, PostgresSource, RESET_ADVICE, Session, claims, preflight};
 
 /// The time between two looks at a slot that another program still uses.
 const SLOT_INTERVAL: Duration = Duration::from_millis(250);
@@ -61,13 +68,12 @@ pub(super) async fn run(source: &PostgresSource, ctx: &mut SourceContext) -> Res
         let writer = BlockWriter::start(ctx).await;
         *age.lock() = Some(Duration::ZERO);
         let system = catalog.check_server(None).await?;
-        let schemas = Schemas::load(ctx, &catalog, system).await?;
+        let schemas = Schemas::load(ctx, &catalog, system, writer.needs().is_exact).await?;
         let mut sender =
             EventSender::new(session, ctx, writer, schemas, requests, &age, &source.event_counts);
         let mut has_slot = find_start(&mut sender, system).await?;
         loop {
-            let can_copy =
-                sender.position.copy.is_some() && !session.snapshot_wait.is_blocked(&catalog).await?;
+            let can_copy = !has_slot || copy::can_continue(&mut sender).await?;
             if !can_copy || !Box::pin(copy::copy_tables(&mut sender, has_slot)).await? {
                 Box::pin(stream::follow(&mut sender, None)).await?;
             }
@@ -86,6 +92,9 @@ async fn find_start(sender: &mut EventSender<'_>, system: u64) -> Result<bool, S
     let Session { config, catalog, .. } = sender.session;
     let committed = sender.writer.position().as_deref().map(EventPosition::decode).transpose()?;
     sender.requests.last = sender.requests.last.max(committed.as_ref().map_or(0, EventPosition::begun));
+    if sender.watch.is_none() {
+        sender.requests.watched = WatchedTables::default();
+    }
     let mut has_slot = true;
     if let Some(position) = committed.clone().filter(|position| position.begun() >= sender.requests.reset) {
         catalog.check_server(Some(&position.in_stream())).await?;
@@ -93,7 +102,11 @@ async fn find_start(sender: &mut EventSender<'_>, system: u64) -> Result<bool, S
         resume(sender).await?;
     } else {
         sender.position.timeline.system = system;
-        sender.position.plan_copy(&sender.requests, config.first_copy);
+        sender.position.plan_copy(&sender.requests, config.first_copy == FirstCopy::Copy);
+        if config.first_copy == FirstCopy::Skip {
+            // A copy of no tables creates the slot.
+            sender.position.copy.get_or_insert_with(CopyProgress::default);
+        }
         has_slot = start_anew(sender, committed).await?;
     }
     let publication = fingerprint([config.publication.as_str()]);
@@ -155,7 +168,7 @@ async fn start_anew(
     former: Option<EventPosition>,
 ) -> Result<bool, SourceError> {
     let (Session { config, catalog, .. }, reporter) = (sender.session, sender.ctx.reporter());
-    let mut tables = catalog.tables().await?;
+    let mut tables = sender.listing.current_tables(catalog).await?;
     sender.announce(&tables).await?;
     let mut slot = catalog.slot().await?;
     while let Some(Slot { is_suitable: true, active_pid: Some(pid), .. }) = slot {
@@ -177,13 +190,12 @@ async fn start_anew(
             requests.slot = Some(identity);
         }
         claims::slot::claim(catalog, sender.ctx, requests, identity, slot.is_some()).await?;
-        // This mode needs no key, so it leaves no table out.
-        tables.iter_mut().for_each(|table| table.problem = None);
+        tables.retain(|table| sender.position.is_copying(table.oid, 0));
         preflight::check_first_copy(catalog, &tables).await?;
     } else if slot.is_none() {
         return Err(SourceError::halt(format!(
             "replication slot {} does not exist, but first_copy = false continues from an existing one; correct the \
-             setting `slot`, or {RESET_ADVICE}",
+             setting `slot`, set first_copy = \"skip\" to create it, or {RESET_ADVICE}",
             config.slot
         )));
     }

@@ -8,11 +8,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tidewire_connectors_base::internal::EventPlace;
 use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_source::{SourceError, SourceTable};
 
 use super::counts::EventCounts;
+use super::watch::{FormerName, WatchedTables};
 use crate::source::claims::slot::{FormerPosition, SlotIdentity};
 use crate::source::position::{Lsn, PartialTransaction, Position};
 use crate::source::tables::TableName;
@@ -54,6 +56,12 @@ pub(super) struct CopyProgress {
     pub(super) finished: u32,
     /// A hash of the unfinished table and of its primary key's definition, and the last key that has been sent.
     pub(super) last_key: Option<(u32, Vec<String>)>,
+    /// The highest key that this table had at first. The stream has every later row, so the copy ends there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) end_key: Option<Vec<String>>,
+    /// The OID of this table, and the place of its closing event, which precedes those of its rows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) began: Option<(u32, EventPlace)>,
 }
 
 impl CopyProgress {
@@ -64,6 +72,15 @@ impl CopyProgress {
             Some((_, last)) if oid == last => u32::MAX,
             _ => oid,
         }
+    }
+
+    /// Forgets how far the unfinished table has been copied.
+    pub(super) fn leave_table(&mut self) {
+        (self.last_key, self.end_key, self.began) = (None, None, None);
+    }
+
+    pub(super) fn has_begun(&self, oid: u32) -> bool {
+        self.began.is_some_and(|(table, _)| table == oid)
     }
 }
 
@@ -95,12 +112,18 @@ impl EventPosition {
     /// Begins the next copy, if any is due. One of all tables replaces an unfinished copy, and others wait for it.
     pub(super) fn plan_copy(&mut self, requests: &CopyRequests, needs_all: bool) {
         let has_all_tables = needs_all || requests.all > self.begun();
-        if has_all_tables
-            || self.copy.is_none() && requests.tables.values().any(|table| table.request > self.served)
-        {
+        let names = requests.watched.former_names.iter().map(|name| name.request);
+        let mut numbers = requests.tables.values().map(|table| table.request).chain(names);
+        if has_all_tables || self.copy.is_none() && numbers.any(|number| number > self.served) {
             self.copy =
                 Some(CopyProgress { request: requests.last, has_all_tables, ..CopyProgress::default() });
         }
+    }
+
+    /// Returns whether a copy of the table will begin without a further request. Its last one is `request`.
+    pub(super) fn awaits_copy(&self, oid: u32, request: u64) -> bool {
+        request > self.begun()
+            || self.is_copying(oid, request) && self.copy.as_ref().is_some_and(|copy| !copy.has_begun(oid))
     }
 
     /// Returns whether the unfinished copy has yet to complete a table, whose own last request is `request`.
@@ -123,6 +146,8 @@ pub(in crate::source) struct CopyRequests {
     /// The last request for all tables, which may be the reset.
     pub(super) all: u64,
     pub(super) tables: BTreeMap<u32, ListedTable>,
+    #[serde(skip_serializing_if = "WatchedTables::is_empty")]
+    pub(super) watched: WatchedTables,
     /// The slot that the source has [claimed](crate::source::claims::slot).
     pub(in crate::source) slot: Option<SlotIdentity>,
     /// The foreign slot at which the source has halted, and which a reset takes over.
@@ -159,13 +184,27 @@ impl CopyRequests {
         Self { last, reset: last, all: last, tables: BTreeMap::new(), ..requests }
     }
 
+    /// Takes over the names that receivers know from before a reset. Their tables may be gone by the next copy.
+    pub(in crate::source) fn inherit_names(&mut self, earlier: &Self) {
+        let former = earlier.watched.former_names.iter().map(|former| (former.oid, &former.name));
+        let names = former.chain(earlier.watched.tables.iter().map(|(oid, table)| (*oid, &table.name)));
+        let names = names.map(|(oid, name)| FormerName { oid, name: name.clone(), request: self.last });
+        self.watched = WatchedTables { former_names: names.collect(), ..WatchedTables::default() };
+    }
+
+    /// Returns the number for a new request.
+    pub(super) fn take_number(&mut self) -> u64 {
+        self.last = next_number(self.last);
+        self.last
+    }
+
     pub(in crate::source) fn is_format_of(bytes: &[u8]) -> bool {
         bytes.starts_with(TIMELINE_FORMAT_2)
     }
 
     /// Adds a request for one table or all.
     pub(in crate::source) fn with_resync(mut self, table: Option<&str>) -> Result<Self, Error> {
-        self.last = next_number(self.last);
+        self.take_number();
         for listed in
             self.tables.values_mut().filter(|listed| table.is_none_or(|name| listed.name.matches(name)))
         {

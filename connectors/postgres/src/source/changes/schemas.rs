@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tidewire_connectors_base::internal::{
-    ColumnDefinition, ColumnDescription, EventTable, ParentLink, TableDescription, TableState,
+    ColumnDefinition, ColumnDescription, EventTable, ExactTable, ParentLink, TableDescription, TableState,
     TypeDescription,
 };
 use tidewire_core::tree::SourceKeys;
@@ -31,6 +31,18 @@ const MESSAGE_KEY: &str = "
     SELECT (indkey::int2[])[0:CASE WHEN indisprimary THEN indnkeyatts ELSE indnatts END - 1]
     FROM pg_index JOIN pg_class i ON i.oid = indexrelid WHERE indrelid = $1 AND indisunique AND indexprs IS NULL
     ORDER BY indisprimary DESC, indisclustered DESC, relname LIMIT 1";
+
+/// Selects the index of the key in the format `exact`, which must identify a row in every change. That is true only of the
+/// replica identity, or else of a primary key that is not deferrable.
+pub(super) const IDENTITY_INDEX: &str = "indimmediate
+    AND CASE (SELECT relreplident FROM pg_class WHERE oid = $1) WHEN 'i' THEN indisreplident ELSE indisprimary END";
+
+/// Whether all partitions of a table have `REPLICA IDENTITY FULL`, or null if it has none. The stream shows only the
+/// table's own setting, which has no effect on them.
+const FULL_PARTITIONS: &str = "
+    WITH RECURSIVE family (member) AS (SELECT $1 UNION ALL SELECT inhrelid FROM family JOIN pg_inherits ON inhparent = member)
+    SELECT bool_and(relreplident = 'f') FROM pg_class
+    WHERE oid = ANY (ARRAY(TABLE family)) AND oid <> $1 AND relispartition AND relkind = 'r'";
 
 /// The links from a table to its parents, and from those to theirs.
 const ANCESTRY: &str = "
@@ -74,7 +86,8 @@ struct StoredTable {
 
 pub(super) struct Schemas {
     server: u64,
-    database: String,
+    pub(super) database: String,
+    is_exact: bool,
     by_prefix: BTreeMap<String, StoredTable>,
     /// The descriptions that have to be stored in this order, with their prefixes.
     pub(super) changed: Vec<(String, Bytes)>,
@@ -85,6 +98,7 @@ impl Schemas {
         ctx: &SourceContext,
         catalog: &Catalog<'_>,
         server: u64,
+        is_exact: bool,
     ) -> Result<Self, SourceError> {
         let database = catalog.query_one("SELECT current_database()").await?.get(0);
         let mut by_prefix = BTreeMap::new();
@@ -94,7 +108,7 @@ impl Schemas {
             })?;
             by_prefix.insert(table.description.prefix.clone(), table);
         }
-        Ok(Self { server, database, by_prefix, changed: Vec::new() })
+        Ok(Self { server, database, is_exact, by_prefix, changed: Vec::new() })
     }
 
     fn on_server(&self) -> impl Iterator<Item = &StoredTable> {
@@ -171,12 +185,12 @@ impl Schemas {
         transaction: Option<(u32, Lsn)>,
     ) -> Result<EventTable, SourceError> {
         let (xid, commit) = transaction.map_or((None, Lsn(u64::MAX)), |(xid, commit)| (Some(xid), commit));
-        let mut current = read_columns(catalog, relation.oid).await?;
+        let mut current = read_columns(catalog, relation.oid, self.is_exact).await?;
         if let Some(xid) = xid
             && !relation.columns.iter().all(|column| current.iter().any(|now| now.name == column.name))
         {
             catalog.wait_until_visible(xid).await?;
-            current = read_columns(catalog, relation.oid).await?;
+            current = read_columns(catalog, relation.oid, self.is_exact).await?;
         }
         let description = TableDescription {
             schema: relation.name.schema.clone(),
@@ -207,6 +221,10 @@ impl Schemas {
             (table.types, table.listed_hash) = (same.types.clone(), same.listed_hash);
         }
         table.complete(relation, &current, same.as_ref());
+        if self.is_exact {
+            table.copied_only.clear();
+            fit_key_to_identity(&mut table.description, relation, &current);
+        }
         table.history.add_names(relation.oid, &mut table.description.columns, commit);
         self.keep_types(&mut table, relation);
         if let Some(mut namesake) = namesake {
@@ -228,6 +246,7 @@ impl Schemas {
             database: self.database.clone(),
             description: table.description,
             defaults: table.defaults,
+            exact: if self.is_exact { Some(exact_facts(catalog, relation).await?) } else { None },
         })
     }
 
@@ -362,17 +381,53 @@ impl StoredTable {
     }
 }
 
+/// Makes the key the one by which PostgreSQL has identified rows at the time, in the order of the columns.
+fn fit_key_to_identity(table: &mut TableDescription, relation: &Relation, current: &[CatalogColumn]) {
+    // The sink refuses a key with a generated column that is not published.
+    if table.key.iter().any(|name| table.column(name).is_none()) {
+        return;
+    }
+    let identity =
+        relation.identity.as_ref().filter(|names| !names.is_empty() || relation.has_default_identity);
+    let mut key = identity.unwrap_or(&table.key).clone();
+    key.sort_by_key(|name| table.columns.iter().position(|column| column.name == *name));
+    // A column list can leave out a part of the key, and the rest identifies no row.
+    let parts = || current.iter().filter(|now| now.place_in_key.is_some());
+    let is_partial = parts().any(|part| table.column(&part.name).is_none())
+        && key.iter().all(|name| parts().any(|part| part.name == *name));
+    table.key = if is_partial { Vec::new() } else { key };
+}
+
+async fn exact_facts(catalog: &Catalog<'_>, relation: &Relation) -> Result<ExactTable, SourceError> {
+    let partitions = catalog.query(FULL_PARTITIONS, &[(&relation.oid, Type::OID)]).await?;
+    let is_full = partitions.first().and_then(|row| row.get::<_, Option<bool>>(0));
+    let has_whole_old_rows = is_full.unwrap_or(relation.identity.is_none());
+    Ok(ExactTable {
+        kinds: catalog.value_kinds(&relation.columns).await?,
+        has_whole_old_rows,
+        renamed_to: None,
+    })
+}
+
 fn is_known_as(column: &ColumnDescription, name: &String) -> bool {
     column.name == *name || column.former_names.contains(name)
 }
 
 /// Returns no columns if the table has been dropped. Takes no lock on it, so a migration cannot hold up the stream.
-async fn read_columns(catalog: &Catalog<'_>, oid: u32) -> Result<Vec<CatalogColumn>, SourceError> {
+async fn read_columns(
+    catalog: &Catalog<'_>,
+    oid: u32,
+    is_exact: bool,
+) -> Result<Vec<CatalogColumn>, SourceError> {
+    let identity = format!(
+        "SELECT (indkey::int2[])[0:indnkeyatts - 1] FROM pg_index WHERE indrelid = $1 AND {IDENTITY_INDEX}"
+    );
+    let key = if is_exact { &identity } else { MESSAGE_KEY };
     let sql = format!(
         "SELECT attname, attnum, atttypid, attnotnull OR (SELECT typnotnull FROM pg_type WHERE oid = atttypid),
              attgenerated <> '',
              (SELECT pg_get_expr(adbin, 0) FROM pg_attrdef WHERE attgenerated = '' AND adrelid = $1 AND adnum = attnum),
-             array_position(({MESSAGE_KEY}), attnum),
+             array_position(({key}), attnum),
              (SELECT json_strip_nulls(to_json(scalars))::text FROM ({TYPE_PARTS}) scalars WHERE a.atttypid >= 16384)
          FROM pg_attribute a WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );

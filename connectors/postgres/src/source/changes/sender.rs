@@ -1,4 +1,4 @@
-//! [`EventSender`]: collects the events of one run into blocks, and keeps the tree's record of the tables up to date.
+//! [`EventSender`]: collects the events of one run into blocks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,19 +8,21 @@ use parking_lot::Mutex;
 use tidewire_connectors_base::internal::{
     Datum, EventParts, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent,
 };
+use tidewire_core::reports::EventNeeds;
 use tidewire_source::{BlockWriter, SourceContext, SourceError};
 use tokio_postgres::types::Type;
 
 use super::counts::EventCounts;
-use super::position::{CopyRequests, EventPosition, ListedTable};
+use super::listing::Listing;
+use super::position::{CopyRequests, EventPosition};
 use super::schemas::Schemas;
-use crate::source::Session;
+use super::watch::{TableWatch, WatchMemory};
 use crate::source::pgoutput::Relation;
 use crate::source::position::Lsn;
 use crate::source::rows::Field;
-use crate::source::shapes::LOCKED;
-use crate::source::tables::{Table, TableName};
+use crate::source::tables::Table;
 use crate::source::wire::ReplicationConnection;
+use crate::source::{FirstCopy, Session};
 
 /// The size at which a block is cut. A larger event gets blocks of its own.
 const BLOCK_BYTES: usize = 256 << 10;
@@ -28,13 +30,6 @@ const BLOCK_BYTES: usize = 256 << 10;
 /// The given tables that have rows, according to the statistics.
 const WITH_ROWS: &str =
     "SELECT oid FROM pg_class WHERE oid = ANY ($1) AND (reltuples > 0 OR pg_stat_get_live_tuples(oid) > 0)";
-
-const PUBLISHED: &str = "
-    SELECT c.oid, nspname, relname, hashtextextended(concat(
-               ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
-               ARRAY(SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid ORDER BY 1)) COLLATE \"C\", 0)
-    FROM pg_publication, pg_get_publication_tables(pubname::text) t, pg_class c, pg_namespace n
-    WHERE pubname = $1 AND c.oid = t.relid AND n.oid = relnamespace";
 
 pub(super) struct EventSender<'a> {
     pub(super) session: Session<'a>,
@@ -47,8 +42,18 @@ pub(super) struct EventSender<'a> {
     pub(super) outdated: Vec<Bytes>,
     /// The age of the last transaction that was read.
     pub(super) age: &'a Mutex<Option<Duration>>,
-    counts: &'a Mutex<EventCounts>,
-    schemas: Schemas,
+    pub(super) counts: &'a Mutex<EventCounts>,
+    pub(super) schemas: Schemas,
+    pub(super) needs: EventNeeds,
+    pub(super) listing: Listing,
+    /// Set if the source copies tables by itself.
+    pub(super) watch: Option<WatchMemory>,
+    /// The table at which the last attempt to copy has failed.
+    pub(super) failed_table: Option<u32>,
+    /// The place of the next change.
+    place: EventPlace,
+    /// The size at which the current block is cut.
+    block_bytes: usize,
     /// The last description of each table that this run has sent.
     sent: BTreeMap<u32, EventTable>,
     events: Vec<u8>,
@@ -70,7 +75,15 @@ impl<'a> EventSender<'a> {
         age: &'a Mutex<Option<Duration>>,
         counts: &'a Mutex<EventCounts>,
     ) -> Self {
+        let needs = writer.needs();
+        let has_watch = needs.is_exact && needs.keeps_tables && session.config.first_copy == FirstCopy::Copy;
         Self {
+            needs,
+            listing: Listing::default(),
+            watch: has_watch.then(WatchMemory::default),
+            failed_table: None,
+            place: EventPlace::default(),
+            block_bytes: BLOCK_BYTES,
             outdated: ctx.position().into_iter().chain(writer.position()).collect(),
             max_bytes: writer.max_bytes(),
             written: writer.position().unwrap_or_default(),
@@ -96,7 +109,25 @@ impl<'a> EventSender<'a> {
 
     /// Returns whether the block has to be written before an event with this many bytes is added.
     pub(super) fn is_full(&self, bytes: usize) -> bool {
-        !self.events.is_empty() && self.events.len() + bytes > BLOCK_BYTES.min(self.max_bytes / 2)
+        !self.events.is_empty() && self.events.len() + bytes > self.block_bytes.min(self.max_bytes / 2)
+    }
+
+    /// Returns the watch over the tables, if the source copies them by itself.
+    pub(super) fn watch(&mut self) -> Option<TableWatch<'_>> {
+        let Self { session, watch, requests, position, .. } = self;
+        Some(TableWatch { catalog: session.catalog, memory: watch.as_mut()?, requests, position })
+    }
+
+    /// Returns whether each copy of a table ends with a closing event.
+    pub(super) fn closes_copies(&self) -> bool {
+        self.needs.is_exact && self.needs.keeps_tables
+    }
+
+    /// Begins or ends a copy that takes turns with the stream, and so must stay only just ahead of the sink.
+    pub(super) async fn set_paced(&mut self, is_paced: bool) {
+        self.writer.can_pause_copy = is_paced;
+        self.block_bytes =
+            if is_paced { self.writer.keep_pace().await.min(BLOCK_BYTES) } else { BLOCK_BYTES };
     }
 
     /// Starts the transaction or the snapshot at `lsn`, or continues it after the changes that an `earlier` run has sent.
@@ -107,11 +138,36 @@ impl<'a> EventSender<'a> {
         earlier: u64,
     ) -> Result<(), SourceError> {
         self.push(&TableEvent::Transaction(transaction)).await?;
-        if self.writer.is_at_least_once() {
-            self.push(&TableEvent::Place(EventPlace { reset: self.requests.reset, lsn: lsn.0, earlier }))
-                .await?;
+        self.place = EventPlace { reset: self.requests.reset, lsn: lsn.0, earlier };
+        if self.writer.is_at_least_once() || self.needs.is_exact {
+            self.push(&TableEvent::Place(self.place)).await?;
         }
         Ok(())
+    }
+
+    /// Returns a place for a closing event, which sorts before all further changes.
+    pub(super) fn reserve_place(&mut self) -> EventPlace {
+        let reserved = self.place.take();
+        TableEvent::Place(self.place).write(&mut self.events);
+        reserved
+    }
+
+    /// Adds a closing event. It never cuts the block, so that the caller can move the position together with it.
+    pub(super) fn push_closing(&mut self, table: &EventTable, place: EventPlace) {
+        let oid = table.description.oid;
+        if self.sent.insert(oid, table.clone()).as_ref() != Some(table) {
+            TableEvent::Table(Box::new(table.clone())).write(&mut self.events);
+        }
+        let closing = RowEvent {
+            table: oid,
+            operation: RowOperation::Close,
+            lsn: self.place.lsn,
+            old: None,
+            new: None,
+        };
+        for event in [TableEvent::Place(place), TableEvent::Change(closing), TableEvent::Place(self.place)] {
+            event.write(&mut self.events);
+        }
     }
 
     /// Adds an entry that is not a change.
@@ -128,6 +184,7 @@ impl<'a> EventSender<'a> {
     /// Adds a change. The block must not be [full](Self::is_full).
     pub(super) fn push_change(&mut self, change: RowEvent<'_>) {
         (self.changes, self.last_change) = (self.changes + 1, Some(self.events.len()));
+        self.place.earlier += 1;
         self.counts.lock().count(change.table, change.operation);
         TableEvent::Change(change).write(&mut self.events);
     }
@@ -143,6 +200,9 @@ impl<'a> EventSender<'a> {
 
     /// Writes a block with the position, even if it has no events.
     pub(super) async fn flush(&mut self) -> Result<(), SourceError> {
+        if self.watch.as_ref().is_some_and(|watch| watch.is_unstored) {
+            self.store_tables()?;
+        }
         self.write(self.position.encode()).await
     }
 
@@ -171,7 +231,7 @@ impl<'a> EventSender<'a> {
         self.store_descriptions().map(|()| table)
     }
 
-    fn store_descriptions(&mut self) -> Result<(), SourceError> {
+    pub(super) fn store_descriptions(&mut self) -> Result<(), SourceError> {
         for (prefix, description) in self.schemas.changed.drain(..) {
             self.writer.describe(&prefix, description)?;
         }
@@ -202,43 +262,17 @@ impl<'a> EventSender<'a> {
         Ok(())
     }
 
-    /// Lists the published tables for the status and for commands. Their columns are noted at once, so that one
-    /// that is renamed before its first change still has its former name. Returns whether a description has changed.
-    pub(super) async fn list_tables(&mut self) -> Result<bool, SourceError> {
-        let Session { config, catalog, .. } = self.session;
-        // Newer servers lock the tables to list them, and a migration must not stop the changes of the others.
-        let oids: Vec<u32> = self.requests.tables.keys().copied().collect();
-        let locks = format!("WITH {LOCKED} SELECT FROM locked WHERE relation = ANY ($1)");
-        if catalog.query(&locks, &[(&oids, Type::OID_ARRAY)]).await?.is_empty() {
-            let (mut former, mut new) = (std::mem::take(&mut self.requests.tables), Vec::new());
-            let mut hashes = BTreeMap::new();
-            for row in catalog.query(PUBLISHED, &[(&config.publication, Type::TEXT)]).await? {
-                let (oid, name) = (row.get(0), TableName { schema: row.get(1), table: row.get(2) });
-                hashes.insert(oid, row.get(3));
-                let known = former.remove(&oid);
-                new.extend((known.is_none() && !self.schemas.has(oid)).then_some(oid));
-                self.requests.tables.entry(oid).or_insert(ListedTable { name, ..known.unwrap_or_default() });
-            }
-            self.counts.lock().retain(|oid| hashes.contains_key(&oid));
-            let tables = if new.is_empty() { Vec::new() } else { catalog.tables().await? };
-            for table in tables.iter().filter(|table| new.contains(&table.oid)) {
-                self.describe(&table.relation(), None).await?;
-            }
-            self.schemas.follow_list(catalog, &self.requests.tables, &hashes).await?;
-        }
-        let has_changed = !self.schemas.changed.is_empty();
-        self.store_descriptions()?;
-        self.store_tables();
-        Ok(has_changed)
-    }
-
     /// Stores the list of the tables if it has changed.
-    pub(super) fn store_tables(&mut self) {
+    pub(super) fn store_tables(&mut self) -> Result<(), SourceError> {
         for (oid, table) in &mut self.requests.tables {
             table.is_waiting =
                 table.request > self.position.begun() || self.position.is_copying(*oid, table.request);
         }
-        self.ctx.set_timeline(self.requests.encode());
+        self.watch.iter_mut().for_each(|watch| watch.is_unstored = false);
+        let timeline = self.requests.encode();
+        self.writer.check_size("the list of the tables", timeline.len())?;
+        self.ctx.set_timeline(timeline);
+        Ok(())
     }
 }
 

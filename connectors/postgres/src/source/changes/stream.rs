@@ -8,11 +8,12 @@ use tidewire_connectors_base::internal::{EventTable, EventTransaction, RowEvent,
 use tidewire_source::{SourceError, SourcePhase};
 use tokio::time::Instant;
 
+use super::large_values::{fill_from_old_row, fill_from_table};
 use super::position::EventPosition;
 use super::sender::{EventSender, allow_nulls, into_datums, row_bytes};
 use crate::source::pgoutput::{self, Relation, RowChange, StreamMessage};
 use crate::source::position::{Lsn, PartialTransaction};
-use crate::source::snapshot_wait::SNAPSHOT_PROBLEM;
+use crate::source::rows::Field;
 use crate::source::stream::{CATALOG_INTERVAL, ENDED, send_status, start_replication};
 use crate::source::wire::{self, MessageReader, malformed};
 use crate::source::{RESET_ADVICE, is_undecodable, server_error};
@@ -42,6 +43,8 @@ struct EventStream<'s, 'a> {
     sender: &'s mut EventSender<'a>,
     /// The newest message about each relation, and its description once a change has needed it.
     relations: BTreeMap<u32, (Relation, Option<EventTable>)>,
+    /// The relation of the last such message, until the next change. If that is of another table, this is its partition.
+    last_relation: Option<u32>,
     transaction: Option<Transaction>,
     /// The time at which the collected events are written.
     due_at: Option<Instant>,
@@ -78,6 +81,7 @@ pub(super) async fn follow(sender: &mut EventSender<'_>, stop_at: Option<Lsn>) -
     let mut stream = EventStream {
         sender,
         relations: BTreeMap::new(),
+        last_relation: None,
         transaction: None,
         due_at: None,
         wait_factor: 1,
@@ -105,11 +109,8 @@ impl EventStream<'_, '_> {
                             self.flush().await?;
                         }
                         listed_at = Instant::now();
-                        if stop_at.is_none() && self.sender.position.copy.is_some() {
-                            if !session.snapshot_wait.is_blocked(session.catalog).await? {
-                                return Ok(());
-                            }
-                            self.sender.ctx.reporter().set_problem(Some(SNAPSHOT_PROBLEM.to_owned()));
+                        if stop_at.is_none() && super::copy::can_continue(self.sender).await? {
+                            return Ok(());
                         }
                     }
                     self.receive(reader).await?
@@ -118,6 +119,7 @@ impl EventStream<'_, '_> {
             match pgoutput::parse(&body)? {
                 StreamMessage::Begin { commit, .. } if is_at_stop(commit) => return Ok(()),
                 StreamMessage::Begin { commit, xid, age, time_us } => {
+                    self.reach(commit).await?;
                     let partial = self.sender.position.partial.filter(|partial| partial.commit == commit);
                     let sent_earlier = partial.map_or(0, |partial| partial.changes);
                     self.transaction = Some(Transaction { commit, xid, time_us, received: 0, sent_earlier });
@@ -126,10 +128,12 @@ impl EventStream<'_, '_> {
                     session.standbys.wait_for(commit).await?;
                 }
                 StreamMessage::Relation(relation) => {
-                    _ = self.relations.insert(relation.oid, (relation, None))
+                    self.last_relation = Some(relation.oid);
+                    self.relations.insert(relation.oid, (relation, None));
                 }
                 StreamMessage::Change(change) => self.send(change, pgoutput::lsn_of(&body)?).await?,
                 StreamMessage::Truncate { tables } => {
+                    self.last_relation = None;
                     for table in tables {
                         let change = RowChange { table, is_insert: false, old: None, new: None };
                         self.send(change, pgoutput::lsn_of(&body)?).await?;
@@ -144,6 +148,7 @@ impl EventStream<'_, '_> {
                     if is_at_stop(sent) {
                         return Ok(());
                     }
+                    self.reach(sent).await?;
                     if std::mem::replace(&mut is_idle, true) {
                         *self.sender.age.lock() = Some(Duration::ZERO);
                     }
@@ -158,6 +163,14 @@ impl EventStream<'_, '_> {
                 }
                 StreamMessage::Keepalive { .. } | StreamMessage::Mark(_) | StreamMessage::Other => {}
             }
+        }
+    }
+
+    /// Applies a look at the catalog that has waited for all transactions before `lsn`.
+    async fn reach(&mut self, lsn: Lsn) -> Result<(), SourceError> {
+        match self.sender.watch().filter(|watch| watch.memory.look.is_some()) {
+            Some(mut watch) => Box::pin(watch.check_catalog(lsn)).await,
+            None => Ok(()),
         }
     }
 
@@ -212,20 +225,42 @@ impl EventStream<'_, '_> {
     }
 
     /// Sends a change. One without rows is a truncation.
-    async fn send(&mut self, change: RowChange<'_>, lsn: Lsn) -> Result<(), SourceError> {
+    async fn send(&mut self, mut change: RowChange<'_>, lsn: Lsn) -> Result<(), SourceError> {
         let (sender, transaction) = (&mut *self.sender, self.transaction.as_mut().ok_or_else(malformed)?);
         transaction.received += 1;
         let Transaction { commit, xid, time_us, received, sent_earlier } = *transaction;
+        let (table, partition) = (change.table, self.last_relation.take());
         if received <= sent_earlier {
             return Ok(());
         }
-        let RowChange { table, is_insert, old, new } = change;
         let (relation, described) = self.relations.get_mut(&table).ok_or_else(malformed)?;
         let mut has_changed = described.is_none();
         let described = match described {
             Some(described) => described,
             None => described.insert(sender.describe(relation, Some((xid, commit))).await?),
         };
+        if let Some(mut watch) = sender.watch() {
+            if has_changed {
+                Box::pin(watch.check_relation(relation, &described.description.key, (xid, commit))).await?;
+            }
+            if let Some(partition) = partition.filter(|oid| *oid != table) {
+                watch.change_shape(table, |shape| shape.note_rows(partition));
+            }
+            if change.old.is_none() && change.new.is_none() {
+                watch.change_shape(table, |shape| std::mem::replace(&mut shape.truncated_by, xid) != xid);
+            } else if !names_its_row(&change, described) {
+                watch.request_copy(table, &relation.name);
+                watch.position.plan_copy(watch.requests, false);
+            }
+        }
+        if sender.needs.is_exact
+            && fill_from_old_row(&mut change, &described.description)
+            && let Some(new) = &mut change.new
+        {
+            let catalog = (sender.session.catalog, &mut sender.listing);
+            Box::pin(fill_from_table(catalog, new, &described.description, xid)).await?;
+        }
+        let RowChange { is_insert, old, new, .. } = change;
         // The nulls of an old row are real only under REPLICA IDENTITY FULL.
         for row in new.iter().chain(old.iter().filter(|_| relation.identity.is_none())) {
             has_changed |= allow_nulls(described, row);
@@ -252,5 +287,19 @@ impl EventStream<'_, '_> {
         sender.push_change(RowEvent { table, operation, lsn: lsn.0, old, new });
         sender.position.partial = Some(PartialTransaction { commit, changes: received });
         Ok(())
+    }
+}
+
+/// Returns whether a receiver can find the row of a change. The replica identity of a partition can prevent that.
+fn names_its_row(change: &RowChange<'_>, EventTable { description: table, exact, .. }: &EventTable) -> bool {
+    match &change.old {
+        _ if change.is_insert => true,
+        old if table.key.is_empty() => {
+            old.is_some() && exact.as_ref().is_some_and(|it| it.has_whole_old_rows)
+        }
+        old => {
+            let mut fields = old.iter().flatten().zip(&table.columns);
+            !fields.any(|(field, column)| *field == Field::Null && table.key.contains(&column.name))
+        }
     }
 }

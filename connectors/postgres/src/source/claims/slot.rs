@@ -190,6 +190,7 @@ pub(in crate::source) fn timeline_after_reset(
 ) -> Bytes {
     let mut requests = CopyRequests::after_reset(former);
     let earlier = CopyRequests::decode(timeline).unwrap_or_default();
+    requests.inherit_names(&earlier);
     let offered = earlier.offered.filter(|slot| slot.has_configured_name(config));
     (requests.slot, requests.offered) =
         (offered.or_else(|| SlotIdentity::own(config, Some(former), &earlier)), None);

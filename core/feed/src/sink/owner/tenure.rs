@@ -21,7 +21,7 @@ use crate::error::{Error, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
 use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber, TreeTag};
 use crate::ownership::FIRST_EPOCH;
-use crate::reports::deliveries::AT_LEAST_ONCE;
+use crate::reports::deliveries::{AT_LEAST_ONCE, EventNeeds};
 use crate::sink::blocks::BlockProgress;
 use crate::small_map::SmallMap;
 
@@ -40,6 +40,7 @@ pub struct SinkTenure {
     /// block, which must not pass for a recovery.
     #[doc(hidden)]
     pub is_retrying_events: AtomicBool,
+    event_needs: Mutex<EventNeeds>,
 }
 
 impl std::fmt::Debug for SinkTenure {
@@ -64,6 +65,7 @@ impl SinkTenure {
             ledger,
             incarnations: Mutex::default(),
             is_retrying_events: false.into(),
+            event_needs: Mutex::default(),
         })
     }
 
@@ -120,6 +122,12 @@ impl SinkTenure {
         self.owned.block_source().is_some()
     }
 
+    /// Sets what the following reports ask of the source of change events.
+    #[doc(hidden)]
+    pub fn set_event_needs(&self, needs: EventNeeds) {
+        *self.event_needs.lock() = needs;
+    }
+
     /// Tells the source of change events what the destination has committed. Call it when a run starts, after fencing
     /// former owners, and after each commit.
     #[doc(hidden)]
@@ -163,8 +171,9 @@ impl SinkTenure {
 
     fn report_delivery(&self, progress: &str) {
         let OwnedSink { name, tree, host, .. } = &*self.owned;
+        let line = format!("{progress}{}", *self.event_needs.lock());
         if let Some(source) = self.owned.block_source()
-            && !host.report_board().report_delivery(name, source, self.ownership.owner.epoch, progress)
+            && !host.report_board().report_delivery(name, source, self.ownership.owner.epoch, &line)
         {
             tracing::warn!(sink = %name, %tree, "this site's report has no room for the position of change events");
         }

@@ -357,10 +357,14 @@ impl Cluster {
         let invalid = |said: String| Error::new(ErrorKind::Invalid, format!("sink {}: {said}", sink.name));
         let built = self.0.types.sink(sink).map_err(|error| invalid(error.to_string()))?;
         let mut options = SinkOptions::default();
-        if sink.delivery == config::Delivery::ExactlyOnce {
+        let has_events = built.block_source().is_some();
+        if sink.delivery == config::Delivery::ExactlyOnce || has_events && !self.0.types.can_wrap(&sink.kind)
+        {
             options.settings.pump.window_bytes = config::TRANSACTION_WINDOW_BYTES;
         }
-        let owner = sink.owner.as_ref().map(ClusterId::new).transpose();
+        // The configuration's rules demand an owner for change events only if the site has peers.
+        let here = has_events.then(|| self.id().as_str());
+        let owner = sink.owner.as_deref().or(here).map(ClusterId::new).transpose();
         options.settings.owner = owner.map_err(|error| invalid(format!("owner: {error}")))?;
         options.settings.min_replicas = sink.min_replicas.into();
         options.settings.failover_after = sink.failover_wait();

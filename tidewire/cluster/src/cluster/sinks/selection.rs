@@ -72,7 +72,10 @@ pub(super) fn select_items(
     let conflicts = match sink.block_source() {
         Some(source) => {
             settings.take_blocks_of(source);
-            described.event_conflicts(tree)
+            if settings.owner.is_none() {
+                settings.owner = Some(tidewire_core::id::ClusterId::new(&cluster.cluster.id)?);
+            }
+            described.event_conflicts(tree, !cluster.peers.is_empty())
         }
         None => described.stream_conflicts(tree),
     };

@@ -25,6 +25,10 @@ pub(super) fn kind_of<T: DeserializeOwned + 'static>() -> ValueKind {
     if is_or_wraps::<T, Forward>() {
         return ValueKind::BoolOr(&["on_demand"]);
     }
+    #[cfg(feature = "postgres")]
+    if is_or_wraps::<T, tidewire_connectors::postgres::FirstCopy>() {
+        return ValueKind::BoolOr(&["skip"]);
+    }
     if is_or_wraps::<T, Vec<TreeRight>>() {
         let fields = field_names::<TreeRight>().expect("the type is a struct that derives `Deserialize`");
         return ValueKind::Flags(fields[0], &fields[1..]);

@@ -34,15 +34,19 @@ impl SinkConfig {
     }
 
     /// Returns each setting that conflicts with `mode = "changes"`, and why.
-    pub(crate) fn event_conflicts(&self, tree: Option<&TreeConfig>) -> Vec<(&'static str, &'static str)> {
+    pub(crate) fn event_conflicts(
+        &self,
+        tree: Option<&TreeConfig>,
+        has_peers: bool,
+    ) -> Vec<(&'static str, &'static str)> {
         const UNUSED: &str =
             "cannot be combined with mode = \"changes\", which delivers only the source's events; remove it";
         const SKIPS: &str = "must be \"stop\" with mode = \"changes\", so that no change is skipped";
         let rules = [
             (
-                self.owner.is_none(),
+                self.owner.is_none() && has_peers,
                 "mode",
-                "\"changes\" needs an owner, even on a single site; set owner to the cluster.id of the site that delivers",
+                "\"changes\" needs an owner on a site with peers; set owner to the cluster.id of the site that delivers",
             ),
             (
                 tree.is_some_and(|tree| {
@@ -87,7 +91,7 @@ impl ClusterConfig {
             let (tree, source) = sources.iter().find(|(tree, _)| *tree == sink.tree)?;
             Some(format!(
                 "sink {} gets only the keys of tree {tree}, and none of the change events of source {source}, which feeds \
-                 one sink with mode = \"changes\"; a further sink of events needs a source with a slot of its own",
+                 one sink with mode = \"changes\"; a further sink of events needs its own source, slot and tree",
                 sink.name
             ))
         };
@@ -96,7 +100,22 @@ impl ClusterConfig {
         others.filter_map(warning).collect()
     }
 
-    /// Returns a problem for each of `sinks` that has another mode than its source, or shares the events of one.
+    /// Returns another source of change events in the tree of the sink at `index`, if that takes events too.
+    fn other_event_source<'a>(
+        &'a self,
+        sinks: &'a [SinkConfig],
+        index: usize,
+        types: &Types,
+    ) -> Option<&'a str> {
+        let events_of = |sink: &'a SinkConfig| sink.table_source(types).filter(|_| sink.takes_events(types));
+        let (tree, name) = events_of(&sinks[index])?;
+        let sources = self.sources.iter().filter(|it| it.sends_events() && !types.is_plugin_source(&it.kind));
+        let sources = sources.map(|source| (&*source.tree, &*source.name));
+        let mut others = sinks[..index].iter().filter_map(events_of).chain(sources);
+        others.find(|other| other.0 == tree && other.1 != name).map(|(_, other)| other)
+    }
+
+    /// Returns a problem for each of `sinks` that has another mode than its source, or shares its events or its tree.
     pub(crate) fn mode_mismatches(&self, sinks: &[SinkConfig], types: &Types) -> Vec<Problem> {
         let mismatch = |(index, sink): (usize, &SinkConfig)| {
             let (tree, name) = sink.table_source(types)?;
@@ -113,14 +132,18 @@ impl ClusterConfig {
                      neither"
                         .to_owned()
                 }
+                _ if let Some(other) = self.other_event_source(sinks, index, types) => format!(
+                    "tree {tree} also carries the change events of source {other}, and a destination that is down would \
+                     retain the log of both; give each such source and its sink their own tree"
+                ),
                 _ => {
                     let rival = sinks[..index].iter().find(|other| {
                         other.table_source(types) == Some((tree, name))
                             && (other.takes_events(types) || source.is_none() && sink.takes_events(types))
                     })?;
                     format!(
-                        "sink {} already does, and mode = \"changes\" allows only one; add a second source with a slot \
-                         of its own",
+                        "sink {} already does, and mode = \"changes\" allows only one; add a second source with its own \
+                         slot and tree",
                         rival.name
                     )
                 }

@@ -326,7 +326,7 @@ impl ClusterConfig {
             }
             let tree = self.known_trees().find(|tree| tree.name == sink.tree);
             let conflicts = if sink.takes_events(types) {
-                sink.event_conflicts(tree)
+                sink.event_conflicts(tree, !self.peers.is_empty())
             } else {
                 [sink.stream_conflicts(tree), sink.database_conflicts(tree)].concat()
             };

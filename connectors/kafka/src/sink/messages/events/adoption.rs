@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tidewire_connectors_base::internal::{EventEncoder, ExistingValues, MessageDifference, TableEncoder, event_topic_prefix};
+use tidewire_connectors_base::internal::{
+    EventEncoder, ExistingValues, MessageDifference, TableEncoder, event_topic_prefix,
+};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::sink::SinkContext;
 
@@ -236,7 +238,9 @@ fn differences_of(route: &TableRoute, last: &LastEvents) -> Vec<(String, Message
         _ if last.is_forbidden => {
             (Some("the sink cannot compare the keys; grant Read on the topic".to_owned()), Vec::new())
         }
-        TableEncoder::Debezium(encoder) => (key_difference(route, encoder, last), encoder.value_differences(&last.values)),
+        TableEncoder::Debezium(encoder) => {
+            (key_difference(route, encoder, last), encoder.value_differences(&last.values))
+        }
         TableEncoder::Exact(_) => {
             let text = "its messages do not have the format \"exact\"; Debezium's need format = \"debezium\"";
             let is_exact = last.values.header_names.iter().any(|name| name == super::ID_HEADER);

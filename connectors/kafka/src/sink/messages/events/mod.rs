@@ -1,4 +1,4 @@
-//! [`Events`]: delivers the blocks of a source with `mode = "changes"` as Debezium's messages.
+//! [`Events`]: delivers the blocks of a source with `mode = "changes"` as messages.
 //!
 //! The progress record is the only place that says where the source resumes, so every record carries an
 //! `EventProgress`, whichever site or instance of the sink writes it. A transaction contains only whole blocks.
@@ -9,14 +9,16 @@ mod outbox_topics;
 mod removed;
 mod routes;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use tidewire_connectors_base::format::Message;
-use tidewire_connectors_base::internal::{ColumnGuard, EventParts};
+use tidewire_connectors_base::internal::{
+    ColumnGuard, EventParts, EventPlace, RowOperation, TableEncoder, check_format,
+};
 use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Batch;
-use tidewire_core::sink::{BlockFollower, EventBlock};
+use tidewire_core::sink::{BlockFollower, BlockProgress, EventBlock};
 
 use self::removed::RemovedTopics;
 use self::routes::{RoutedEvent, TableRoutes};
@@ -30,6 +32,19 @@ use crate::sink::guarantee::blocks::BlockContents;
 use crate::sink::guarantee::exactly_once::ExactlyOnce;
 use crate::sink::output::Output;
 
+/// The header with the ID of an event in the format `exact`.
+const ID_HEADER: &str = "tw-id";
+
+/// The event of a message that may still be rejected.
+struct SentEvent {
+    /// The number of the message in the run.
+    number: u64,
+    place: EventPlace,
+    operation: RowOperation,
+    /// The index of the message among those of its event, and their count.
+    part: (usize, usize),
+}
+
 #[derive(Default)]
 pub(crate) struct Events {
     /// Set once the run has read its position.
@@ -37,6 +52,7 @@ pub(crate) struct Events {
     parts: EventParts,
     routes: TableRoutes,
     guard: ColumnGuard,
+    sent: VecDeque<SentEvent>,
     pub(crate) removed: RemovedTopics,
     /// The client that registers the schemas of all tables.
     #[cfg(feature = "avro")]
@@ -55,6 +71,12 @@ impl Events {
         let stored = found.as_ref().and_then(|found| found.events.clone()).unwrap_or_default();
         let committed = stored.block.map(|text| text.parse()).transpose();
         let committed = committed.map_err(|_| unreadable("the position in the progress topic"))?;
+        let settings = out.run.config.event_settings(&out.run.topic);
+        if committed.as_ref().is_some_and(|committed: &BlockProgress| !committed.position.is_empty()) {
+            check_format(&out.run.ctx, stored.is_exact, settings.is_exact())?;
+        }
+        blocks.is_exact = settings.is_exact();
+        out.run.tenure().inspect(|tenure| tenure.set_event_needs(settings.needs()));
         let follower = self.follower.insert(BlockFollower::new(committed, &out.run.ctx.random));
         (blocks.sent, blocks.adopted) = (Some(follower.progress()), stored.adopted);
         adoption::note_accepted_keys(&out.run, &blocks.adopted);
@@ -85,7 +107,8 @@ impl Events {
             once.blocks.end_block(progress);
             once.end_block();
             once.writer.pass(out.run.ctx.cluster.tag(), std::slice::from_ref(&change));
-            out.end_write().await?;
+            let arrived = out.end_write().await?;
+            self.sent.drain(..self.sent.partition_point(|sent| sent.number < arrived));
         }
         // A block without messages is durable only with the progress record, which gets the next number.
         let (out, writer) = (&mut pipeline.out, &mut transactions(&mut pipeline.guarantee).writer);
@@ -119,21 +142,43 @@ impl Events {
             self.open_routes(out, &mut once.blocks.adopted, &closed).await?;
         }
         once.begin_block(out).await?;
-        let mut messages = <[Message; 3]>::default();
+        self.send_events(out, &events).await
+    }
+
+    async fn send_events(&mut self, out: &mut Output, events: &[RoutedEvent<'_>]) -> Result<(), SinkError> {
+        let (mut messages, mut id) = (<[Message; 3]>::default(), (ID_HEADER, String::new()));
         let now_us = SystemClock.now_millis().cast_signed() * 1_000;
-        for RoutedEvent { route, transaction, event } in &events {
-            let route = self.routes.get(*route);
+        out.begin_write(events.len());
+        for RoutedEvent { route, transaction, place, event } in events {
+            let (route, operation) = (self.routes.get(*route), event.operation);
             let at = route.topic_index.expect("the routes of this block are open");
-            for message in route.encoder.encode(transaction, event, now_us, &mut messages)? {
-                let (topic, key) = (&out.topics[at], message.key());
-                topic.tracker.end_change(out.next + 1, fingerprint(key, message.value()));
-                let partition = key.map_or(0, |key| partition_of(key, topic.partitions));
-                if out.run.config.outbox.is_some() {
-                    let own = || message.headers().iter().map(|(name, text)| (name, Some(text.as_bytes())));
-                    out.send_now(at, partition, message, || own().chain(route.encoder.outbox_headers()))
-                        .await?;
-                } else {
-                    out.send(at, partition, message, None).await?;
+            let messages = route.encoder.encode(transaction, event, now_us, &mut messages)?;
+            for (index, message) in messages.iter().enumerate() {
+                place.inspect(|place| place.write_id(&mut id.1, operation, index, messages.len()));
+                let (id, count) = (place.and(Some(&id)), out.topics[at].partitions);
+                let own = message.key().map_or(0, |key| partition_of(key, count));
+                // Nothing orders the partitions, so each needs the event that removes its earlier rows.
+                let is_for_all = id.is_some() && operation.removes_earlier_rows();
+                for partition in if is_for_all { 0..count.cast_signed() } else { own..own + 1 } {
+                    out.topics[at]
+                        .tracker
+                        .end_change(out.next + 1, fingerprint(message.key(), message.value()));
+                    let part = (index, messages.len());
+                    self.sent.extend(place.map(|place| SentEvent {
+                        number: out.next,
+                        place,
+                        operation,
+                        part,
+                    }));
+                    if out.run.config.outbox.is_some() {
+                        let own =
+                            || message.headers().iter().chain(id.map(|(name, text)| (*name, text.as_str())));
+                        let own = || own().map(|(name, text)| (name, Some(text.as_bytes())));
+                        out.send_now(at, partition, message, || own().chain(route.encoder.outbox_headers()))
+                            .await?;
+                    } else {
+                        out.send(at, partition, message, id).await?;
+                    }
                 }
             }
             tokio::task::coop::consume_budget().await;
@@ -170,7 +215,8 @@ impl Events {
         let Some(registry) = &run.config.schema_registry else { return Ok(()) };
         let client = self.registry.client(&run.config, registry, &run.ctx.tasks).await?;
         let route = self.routes.get(route);
-        let ([key, value], mut ids) = (route.encoder.avro_schemas(), [u32::MAX; 2]);
+        let TableEncoder::Debezium(encoder) = &mut route.encoder else { return Ok(()) };
+        let ([key, value], mut ids) = (encoder.avro_schemas(), [u32::MAX; 2]);
         for (at, (part, schema)) in [("key", key), ("value", value)].into_iter().enumerate() {
             let (Some(schema), subject) = (schema, format!("{}-{part}", route.topic)) else { continue };
             match super::registry::event_schema_id(client, &subject, &schema, may_register).await? {
@@ -179,17 +225,24 @@ impl Events {
                 Err(_) => {}
             }
         }
-        route.encoder.set_schema_ids(ids[0], ids[1]);
+        encoder.set_schema_ids(ids[0], ids[1]);
         Ok(())
     }
 
     /// Turns a `Record` error into a halt, because the pump would offer to skip a whole block.
     pub(super) fn halt_at_event(&self, run: &RunContext, error: &SinkError) -> SinkError {
-        let table = run.deliveries.rejected().and_then(|(_, topic)| self.routes.table_in(&topic));
+        let (rejected, mut event) = (run.deliveries.rejected(), "an event".to_owned());
+        if let Some(sent) =
+            rejected.as_ref().and_then(|(number, _)| self.sent.iter().find(|it| it.number == *number))
+        {
+            sent.place.write_id(&mut event, sent.operation, sent.part.0, sent.part.1);
+            event.insert_str(0, "event ");
+        }
+        let table = rejected.and_then(|(_, topic)| self.routes.table_in(&topic));
         let table = table.map_or(String::new(), |table| format!(" of table {table}"));
         let reason = error.to_string().replace(&format!("; {}", faults::SET_ASIDE), "");
         let message = format!(
-            "cannot deliver an event{table}: {reason}; then run `tidewire sinks restart {} --tree {}`, which skips nothing",
+            "cannot deliver {event}{table}: {reason}; then run `tidewire sinks restart {} --tree {}`, which skips nothing",
             run.ctx.sink, run.ctx.tree
         );
         SinkError::new(SinkErrorKind::Config, message)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidewire_connectors_base::internal::{
-    ColumnGuard, EventEncoder, EventTable, EventTransaction, RowEvent, RowOperation, TableEvent,
+    ColumnGuard, EventPlace, EventTable, EventTransaction, RowEvent, RowOperation, TableEncoder, TableEvent,
     check_prefixes, event_topic, is_selected,
 };
 use tidewire_core::error::SinkError;
@@ -20,7 +20,7 @@ use crate::sink::topics::SinkTopics;
 pub(crate) struct TableRoute {
     pub(crate) table: String,
     pub(crate) topic: Arc<str>,
-    pub(crate) encoder: EventEncoder,
+    pub(crate) encoder: TableEncoder,
     /// The index of the topic in the run. Only the first event opens it, so that empty tables get no topic.
     pub(super) topic_index: Option<usize>,
     /// The difference of the key's Avro schema from that in the registry.
@@ -39,7 +39,7 @@ enum TableTarget {
 struct OutboxRoutes {
     table: EventTable,
     /// Reads the routing column.
-    encoder: EventEncoder,
+    encoder: TableEncoder,
     by_topic: BTreeMap<String, u64>,
 }
 
@@ -47,6 +47,8 @@ struct OutboxRoutes {
 pub(crate) struct RoutedEvent<'a> {
     pub(super) route: u64,
     pub(crate) transaction: EventTransaction,
+    /// Set only in the format `exact`.
+    pub(super) place: Option<EventPlace>,
     pub(crate) event: RowEvent<'a>,
 }
 
@@ -61,6 +63,7 @@ pub(crate) struct TableRoutes {
     pub(super) expected_topics: Option<BTreeSet<Arc<str>>>,
     replaced: Vec<u64>,
     transaction: EventTransaction,
+    place: Option<EventPlace>,
 }
 
 impl TableRoutes {
@@ -80,6 +83,7 @@ impl TableRoutes {
         }
         (self.added.start, self.expected_topics) = (self.added.end, None);
         let (mut rest, mut events, mut described) = (&block.events[..], Vec::new(), Vec::new());
+        let send_truncates = run.config.event_settings(&run.topic).send_truncates;
         let damaged = || unreadable("an event of the source");
         while !rest.is_empty() {
             match TableEvent::read(&mut rest).ok_or_else(damaged)? {
@@ -98,10 +102,11 @@ impl TableRoutes {
                     };
                     self.expected_topics = Some(tables.iter().filter_map(topic).collect());
                 }
-                TableEvent::Place(_) => {}
+                TableEvent::Place(place) => self.place = Some(place),
                 TableEvent::Transaction(transaction) => self.transaction = transaction,
-                TableEvent::Change(event)
-                    if event.operation == RowOperation::Truncate && !run.config.send_truncates => {}
+                TableEvent::Change(event) if event.operation == RowOperation::Truncate && !send_truncates => {
+                    _ = self.place.as_mut().map(EventPlace::take);
+                }
                 TableEvent::Change(event) => {
                     guard.check_described()?;
                     let route = match self.current.get(&event.table).ok_or_else(damaged)? {
@@ -109,11 +114,8 @@ impl TableRoutes {
                         TableTarget::Route(route) => Some(*route),
                         TableTarget::Outbox(_) => self.route_outbox(&event, run, topics)?,
                     };
-                    events.extend(route.map(|route| RoutedEvent {
-                        route,
-                        transaction: self.transaction,
-                        event,
-                    }));
+                    let (transaction, place) = (self.transaction, self.place.as_mut().map(EventPlace::take));
+                    events.extend(route.map(|route| RoutedEvent { route, transaction, place, event }));
                 }
             }
         }
@@ -215,6 +217,6 @@ fn name_of(table: &EventTable) -> String {
     format!("{}.{}", table.description.schema, table.description.name)
 }
 
-fn encoder_of(table: &EventTable, run: &RunContext) -> Result<EventEncoder, SinkError> {
-    EventEncoder::new(&run.config.event_settings(&run.topic), table)
+fn encoder_of(table: &EventTable, run: &RunContext) -> Result<TableEncoder, SinkError> {
+    TableEncoder::new(&run.config.event_settings(&run.topic), table)
 }

@@ -4,6 +4,7 @@ use tidewire_connectors_base::internal::{TableDescription, TableState, TypeDescr
 use tidewire_source::testing::SourceRig;
 
 use super::{CREATE_SLOT, PUBLISH, Pipe};
+use crate::FirstCopy;
 
 /// Runs a migration, and waits until the source has listed the tables after it.
 async fn migrate(pipe: &mut Pipe, sql: &str) {
@@ -117,7 +118,7 @@ async fn needs_stores_a_generated_column_has_only_its_own_former_names() {
     ))
     .await;
     pipe.database.run(CREATE_SLOT).await;
-    pipe.database.config.first_copy = false;
+    pipe.database.config.first_copy = FirstCopy::ExistingSlot;
     pipe.start().await;
     pipe.database.run("INSERT INTO t VALUES (1)").await;
     pipe.expect(&["c t 1"]).await;

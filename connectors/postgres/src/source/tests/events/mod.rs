@@ -1,7 +1,9 @@
 //! Tests of `mode = "changes"`, and the [`Pipe`] that plays their sink.
 
 mod copies;
+mod exact;
 mod migrations;
+mod schedules;
 mod slots;
 mod streaming;
 
@@ -9,9 +11,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tidewire_connectors_base::internal::{
-    Datum, EventParts, EventTable, EventTransaction, RowOperation, TableEvent,
+    Datum, EventParts, EventPlace, EventTable, EventTransaction, RowOperation, TableEvent,
 };
 use tidewire_core::limits::Limits;
+use tidewire_core::reports::EventNeeds;
 use tidewire_source::testing::{BlockSink, SourceRig};
 use tidewire_source::{SourceReport, SourceState};
 use tokio::time::{Instant, timeout};
@@ -30,6 +33,10 @@ struct Delivered {
     text: String,
     operation: RowOperation,
     lsn: u64,
+    /// The ID of its last message, if the source has sent places.
+    id: String,
+    old: Option<Vec<Datum<'static>>>,
+    new: Option<Vec<Datum<'static>>>,
     table: EventTable,
     transaction: EventTransaction,
 }
@@ -42,6 +49,7 @@ struct Pipe {
     parts: EventParts,
     tables: BTreeMap<u32, EventTable>,
     transaction: Option<EventTransaction>,
+    place: EventPlace,
     changes: VecDeque<Delivered>,
 }
 
@@ -61,6 +69,7 @@ impl Pipe {
             parts: EventParts::default(),
             tables: BTreeMap::new(),
             transaction: None,
+            place: EventPlace::default(),
             changes: VecDeque::new(),
         }
     }
@@ -70,6 +79,13 @@ impl Pipe {
         let mut pipe = Self::new(setup).await;
         pipe.start().await;
         pipe.settle().await;
+        pipe
+    }
+
+    /// Returns a pipe whose sink has the format `exact`, and is not started yet.
+    async fn exact(setup: &str) -> Self {
+        let mut pipe = Self::new(setup).await;
+        pipe.sink.needs = EventNeeds { is_exact: true, keeps_tables: true };
         pipe
     }
 
@@ -92,7 +108,7 @@ impl Pipe {
         while !is_done(self).await {
             assert!(Instant::now() < deadline, "{} changes, {:?}", self.changes.len(), self.rig.report());
             let Ok(block) = timeout(Duration::from_millis(50), self.sink.deliver()).await else { continue };
-            assert!(block.position.len() < 500);
+            assert!(block.position.len() < if self.sink.needs.is_exact { 700 } else { 500 });
             if block.is_first {
                 (self.tables, self.transaction, self.parts) = Default::default();
             }
@@ -108,11 +124,12 @@ impl Pipe {
         match event {
             TableEvent::Table(table) => _ = self.tables.insert(table.description.oid, *table),
             TableEvent::Announced(_) => {}
+            TableEvent::Place(place) if self.sink.needs.is_exact => self.place = place,
             TableEvent::Place(_) => panic!("the Kafka sink of an older release cannot read a place"),
             TableEvent::Transaction(transaction) => self.transaction = Some(transaction),
             TableEvent::Change(change) => {
                 let (table, operation) = (self.tables[&change.table].clone(), change.operation);
-                let letter = ["c", "u", "d", "t"].get(operation as usize).unwrap_or(&"r");
+                let letter = ["c", "u", "d", "t", "r", "r", "r", "r", "r", "e"][operation as usize];
                 let mut text = format!("{letter} {}", table.description.name);
                 for row in change.old.iter().chain(&change.new) {
                     assert_eq!(row.len(), table.description.columns.len());
@@ -124,7 +141,25 @@ impl Pipe {
                     text += &format!(" {}", values.collect::<Vec<_>>().join(","));
                 }
                 let transaction = self.transaction.unwrap();
-                self.changes.push_back(Delivered { text, operation, lsn: change.lsn, table, transaction });
+                let mut id = String::new();
+                self.place.take().write_id(&mut id, operation, 0, 1);
+                let own = |datum| match datum {
+                    Datum::Text(text) => Datum::Text(text.into_owned().into()),
+                    Datum::Null => Datum::Null,
+                    Datum::Unchanged => Datum::Unchanged,
+                };
+                let [old, new] =
+                    [change.old, change.new].map(|row| row.map(|row| row.into_iter().map(own).collect()));
+                self.changes.push_back(Delivered {
+                    text,
+                    operation,
+                    lsn: change.lsn,
+                    id,
+                    old,
+                    new,
+                    table,
+                    transaction,
+                });
             }
         }
     }

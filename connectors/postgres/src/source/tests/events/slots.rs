@@ -4,14 +4,14 @@ use tidewire_source::testing::{BlockSink, SourceRig};
 
 use super::{CREATE_SLOT, Database, PUBLISH, Pipe, TABLE, says};
 use crate::test_server::TestServer;
-use crate::{OnLargeRow, PostgresSourceConfig, PostgresSourceMode};
+use crate::{FirstCopy, OnLargeRow, PostgresSourceConfig, PostgresSourceMode};
 
 const ADVANCE_SLOT: &str = "SELECT pg_replication_slot_advance('$SLOT', pg_current_wal_flush_lsn())";
 
 #[test]
 fn settings_of_the_other_mode_are_refused() {
     let mut config = PostgresSourceConfig::new("postgres://user@localhost/shop", "p", "s");
-    (config.first_copy, config.on_large_row) = (false, OnLargeRow::Skip);
+    (config.first_copy, config.on_large_row) = (FirstCopy::Skip, OnLargeRow::Skip);
     assert!(config.clone().validate().unwrap_err().to_string().contains("first_copy"));
     config.mode = PostgresSourceMode::Changes;
     assert!(config.validate().unwrap_err().to_string().contains("on_large_row"));
@@ -20,7 +20,9 @@ fn settings_of_the_other_mode_are_refused() {
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_an_existing_slot_loses_no_change_with_or_without_a_first_copy() {
-    for (first_copy, expected) in [(false, &["d t 1,-"][..]), (true, &["d t 1,-", "r t 2,-"])] {
+    for (first_copy, expected) in
+        [(FirstCopy::ExistingSlot, &["d t 1,-"][..]), (FirstCopy::Copy, &["d t 1,-", "r t 2,-"])]
+    {
         let mut pipe =
             Pipe::new(&format!("{TABLE} CREATE TABLE idle (); INSERT INTO t VALUES (1), (2); {PUBLISH}"))
                 .await;
@@ -29,7 +31,7 @@ async fn needs_stores_an_existing_slot_loses_no_change_with_or_without_a_first_c
         pipe.interrupt("DELETE FROM t WHERE id = 1").await;
         pipe.deliver_until(async |pipe| pipe.tables.len() == 2).await;
         assert!(pipe.changes.is_empty() && pipe.sink.progress().position.is_empty());
-        if first_copy {
+        if first_copy == FirstCopy::Copy {
             pipe.expect_halt("has unread changes").await;
             pipe.start().await;
             pipe.expect_halt("first_copy = false").await;
@@ -50,7 +52,7 @@ async fn needs_stores_a_slot_in_use_is_awaited_and_no_source_changes_its_mode() 
     database.wait_until_equal(&other, &["t"]).await;
     let mut pipe = Pipe::of(database).await;
     pipe.confirm_all().await;
-    pipe.database.config.first_copy = false;
+    pipe.database.config.first_copy = FirstCopy::ExistingSlot;
     pipe.start().await;
     pipe.deliver_until(async |pipe| says(&pipe.rig.report(), "once you stop Debezium")).await;
     other.start(pipe.database.source()).await;
@@ -59,7 +61,7 @@ async fn needs_stores_a_slot_in_use_is_awaited_and_no_source_changes_its_mode() 
     pipe.expect(&["c t 2,-"]).await;
     pipe.settle().await;
     pipe.database.config.mode = PostgresSourceMode::Rows;
-    pipe.database.config.first_copy = true;
+    pipe.database.config.first_copy = FirstCopy::Copy;
     pipe.start().await;
     pipe.expect_halt("cannot be changed").await;
     pipe.finish().await;
@@ -69,7 +71,7 @@ async fn needs_stores_a_slot_in_use_is_awaited_and_no_source_changes_its_mode() 
 #[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_slot_that_cannot_be_adopted_gets_a_clear_error() {
     let mut pipe = Pipe::new(&format!("{TABLE} {PUBLISH}")).await;
-    pipe.database.config.first_copy = false;
+    pipe.database.config.first_copy = FirstCopy::ExistingSlot;
     pipe.start().await;
     pipe.expect_halt("does not exist, but first_copy = false").await;
     pipe.interrupt("SELECT pg_create_physical_replication_slot('$SLOT')").await;

@@ -1,34 +1,27 @@
-//! Converts PostgreSQL's text form of a value to JSON, without parsing numbers, so that nothing is rounded.
+//! Converts PostgreSQL's text form of a value to JSON, for stored rows and for the format `exact`.
+//!
+//! Numbers are not parsed, so nothing is rounded.
 
-use tidewire_connectors_base::internal::split_quoted;
-use tokio_postgres::types::Type;
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
 
 /// How a value that is not an array appears in JSON.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Scalar {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Scalar {
+    /// `true` or `false`.
     Boolean,
     /// An integer or a float. `numeric` is text, because most JSON parsers would round it.
     Number,
     /// A timestamp with or without a time zone.
     Timestamp,
+    /// A document, which is embedded as it is.
     Json,
+    /// A string with PostgreSQL's text.
     Text,
 }
 
 impl Scalar {
-    /// Returns the mapping for a type that is neither a domain nor an array.
-    pub(super) fn of(type_oid: u32) -> Self {
-        match Type::from_oid(type_oid) {
-            Some(Type::BOOL) => Self::Boolean,
-            Some(Type::INT2 | Type::INT4 | Type::INT8 | Type::OID | Type::FLOAT4 | Type::FLOAT8) => {
-                Self::Number
-            }
-            Some(Type::TIMESTAMP | Type::TIMESTAMPTZ) => Self::Timestamp,
-            Some(Type::JSON | Type::JSONB) => Self::Json,
-            _ => Self::Text,
-        }
-    }
-
     fn write(self, json: &mut Vec<u8>, text: &str) {
         match self {
             Self::Boolean => json.extend_from_slice(if text == "t" { b"true" } else { b"false" }),
@@ -51,15 +44,22 @@ impl Scalar {
 }
 
 /// How the values of a column appear in JSON.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ValueKind {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ValueKind {
+    /// A single value.
     Scalar(Scalar),
-    Array { item: Scalar, delimiter: u8 },
+    /// An array with any number of dimensions.
+    Array {
+        /// The mapping of its items.
+        item: Scalar,
+        /// The character between the items in its text form.
+        delimiter: u8,
+    },
 }
 
 impl ValueKind {
     /// Returns the mapping for an array of `item`.
-    pub(super) fn array_of(item: Self, delimiter: u8) -> Self {
+    pub fn array_of(item: Self, delimiter: u8) -> Self {
         let item = match item {
             // Embedded, these items could be mistaken for a null item or for another dimension.
             Self::Scalar(Scalar::Json) | Self::Array { .. } => Scalar::Text,
@@ -69,7 +69,7 @@ impl ValueKind {
     }
 
     /// Appends the JSON for the value with the text form `text`.
-    pub(super) fn write(self, json: &mut Vec<u8>, text: &str) {
+    pub fn write(self, json: &mut Vec<u8>, text: &str) {
         match self {
             Self::Scalar(scalar) => scalar.write(json, text),
             Self::Array { item, delimiter } if text.starts_with('{') => {
@@ -109,7 +109,8 @@ fn write_array(json: &mut Vec<u8>, mut rest: &str, item: Scalar, delimiter: char
     }
 }
 
-pub(super) fn write_string(json: &mut Vec<u8>, text: &str) {
+/// Appends text as a JSON string.
+pub fn write_string(json: &mut Vec<u8>, text: &str) {
     // Without an early exit, the compiler checks many bytes at once.
     let needs_escapes =
         text.bytes().fold(false, |found, byte| found | (byte < b' ') | (byte == b'"') | (byte == b'\\'));
@@ -120,4 +121,22 @@ pub(super) fn write_string(json: &mut Vec<u8>, text: &str) {
         return;
     }
     serde_json::to_writer(json, text).expect("a string can always be written to memory");
+}
+
+/// Returns the unescaped text before the closing quote of an array's item, and the text after it.
+pub(crate) fn split_quoted(quoted: &str) -> (Cow<'_, str>, &str) {
+    let end = quoted.find(['"', '\\']).unwrap_or(quoted.len());
+    let (plain, rest) = quoted.split_at(end);
+    if let Some(rest) = rest.strip_prefix('"') {
+        return (Cow::Borrowed(plain), rest);
+    }
+    let (mut text, mut characters) = (plain.to_owned(), rest.chars());
+    while let Some(character) = characters.next() {
+        match character {
+            '"' => break,
+            '\\' => text.extend(characters.next()),
+            _ => text.push(character),
+        }
+    }
+    (Cow::Owned(text), characters.as_str())
 }
