@@ -23,9 +23,10 @@ pub(super) fn connectors(root: &Value) -> Result<Vec<Properties>, String> {
     Ok(found)
 }
 
-/// Returns the options of a file that has one object and no nesting.
+/// Returns the options of a file that has one object without nesting, which may be under `config`.
 pub(super) fn flat(root: &Value) -> Option<Properties> {
     let document = if let Some([only]) = root.as_array().map(Vec::as_slice) { only } else { root };
+    let document = document.get("config").unwrap_or(document);
     options(document).ok().filter(|_| document.is_object())
 }
 

@@ -35,7 +35,10 @@ fn a_repeated_option_is_found() {
 fn a_bad_file_gets_its_cause_and_is_not_quoted() {
     for (text, cause) in [
         (r#"{"database.password": hunter2}"#, "not valid JSON: expected value at line 1"),
-        (r#"{"database.password": ["hunter2"]}"#, "the value of database.password is an array"),
+        (
+            r#"{"connector.class": "Postgres", "database.password": ["hunter2"]}"#,
+            "the value of database.password is an array",
+        ),
         (r#"["hunter2"]"#, "is a JSON array"),
         ("\ndatabase.password=hunter2\\u12", "line 2 has \\u"),
         ("h\0u\0", "is not text"),
