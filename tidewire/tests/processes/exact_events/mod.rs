@@ -1,7 +1,7 @@
 //! The default change events, from a real database to the manual's receiver.
 #![expect(clippy::disallowed_methods, reason = "sets up and reads real files beside a real process")]
 
-mod types;
+mod built_in_types;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};

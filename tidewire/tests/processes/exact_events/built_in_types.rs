@@ -5,12 +5,12 @@ use crate::processes::random;
 
 /// Text with everything that one of the encodings escapes, and numbers and times of any size.
 const GENERATORS: &str = r#"
-    CREATE FUNCTION pick(VARIADIC anyarray) RETURNS anyelement LANGUAGE sql AS 'SELECT $1[1 + floor(random() * cardinality($1))]';
+    CREATE FUNCTION pick(VARIADIC text[]) RETURNS text LANGUAGE sql AS 'SELECT $1[1 + floor(random() * cardinality($1))]';
     CREATE FUNCTION words() RETURNS text LANGUAGE sql AS $$
         SELECT pick('', 'NULL', 'null', string_agg(pick('a', ' ', '"', '\', chr(39), ',', ';', '{', '}', '(', E'\n', E'\t', E'\x01', 'ä', '😀'), ''))
         FROM generate_series(1, 8) $$;
     CREATE FUNCTION whole(bits int) RETURNS numeric LANGUAGE sql AS $$
-        SELECT pick(2::numeric ^ bits - 1, -(2::numeric ^ bits), (random() - 0.5)::numeric * 2::numeric ^ bits)::numeric(30) $$;
+        SELECT greatest(-edge, least(edge - 1, (random() - 0.5)::numeric * 3 * edge))::numeric(30) FROM power(2::numeric, bits) edge $$;
     CREATE FUNCTION fraction(digits int) RETURNS text LANGUAGE sql AS $$
         SELECT pick('NaN', 'Infinity', '-Infinity', '0', '12.50', ((random() - 0.5) * 10 ^ ((random() - 0.5) * 2 * digits))::text) $$;
     CREATE FUNCTION moment() RETURNS text LANGUAGE sql AS $$
@@ -73,23 +73,24 @@ fn table_for(name: &str, expression: &str) -> (String, String) {
     let (kind, table) = (format!("pg_catalog.\"{name}\""), format!("of_{name}"));
     // PostgreSQL would read the items of an array of documents as strings within JSON.
     let item = if name.starts_with("json") && name != "jsonpath" { "text".to_owned() } else { kind.clone() };
-    let columns = |item: &str, domain: &str| {
+    let columns = |item: &str, domain: &str, domain_item: &str| {
         format!(
-            "id int, large text, plain {kind}, list {item}[], grid {item}[], bounded {item}[], domain {table}_domain, \
-             domains {domain}[], composite {table}_pair, composites {table}_pair[], range {table}_range"
+            "id int, plain {kind}, list {item}[], grid {item}[], bounded {item}[], domain {domain}, domains {domain_item}[], \
+             composite {table}_pair, composites {table}_pair[], range {table}_range, large text"
         )
     };
     let domain = format!("{table}_domain");
     let create = format!(
         "CREATE DOMAIN {domain} AS {kind}; CREATE TYPE {table}_pair AS (value {kind}, note text);
-         DO $$ BEGIN CREATE TYPE {table}_range AS RANGE (subtype = {kind});
-             EXCEPTION WHEN undefined_object THEN CREATE TYPE {table}_range AS RANGE (subtype = text); END $$;
+         DO $$ BEGIN CREATE TYPE {table}_range AS RANGE (subtype = {kind}, multirange_type_name = {table}_spans);
+             EXCEPTION WHEN undefined_object THEN
+             CREATE TYPE {table}_range AS RANGE (subtype = text, multirange_type_name = {table}_spans); END $$;
          CREATE TABLE {table} ({}, PRIMARY KEY (id)); ALTER TABLE {table} ALTER large SET STORAGE EXTERNAL;
          CREATE TYPE {table}_shape AS ({});
          CREATE FUNCTION {table}_value() RETURNS {kind} LANGUAGE sql
              AS $$ SELECT CASE WHEN random() < 0.85 THEN ({expression})::text::{kind} END $$;",
-        columns(&kind, &domain),
-        columns(&item, if item == kind { &domain } else { &item }),
+        columns(&kind, &domain, &domain),
+        columns(&item, &kind, &item),
     );
     let (value, pair) = (format!("{table}_value()"), format!("({table}_value(), words())::{table}_pair"));
     let (list, quoted) = (
@@ -100,10 +101,10 @@ fn table_for(name: &str, expression: &str) -> (String, String) {
     let list =
         if name.ends_with("vector") { format!("('{{' || {quoted} || ',NULL}}')::{kind}[]") } else { list };
     let insert = format!(
-        "INSERT INTO {table} SELECT id, rpad(words(), 3000, 'x'), {value}, {list},
+        "INSERT INTO {table} SELECT id, {value}, {list},
              ('{{{{' || {quoted} || '}}' || (SELECT typdelim::text FROM pg_type WHERE oid = '{kind}'::regtype) || '{{NULL}}}}')::{kind}[],
              ('[0:0]={{' || {quoted} || '}}')::{kind}[], {value}, ({list})::text::{domain}[], {pair}, ARRAY[{pair}, NULL],
-             ('[' || {quoted} || ',)')::{table}_range
+             ('[' || {quoted} || ',)')::{table}_range, rpad(words(), 3000, 'x')
          FROM generate_series($FIRST, $FIRST + 7) id;"
     );
     (create, insert)
