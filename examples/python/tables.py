@@ -16,6 +16,8 @@ def encode(row: dict[str, Any]) -> str:
 
 def apply(db: sqlite3.Connection, event: dict[str, Any]) -> None:
     table, event_id, change = event["table"], event["id"], event["value"]
+    if change is None:
+        return  # A tombstone adds nothing to its delete.
     clears_table = change["op"] in ("t", "e")
     key = "" if clears_table else encode(event["key"]) if event["key"] else event_id
     known = db.execute("SELECT key, id, row FROM rows WHERE name = ? AND key IN (?, '')", (table, key)).fetchall()

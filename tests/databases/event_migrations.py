@@ -3,7 +3,7 @@
 import json
 import time
 from contextlib import closing
-from itertools import count, islice
+from itertools import islice
 
 from application import Load, fill_empty_tables, migrate
 from brokers import wait_for
@@ -51,11 +51,15 @@ class EventReceivers:
         self.copies["Kafka"].apply(events)
 
     def kill_during_copy(self) -> None:
-        """Kills the site as soon as one of its sources, in turn, has sent a part of the large table."""
-        name, deadline = ("db", "hook")[self.kills % 2], time.monotonic() + SECONDS
+        """Migrates the large table, and kills the site once one of its sources, in turn, has sent a part of it."""
+        name, deadline, migrate_at = ("db", "hook")[self.kills % 2], time.monotonic() + SECONDS, 0.0
         while True:
+            # A fast copy can pass between two requests for the status.
+            if time.monotonic() > migrate_at:
+                self.pipeline.source.execute("ALTER TABLE ballast ALTER cents TYPE bigint USING cents + 1")
+                migrate_at = time.monotonic() + 30
             (source,) = (source for source in self.site.status()["sources"] if source["name"] == name)
-            if any(table["name"] == "ballast" and table["state"] == "copying" and table["rows"] for table in source["tables"]):
+            if any(table["name"] == "ballast" and table["state"] == "copying" and table["rows"] for table in source.get("tables", [])):
                 break
             assert time.monotonic() < deadline, f"{name} does not copy the table: {source}"
             time.sleep(0.01)
@@ -93,11 +97,9 @@ def follow_migrations(pipeline: Pipeline, skip: int, limit: int | None) -> None:
     for _ in islice(steps, skip):
         fill_empty_tables(pipeline.source)
     receivers, remaining, total, began = EventReceivers(pipeline), islice(steps, limit), 0, time.monotonic()
-    for number in count():
+    while True:
         names = []
         with load.running():
-            if number:
-                pipeline.source.execute("ALTER TABLE ballast ALTER cents TYPE bigint USING cents + 1")
             receivers.kill_during_copy()
             for name in islice(remaining, GROUP):
                 names.append(name)

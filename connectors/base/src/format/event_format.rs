@@ -8,6 +8,9 @@ use super::events::{EventEncoder, EventSettings};
 use super::exact::ExactEncoder;
 use crate::tables::{EventTable, EventTransaction, RowEvent};
 
+/// The note of a sink that has halted because its format would change.
+const REFUSED_NOTE: &str = "refused_format";
+
 /// Encodes the events that follow one description of a table.
 pub enum TableEncoder {
     /// The format `exact`.
@@ -72,13 +75,19 @@ impl TableEncoder {
 /// # Errors
 /// Returns a `Config` error that names both remedies.
 pub fn check_format(ctx: &SinkContext, was_exact: bool, is_exact: bool) -> Result<(), SinkError> {
-    if was_exact == is_exact || ctx.restart.is_accepted {
+    // An operator who accepts another halt has not been told about the format.
+    let is_allowed =
+        was_exact == is_exact || ctx.restart.is_accepted && ctx.findings.note(REFUSED_NOTE).is_some();
+    if !ctx.restart.is_accepted || !is_allowed {
+        ctx.findings.set_note(REFUSED_NOTE, (!is_allowed).then_some("yes"));
+    }
+    if is_allowed {
         return Ok(());
     }
     let [old, new] = [was_exact, is_exact].map(|is_exact| if is_exact { "exact" } else { "debezium" });
     let message = format!(
-        "the sink has delivered its events in the format {old:?}, but would now use {new:?}; set format = {old:?} and \
-         send SIGHUP, or run `tidewire sinks accept {} --tree {}` once its receivers can read the new format",
+        "the sink has delivered its events in the format {old:?}, but would now use {new:?}; if its receivers can \
+         read that, run `tidewire sinks accept {} --tree {}`; otherwise set format = {old:?} and send SIGHUP",
         ctx.sink, ctx.tree
     );
     Err(SinkError::new(SinkErrorKind::Config, message))

@@ -225,7 +225,11 @@ impl<'a> Catalog<'a> {
         let rows = self
             .query(REVISIONS, &[(&self.config.publication, Type::TEXT), (&oids, Type::OID_ARRAY)])
             .await?;
-        Revisions::from_rows(&rows)
+        // A source of events copies the table by itself once the partition is logged.
+        if self.config.mode == PostgresSourceMode::Rows {
+            Revisions::check_logged(&rows)?;
+        }
+        Ok(Revisions::from_rows(&rows))
     }
 
     /// Returns the shape of each of `tables`, which must be ordered by OID.
@@ -245,23 +249,22 @@ impl<'a> Catalog<'a> {
 
     /// Returns the published tables, ordered by OID.
     pub(super) async fn tables(&self) -> Result<Vec<Table>, SourceError> {
+        // Not all events have to add up to a table, so an outbox may publish only its inserts.
+        self.check_publication(self.config.mode == PostgresSourceMode::Rows).await?;
+        self.forget_renamed_types().await?;
+        let sql = format!("SELECT *, {} AS definitions FROM ({TABLES}) c ORDER BY oid", definitions_sql());
+        let rows = self.query(&sql, &[(&self.config.publication, Type::TEXT)]).await?;
+        rows.iter().map(|row| Table::from_row(row, &self.config.key_prefix)).collect()
+    }
+
+    /// Checks that the publication exists, and if necessary that it has every kind of change.
+    pub(super) async fn check_publication(&self, needs_all_changes: bool) -> Result<(), SourceError> {
         let name = &self.config.publication;
-        let problem = match self
-            .query(PUBLICATION, &[(name, Type::TEXT)])
-            .await?
-            .first()
-            // Events need not add up to the table, so an outbox may publish only its inserts.
-            .map(|row| row.get(0) || self.config.mode == PostgresSourceMode::Changes)
-        {
+        let rows = self.query(PUBLICATION, &[(name, Type::TEXT)]).await?;
+        let problem = match rows.first().map(|row| row.get(0) || !needs_all_changes) {
             None => "does not exist; create it as the tables' owner with CREATE PUBLICATION ... FOR TABLE",
             Some(false) => "leaves out some changes; set publish = 'insert, update, delete, truncate'",
-            Some(true) => {
-                self.forget_renamed_types().await?;
-                let sql =
-                    format!("SELECT *, {} AS definitions FROM ({TABLES}) c ORDER BY oid", definitions_sql());
-                let rows = self.query(&sql, &[(name, Type::TEXT)]).await?;
-                return rows.iter().map(|row| Table::from_row(row, &self.config.key_prefix)).collect();
-            }
+            Some(true) => return Ok(()),
         };
         Err(SourceError::halt(format!("publication {name:?} {problem}, then resume the source")))
     }

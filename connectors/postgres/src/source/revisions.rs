@@ -65,8 +65,8 @@ impl PartialEq for Revisions {
 }
 
 impl Revisions {
-    /// Reads the result of [`REVISIONS`].
-    pub(super) fn from_rows(rows: &[Row]) -> Result<Self, SourceError> {
+    /// Checks that the result of [`REVISIONS`] has no unlogged partition.
+    pub(super) fn check_logged(rows: &[Row]) -> Result<(), SourceError> {
         if let Some(row) = rows.iter().find(|row| row.get(2)) {
             return Err(SourceError::halt(format!(
                 "partition {} is unlogged, so PostgreSQL does not publish its changes; run ALTER TABLE with SET \
@@ -74,11 +74,16 @@ impl Revisions {
                 row.get::<_, &str>(3)
             )));
         }
+        Ok(())
+    }
+
+    /// Reads the result of [`REVISIONS`].
+    pub(super) fn from_rows(rows: &[Row]) -> Self {
         let [hashes, without_toast] = [0, 1].map(|index: usize| {
             let hash = |row: &Row| fingerprint([row.get::<_, Vec<&str>>(4)[index]]);
             rows.iter().map(|row| ((row.get(0), row.get(1)), hash(row))).collect()
         });
-        Ok(Self { hashes, without_toast })
+        Self { hashes, without_toast }
     }
 
     /// Returns the tables whose revision, or that of a partition, differs in `current`.

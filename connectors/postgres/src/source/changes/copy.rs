@@ -29,8 +29,10 @@ use crate::source::wire::{ReplicationConnection, malformed};
 const SNAPSHOT_FACTS: &str =
     "SELECT pg_snapshot_xmax(pg_current_snapshot()), (extract(epoch FROM clock_timestamp()) * 1000000)::int8";
 
-const TABLE_NAME: &str =
-    "SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $1";
+/// The name of a table, and the OIDs of its ancestors if it is a partition.
+const TABLE_NAME: &str = "
+    SELECT nspname, relname, ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid))
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $1";
 
 /// Returns whether a copy is due, and would not have to hold up the stream to wait for something.
 pub(super) async fn can_continue(sender: &mut EventSender<'_>) -> Result<bool, SourceError> {
@@ -120,11 +122,16 @@ async fn send_tables(
     let progress = sender.position.copy.get_or_insert_default();
     let names = || tables.iter().map(|table| (&table.name.schema, &table.name.table, table.oid));
     progress.ends = progress.ends.or(names().min().zip(names().max()).map(|(first, last)| (first.2, last.2)));
+    sender.failed_tables.retain(|oid| tables::find(&tables, *oid).is_some());
     let mut ordered = tables.clone();
     ordered.sort_by_key(|table| progress.rank(table.oid));
     for table in &mut ordered {
         let request = sender.requests.tables.get(&table.oid).map_or(0, |listed| listed.request);
         if !sender.position.is_copying(table.oid, request) {
+            continue;
+        }
+        if let Some(denial) = table.denial.filter(|_| sender.watch.is_some()) {
+            postpone(sender, table, &denial);
             continue;
         }
         if !sender.needs.is_exact {
@@ -139,12 +146,17 @@ async fn send_tables(
         match copy.send_rows(snapshot, turn.as_mut(), &mut stored_at).await {
             // A new run would move the position again, so the failures would never count as a problem.
             Err(error) if error.is_retryable() && copy.rows == 0 => {
-                return Ok(note_failure(sender, table, &error));
+                // A migration may have overtaken the snapshot, so the first failure is followed by a new one at once.
+                let is_first = sender.failed_tables.insert(table.oid);
+                if !is_first {
+                    postpone(sender, table, &error);
+                }
+                return Ok(is_first);
             }
             Ok(false) => return Ok(true),
             result => _ = result?,
         }
-        sender.failed_table = None;
+        sender.failed_tables.remove(&table.oid);
     }
     // A block is only cut before a row, so the last row is still at hand, even if empty tables have followed it.
     sender.mark_last(RowOperation::CopyLast);
@@ -152,16 +164,15 @@ async fn send_tables(
     (sender.position.served, sender.position.copy) = (sender.position.begun(), None);
     sender.position.plan_copy(&sender.requests, false);
     sender.ctx.reporter().set_table(None);
-    sender.ctx.reporter().set_problem(None);
-    Ok(true)
+    sender.clear_problem();
+    Ok(sender.failed_tables.is_empty())
 }
 
-/// Returns whether to try again at once, as is right after a migration has overtaken the snapshot. A second failure is
-/// reported, and then the table waits behind the others.
-fn note_failure(sender: &mut EventSender<'_>, table: &Table, error: &SourceError) -> bool {
-    if sender.failed_table.replace(table.oid) != Some(table.oid) {
-        return true;
-    }
+/// Reports a table that cannot be copied. If the source copies by itself, the table then waits behind the others.
+fn postpone(sender: &mut EventSender<'_>, table: &Table, error: &dyn std::fmt::Display) {
+    sender.failed_tables.insert(table.oid);
+    // Rights can change without a migration.
+    sender.listing.forget_tables();
     sender.ctx.reporter().set_problem(Some(format!("cannot copy table {}: {error}", table.name)));
     if let Some(mut watch) = sender.watch()
         && let Some(progress) = &mut watch.position.copy
@@ -170,7 +181,6 @@ fn note_failure(sender: &mut EventSender<'_>, table: &Table, error: &SourceError
         progress.leave_table();
         watch.request_copy(table.oid, &table.name);
     }
-    false
 }
 
 /// Tells receivers to delete the rows that they have under the names of dropped and renamed tables.
@@ -183,8 +193,16 @@ async fn close_former_names(sender: &mut EventSender<'_>, published: &[Table]) -
     names.retain(|former| due.contains(&former.request) && used().all(|name| *name != former.name));
     for FormerName { oid, name, .. } in names {
         let row = sender.session.catalog.query(TABLE_NAME, &[(&oid, Type::OID)]).await?.pop();
-        // A table that has only left the publication still has its rows.
-        if row.is_some_and(|row| name == TableName { schema: row.get(0), table: row.get(1) }) {
+        // A table that has only left the publication keeps its rows, unless its root or its partitions now send them.
+        let is_sent = |ancestors: Vec<u32>| {
+            let is_above = |table: &Table| {
+                table.ancestry.iter().any(|link| link.bound.is_some() && link.parent_oid == Some(oid))
+            };
+            published.iter().any(|table| ancestors.contains(&table.oid) || is_above(table))
+        };
+        if row.is_some_and(|row| {
+            name == TableName { schema: row.get(0), table: row.get(1) } && !is_sent(row.get(2))
+        }) {
             continue;
         }
         let renamed_to =

@@ -7,6 +7,7 @@ use tokio_postgres::types::Type;
 
 use super::position::{EventPosition, ListedTable};
 use super::sender::EventSender;
+use super::watch::MigrationLook;
 use crate::source::Session;
 use crate::source::catalog::Catalog;
 use crate::source::drift::CatalogLook;
@@ -19,6 +20,8 @@ const PUBLISHED: &str = "
                ARRAY(SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid ORDER BY 1)) COLLATE \"C\", 0)
     FROM pg_publication, pg_get_publication_tables(pubname::text) t, pg_class c, pg_namespace n
     WHERE pubname = $1 AND c.oid = t.relid AND n.oid = relnamespace";
+
+const PRIMARY_KEYS: &str = "SELECT conrelid, oid FROM pg_constraint WHERE contype = 'p'";
 
 /// Every migration writes or deletes a row in one of these.
 const CATALOGS: [&str; 10] = [
@@ -52,6 +55,10 @@ impl Listing {
             tables.iter_mut().for_each(|table| table.problem = None);
         }
         Ok(self.tables.as_deref().unwrap_or_default())
+    }
+
+    pub(super) fn forget_tables(&mut self) {
+        self.tables = None;
     }
 
     /// Returns the tables that are published now.
@@ -104,11 +111,14 @@ impl EventSender<'_> {
         let (catalog, Some(watch)) = (self.session.catalog, &mut self.watch) else { return Ok(()) };
         watch.needs_look = watch.look.is_some();
         if watch.look.is_none() {
+            catalog.check_publication(true).await?;
             let began = catalog.log_end().await?;
             let tables = self.listing.tables(catalog).await?.to_vec();
             let (revisions, shapes) = (catalog.revisions(&tables).await?, catalog.shapes(&tables).await?);
-            watch.look =
-                Some((CatalogLook { began, ended: catalog.log_end().await?, tables, shapes }, revisions));
+            let primary_keys =
+                catalog.query(PRIMARY_KEYS, &[]).await?.iter().map(|row| (row.get(0), row.get(1))).collect();
+            let catalog = CatalogLook { began, ended: catalog.log_end().await?, tables, shapes };
+            watch.look = Some(MigrationLook { catalog, revisions, primary_keys });
         }
         Ok(())
     }

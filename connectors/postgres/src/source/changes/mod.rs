@@ -26,7 +26,6 @@ use self::position::CopyProgress;
 pub(super) use self::position::{CopyRequests, EventPosition, POSITION_FORMAT_3};
 use self::schemas::Schemas;
 use self::sender::EventSender;
-use self::watch::WatchedTables;
 use super::catalog::{Catalog, Slot};
 use super::claims::slot::SlotIdentity;
 use super::position::fingerprint;
@@ -93,7 +92,7 @@ async fn find_start(sender: &mut EventSender<'_>, system: u64) -> Result<bool, S
     let committed = sender.writer.position().as_deref().map(EventPosition::decode).transpose()?;
     sender.requests.last = sender.requests.last.max(committed.as_ref().map_or(0, EventPosition::begun));
     if sender.watch.is_none() {
-        sender.requests.watched = WatchedTables::default();
+        sender.requests.watched.suspend();
     }
     let mut has_slot = true;
     if let Some(position) = committed.clone().filter(|position| position.begun() >= sender.requests.reset) {

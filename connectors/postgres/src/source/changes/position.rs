@@ -126,11 +126,14 @@ impl EventPosition {
             || self.is_copying(oid, request) && self.copy.as_ref().is_some_and(|copy| !copy.has_begun(oid))
     }
 
-    /// Returns whether the unfinished copy has yet to complete a table, whose own last request is `request`.
+    /// Returns whether the unfinished copy has yet to complete a table, whose own last request is `request`. A table that
+    /// has begun is completed even if it is requested again, or else frequent requests could keep it from ever closing.
     pub(super) fn is_copying(&self, oid: u32, request: u64) -> bool {
         self.copy.as_ref().is_some_and(|copy| {
             copy.rank(oid) > copy.finished
-                && (copy.has_all_tables || self.served < request && request <= copy.request)
+                && (copy.has_all_tables
+                    || copy.has_begun(oid)
+                    || self.served < request && request <= copy.request)
         })
     }
 }

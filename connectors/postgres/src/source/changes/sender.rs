@@ -1,6 +1,6 @@
 //! [`EventSender`]: collects the events of one run into blocks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -48,8 +48,8 @@ pub(super) struct EventSender<'a> {
     pub(super) listing: Listing,
     /// Set if the source copies tables by itself.
     pub(super) watch: Option<WatchMemory>,
-    /// The table at which the last attempt to copy has failed.
-    pub(super) failed_table: Option<u32>,
+    /// The tables whose last copy has failed.
+    pub(super) failed_tables: BTreeSet<u32>,
     /// The place of the next change.
     place: EventPlace,
     /// The size at which the current block is cut.
@@ -81,7 +81,7 @@ impl<'a> EventSender<'a> {
             needs,
             listing: Listing::default(),
             watch: has_watch.then(WatchMemory::default),
-            failed_table: None,
+            failed_tables: BTreeSet::new(),
             place: EventPlace::default(),
             block_bytes: BLOCK_BYTES,
             outdated: ctx.position().into_iter().chain(writer.position()).collect(),
@@ -116,6 +116,13 @@ impl<'a> EventSender<'a> {
     pub(super) fn watch(&mut self) -> Option<TableWatch<'_>> {
         let Self { session, watch, requests, position, .. } = self;
         Some(TableWatch { catalog: session.catalog, memory: watch.as_mut()?, requests, position })
+    }
+
+    /// Ends the report of a problem with the copy, unless a table is still failing.
+    pub(super) fn clear_problem(&self) {
+        if self.failed_tables.is_empty() {
+            self.ctx.reporter().set_problem(None);
+        }
     }
 
     /// Returns whether each copy of a table ends with a closing event.

@@ -258,7 +258,7 @@ impl EventStream<'_, '_> {
             && let Some(new) = &mut change.new
         {
             let catalog = (sender.session.catalog, &mut sender.listing);
-            Box::pin(fill_from_table(catalog, new, &described.description, xid)).await?;
+            Box::pin(fill_from_table(catalog, new, (relation, &described.description), xid)).await?;
         }
         let RowChange { is_insert, old, new, .. } = change;
         // The nulls of an old row are real only under REPLICA IDENTITY FULL.

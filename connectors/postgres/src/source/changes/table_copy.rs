@@ -170,7 +170,8 @@ impl<'s, 'a> TableCopy<'s, 'a> {
                 turn.extend(began.elapsed());
             }
             if is_new {
-                self.sender.ctx.reporter().set_problem(None);
+                self.sender.failed_tables.remove(&table.oid);
+                self.sender.clear_problem();
                 self.note_key(&last_line)?;
                 self.sender.push_table(&described).await?;
             }

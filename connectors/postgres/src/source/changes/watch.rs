@@ -53,6 +53,12 @@ impl WatchedTables {
         self.tables.is_empty() && self.former_names.is_empty()
     }
 
+    /// Notes that events are sent unwatched. If the watch returns, it copies every table, and closes the names that are gone.
+    pub(super) fn suspend(&mut self) {
+        self.tables.values_mut().for_each(|table| table.origin = 0);
+        self.former_names.clear();
+    }
+
     /// Notes the key with which a table is copied.
     pub(super) fn note_key(&mut self, oid: u32, key: &[String]) {
         self.tables.entry(oid).and_modify(|table| table.key = hash_key(key));
@@ -63,11 +69,19 @@ fn hash_key(key: &[String]) -> u32 {
     fingerprint(key.iter().map(String::as_str))
 }
 
+/// Everything in the catalog that can show a migration.
+pub(super) struct MigrationLook {
+    pub(super) catalog: CatalogLook,
+    pub(super) revisions: Revisions,
+    /// The OID of each table's primary key. While a table has none, its rows can have equal keys.
+    pub(super) primary_keys: BTreeMap<u32, u32>,
+}
+
 /// What a run remembers between its checks.
 #[derive(Default)]
 pub(super) struct WatchMemory {
     /// The last look at the catalog, until the stream reaches its end.
-    pub(super) look: Option<(CatalogLook, Revisions)>,
+    pub(super) look: Option<MigrationLook>,
     /// The last commit at which the stream has shown a table in a new form. An earlier look is out of date for it.
     surprises: BTreeMap<u32, Lsn>,
     /// Whether the catalog must be read again even if it has not changed.
@@ -154,12 +168,17 @@ impl TableWatch<'_> {
     /// Applies `change` to the shape of a table. It returns whether it has changed anything.
     pub(super) fn change_shape(&mut self, oid: u32, change: impl FnOnce(&mut Fingerprint) -> bool) {
         let table = self.requests.watched.tables.get_mut(&oid);
-        self.memory.is_unstored |= table.is_some_and(|table| change(&mut table.shape));
+        if table.is_some_and(|table| change(&mut table.shape)) {
+            // A partition that is dropped again at once leaves no trace in the catalog.
+            (self.memory.is_unstored, self.memory.needs_look) = (true, true);
+        }
     }
 
     /// Compares each table with the pending look, if all transactions before its end are among those before `lsn`.
     pub(super) async fn check_catalog(&mut self, lsn: Lsn) -> Result<(), SourceError> {
-        let Some((look, revisions)) = self.memory.look.take_if(|(look, _)| look.ended <= lsn) else {
+        let Some(MigrationLook { catalog: look, revisions, primary_keys }) =
+            self.memory.look.take_if(|look| look.catalog.ended <= lsn)
+        else {
             return Ok(());
         };
         self.memory.surprises.retain(|_, commit| *commit >= look.began);
@@ -181,7 +200,7 @@ impl TableWatch<'_> {
                 adopt_null_columns(self.catalog, &mut table.shape, (published, &published.columns), None)
                     .await?;
             }
-            let origin = copied.origin ^ copied.key;
+            let origin = copied.origin ^ copied.key ^ primary_keys.get(&oid).unwrap_or(&0);
             let is_stale = table.shape.update(shape) != 0 || table.origin != origin;
             (table.name, table.origin) = (published.name.clone(), origin);
             if self.update(oid, table, is_stale) {

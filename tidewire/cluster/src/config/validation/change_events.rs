@@ -133,8 +133,8 @@ impl ClusterConfig {
                         .to_owned()
                 }
                 _ if let Some(other) = self.other_event_source(sinks, index, types) => format!(
-                    "tree {tree} also carries the change events of source {other}, and a destination that is down would \
-                     retain the log of both; give each such source and its sink their own tree"
+                    "tree {tree} carries the change events of source {other}; correct the name, or give each such source \
+                     and its sink their own tree, because a destination that is down would retain the log of both"
                 ),
                 _ => {
                     let rival = sinks[..index].iter().find(|other| {

@@ -1,5 +1,6 @@
 //! [`TableRoutes`]: assigns the events of a block to the encoders and topics of their tables. Does no I/O.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -83,7 +84,7 @@ impl TableRoutes {
         }
         (self.added.start, self.expected_topics) = (self.added.end, None);
         let (mut rest, mut events, mut described) = (&block.events[..], Vec::new(), Vec::new());
-        let send_truncates = run.config.event_settings(&run.topic).send_truncates;
+        let send_truncates = LazyCell::new(|| run.config.event_settings(&run.topic).send_truncates);
         let damaged = || unreadable("an event of the source");
         while !rest.is_empty() {
             match TableEvent::read(&mut rest).ok_or_else(damaged)? {
@@ -104,7 +105,9 @@ impl TableRoutes {
                 }
                 TableEvent::Place(place) => self.place = Some(place),
                 TableEvent::Transaction(transaction) => self.transaction = transaction,
-                TableEvent::Change(event) if event.operation == RowOperation::Truncate && !send_truncates => {
+                TableEvent::Change(event)
+                    if event.operation == RowOperation::Truncate && !*send_truncates =>
+                {
                     _ = self.place.as_mut().map(EventPlace::take);
                 }
                 TableEvent::Change(event) => {

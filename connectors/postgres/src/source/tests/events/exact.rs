@@ -22,6 +22,7 @@ async fn needs_stores_a_migration_is_followed_by_one_copy_and_closes_former_name
         ("ALTER TABLE t ALTER id TYPE int USING id + 1", &["r t 2,a", "e t"][..]),
         ("ALTER TABLE t ADD k int DEFAULT 5", &["r t 2,a,5", "e t"]),
         ("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (k)", &["r t 2,a,5", "e t"]),
+        ("ALTER TABLE t DROP CONSTRAINT t_pkey; ALTER TABLE t ADD PRIMARY KEY (k)", &["r t 2,a,5", "e t"]),
         ("ALTER TABLE t RENAME TO s", &["r s 2,a,5", "e s", "e t"]),
         ("CREATE TABLE t ()", &["e t"]),
         ("DROP TABLE s", &["e s"]),
@@ -144,8 +145,77 @@ async fn needs_stores_an_unreadable_table_does_not_hold_up_the_copies_of_others(
     )
     .await;
     pipe.expect(&["e b"]).await;
-    pipe.deliver_until(async |pipe| says(&pipe.rig.report(), "cannot copy table \"public\".\"a\"")).await;
+    pipe.deliver_until(async |pipe| {
+        pipe.rig.report().problem.is_some() && says(&pipe.rig.report(), "\"a\": permission denied")
+    })
+    .await;
     pipe.database.run("GRANT SELECT ON a TO $SLOT").await;
     pipe.expect(&["e a"]).await;
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_large_value_is_not_read_from_a_migrated_table() {
+    for (migration, copied_row) in [
+        ("ALTER TABLE t DROP n; ALTER TABLE t RENAME secret TO n", "r t y,hidden"),
+        ("ALTER TABLE t ALTER n TYPE int USING 5", "r t y,5,hidden"),
+        ("ALTER TABLE t ALTER id TYPE int USING 2", "r t 2,a,hidden"),
+        ("ALTER TYPE letter RENAME VALUE 'y' TO 'z'", "r t z,a,hidden"),
+    ] {
+        let setup = format!(
+            "CREATE TYPE letter AS ENUM ('x', 'y'); CREATE TABLE t (id letter PRIMARY KEY, n text, secret text DEFAULT 'hidden');
+             {} {PUBLISH}",
+            LARGE.replace("(1,", "('x',")
+        );
+        let mut pipe = copied(&setup, &["r t x,a,hidden", "e t"]).await;
+        pipe.database.run("UPDATE t SET id = 'x'").await;
+        pipe.expect(&["u t x,=,hidden"]).await;
+        pipe.database.run(&format!("UPDATE t SET id = 'y'; {migration}")).await;
+        pipe.expect(&["u t x,-,- y,=,hidden", copied_row, "e t"]).await;
+        pipe.finish().await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_partitions_that_come_and_go_leave_no_stale_rows() {
+    let setup =
+        "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE u (LIKE t INCLUDING ALL);
+                 CREATE PUBLICATION p FOR ALL TABLES WITH (publish_via_partition_root)";
+    let mut pipe = copied(setup, &["e t", "e u"]).await;
+    for (statements, expected) in [
+        (
+            "INSERT INTO u VALUES (1); ALTER TABLE t ATTACH PARTITION u FOR VALUES IN (1)",
+            &["c u 1", "r t 1", "e t", "e u"][..],
+        ),
+        (
+            "CREATE TABLE v PARTITION OF t DEFAULT; INSERT INTO t VALUES (2); DROP TABLE v",
+            &["c t 2", "r t 1", "e t"],
+        ),
+    ] {
+        pipe.database.run(statements).await;
+        pipe.expect(expected).await;
+    }
+    pipe.interrupt("CREATE UNLOGGED TABLE w PARTITION OF t DEFAULT; DELETE FROM t").await;
+    pipe.expect(&["d t 1"]).await;
+    pipe.interrupt("INSERT INTO t VALUES (3); ALTER TABLE w SET LOGGED").await;
+    pipe.expect(&["r t 3", "e t"]).await;
+    pipe.database.run("ALTER PUBLICATION p SET (publish = 'insert')").await;
+    pipe.expect_halt("leaves out some changes").await;
+    pipe.finish().await;
+}
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_a_copy_that_has_begun_closes_although_it_is_requested_again() {
+    let mut pipe = copied(&format!("{TABLE} {PUBLISH}"), &["e t"]).await;
+    pipe.database.run("INSERT INTO t SELECT generate_series(1, 3), rpad('', 5000)").await;
+    pipe.take(3).await;
+    for expected in [&["r t 1,"][..], &["r t 2,"], &["r t 3,", "e t", "r t 1,", "r t 2,", "r t 3,", "e t"]] {
+        pipe.rig.handle().resync(Some("t")).await.unwrap();
+        pipe.start().await;
+        pipe.expect(expected).await;
+    }
     pipe.finish().await;
 }
