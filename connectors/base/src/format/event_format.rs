@@ -75,7 +75,7 @@ impl TableEncoder {
 /// # Errors
 /// Returns a `Config` error that names both remedies.
 pub fn check_format(ctx: &SinkContext, was_exact: bool, is_exact: bool) -> Result<(), SinkError> {
-    // An operator who accepts another halt has not been told about the format.
+    // Accepting a halt with another cause must not also change the format.
     let is_allowed =
         was_exact == is_exact || ctx.restart.is_accepted && ctx.findings.note(REFUSED_NOTE).is_some();
     if !ctx.restart.is_accepted || !is_allowed {

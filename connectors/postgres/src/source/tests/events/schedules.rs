@@ -89,13 +89,15 @@ async fn run_schedule(seed: u64) -> usize {
         };
         // A migration waits for the copy, which waits for the sink.
         let (connection, count) = (pipe.database.second_connection().await, pipe.changes.len());
-        let running = tokio::spawn(async move { connection.batch_execute(&change).await.unwrap() });
-        let began = tokio::time::Instant::now();
-        pipe.deliver_until(async |pipe| {
-            running.is_finished() && (pipe.changes.len() > count || began.elapsed().as_millis() > 40)
-        })
-        .await;
-        running.await.unwrap();
+        let (began, is_done) = (tokio::time::Instant::now(), std::cell::Cell::new(false));
+        let run = async {
+            connection.batch_execute(&change).await.unwrap();
+            is_done.set(true);
+        };
+        let deliver = pipe.deliver_until(async |pipe| {
+            is_done.get() && (pipe.changes.len() > count || began.elapsed().as_millis() > 40)
+        });
+        tokio::join!(run, deliver);
     }
     let rows = pipe.database.run(&format!("TABLE {name}")).await;
     let expected: BTreeMap<_, _> =
