@@ -12,7 +12,7 @@ pub(super) fn sections(database: &Database) -> String {
     database::source(database, "lines", "lines", database::ORDERS_ONLY)
         + "mode = 'changes'\n[[trees]]\nname = 'lines'\n\
            [[sinks]]\nname = 'lines'\ntree = 'lines'\ntype = 'jsonl'\npath = 'events.jsonl'\n\
-           mode = 'changes'\nsource = 'lines'\nowner = 'eu'\nschemas_enable = false\n"
+           mode = 'changes'\nsource = 'lines'\nowner = 'eu'\nformat = 'debezium'\nschemas_enable = false\n"
 }
 
 /// The number of the write in each complete line.
