@@ -1,6 +1,6 @@
 //! Completes a new row in the format `exact` whose large values PostgreSQL has left out, if no receiver can have them.
 
-use tidewire_connectors_base::internal::TableDescription;
+use tidewire_connectors_base::internal::{ColumnDescription, TableDescription};
 use tidewire_source::SourceError;
 use tokio_postgres::types::Type;
 
@@ -39,6 +39,12 @@ pub(super) async fn fill_from_table(
     (relation, described): (&Relation, &TableDescription),
     xid: u32,
 ) -> Result<(), SourceError> {
+    // The numbers were looked up by name in a later catalog. They are out of order if a name has moved to another column.
+    let numbers =
+        described.columns.iter().map(ColumnDescription::latest_number).filter(|number| *number != 0);
+    if !numbers.is_sorted_by(|left, right| left < right) {
+        return Ok(());
+    }
     catalog.wait_until_visible(xid).await?;
     let missing: Vec<usize> = (0..row.len()).filter(|index| row[*index] == Field::Unchanged).collect();
     // Today's column of the same name may be another one, even a hidden one.

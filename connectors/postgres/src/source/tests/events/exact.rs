@@ -171,7 +171,8 @@ async fn needs_stores_a_large_value_is_not_read_from_a_migrated_table() {
         let mut pipe = copied(&setup, &["r t x,a,hidden", "e t"]).await;
         pipe.database.run("UPDATE t SET id = 'x'").await;
         pipe.expect(&["u t x,=,hidden"]).await;
-        pipe.database.run(&format!("UPDATE t SET id = 'y'; {migration}")).await;
+        // After a restart, the table is described when the catalog already shows the migration.
+        pipe.interrupt(&format!("UPDATE t SET id = 'y'; {migration}")).await;
         pipe.expect(&["u t x,-,- y,=,hidden", copied_row, "e t"]).await;
         pipe.finish().await;
     }
