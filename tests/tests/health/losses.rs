@@ -12,6 +12,7 @@ use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::MemDestination;
+use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{ProblemFilter, ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
@@ -93,7 +94,9 @@ fn existing_keys_under_an_added_prefix_are_delivered_once() {
 fn a_sink_that_returns_deletes_forgotten_keys_unless_it_is_an_archive() {
     for is_archive in [false, true] {
         virtual_time(async {
-            let (world, destination) = (started(1).await, MemDestination::new());
+            let limits = Limits { gc_floor: SECOND / 7, gc_ceiling: SECOND / 2, ..Limits::tiny() };
+            let (mut world, destination) = (World::with_limits(1, 1, &limits), MemDestination::new());
+            world.start_all().await;
             let (cluster, tree) = (world.cluster(0), world.tree(0));
             let add = async || {
                 let mut options = SinkOptions::default();
@@ -104,15 +107,22 @@ fn a_sink_that_returns_deletes_forgotten_keys_unless_it_is_an_archive() {
             tree.put("gone", "v").await.expect("written");
             add().await;
             cluster.remove_sink("t", "out").await.expect("removed");
-            tree.delete("gone").await.expect("deleted");
+            let delete = tree.delete("gone").await.expect("deleted");
             for _ in 0..600 {
                 tree.put("filler", "x".repeat(200)).await.expect("written");
                 sleep(SECOND).await;
             }
+            cluster.gc("t", false).await.expect("collected");
+            assert!(tree.progress().reaped >= delete.hlc, "the tree has forgotten the key");
             add().await;
             let changes = destination.changes();
             let is_deleted = changes.iter().any(|change| change.key == "gone" && change.kind == Kind::Delete);
-            assert_eq!(is_deleted, !is_archive);
+            assert_eq!(
+                is_deleted,
+                !is_archive,
+                "{:?}",
+                changes.iter().filter(|it| it.key == "gone").collect::<Vec<_>>()
+            );
         });
     }
 }
