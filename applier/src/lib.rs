@@ -55,8 +55,6 @@ mod settings;
 
 pub use apply::applier::Applier;
 pub use links::server::{Server, ServerConfig};
-#[doc(hidden)]
-pub use observe::blocked_origins::BlockedOrigin as Held;
 pub use observe::blocked_origins::{BlockedOrigin, HeldPart};
 pub use observe::metrics::ApplierMetrics;
 pub use observe::queued_writes::QueuedWrite;

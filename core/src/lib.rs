@@ -48,10 +48,3 @@ pub use tidewire_core_log::{
 };
 #[doc(hidden)]
 pub use tidewire_core_log::{heap, logging, opaque, ownership, rarely_set, small_map};
-
-// Aliases for names from earlier releases.
-#[doc(hidden)]
-pub use dead_letters as letters;
-#[cfg(any(test, feature = "test-util"))]
-#[doc(hidden)]
-pub use testing as trials;

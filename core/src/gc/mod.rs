@@ -27,6 +27,3 @@ pub use pressure::{ExceededLimits, Pressure};
 pub use report::{ConsumerReport, GcInputs, GcReport};
 pub use retention::{Claim, ConsumerClaim, Holder, Retention};
 pub use schedule::{PassOutcome, Schedule};
-
-#[doc(hidden)]
-pub use retention::ConsumerClaim as Standing;

@@ -12,7 +12,7 @@ use tidewire_core::error::SinkErrorKind;
 use tidewire_core::id::Lsn;
 use tidewire_core::random::Random;
 use tidewire_core::record::Mutation;
-use tidewire_core::sink::{Held, MemFeed, Sink, SinkContext, SinkRig, StatefulSink, conformance};
+use tidewire_core::sink::{DeliveredChange, MemFeed, Sink, SinkContext, SinkRig, StatefulSink, conformance};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::LogView;
 
@@ -53,9 +53,9 @@ impl SinkRig for Rig {
         Box::new(sink_on(&disk))
     }
 
-    async fn held(&self) -> Vec<Held> {
+    async fn held(&self) -> Vec<DeliveredChange> {
         let durable = self.0.lock().copy().crash(7);
-        let held = |line: &serde_json::Value| Held {
+        let held = |line: &serde_json::Value| DeliveredChange {
             key: line["key"].as_str().expect("a key").to_owned().into(),
             value: line["value"].as_str().map(|value| value.to_owned().into()),
         };

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rdkafka::mocking::MockCluster;
-use tidewire_core::sink::{Held, Sink, SinkRig, conformance};
+use tidewire_core::sink::{DeliveredChange, Sink, SinkRig, conformance};
 
 use super::reader::{Read, Reader};
 use super::world::PARTITIONS;
@@ -25,10 +25,10 @@ impl SinkRig for Topic {
         Box::new(KafkaSink::new(KafkaConfig::new(&self.brokers, &self.name)).unwrap())
     }
 
-    async fn held(&self) -> Vec<Held> {
+    async fn held(&self) -> Vec<DeliveredChange> {
         let bytes = |text: String| Bytes::from(text.into_bytes());
         let mut reader = self.reader.lock();
-        let held = |message: &Read| Held {
+        let held = |message: &Read| DeliveredChange {
             key: bytes(message.key.clone().unwrap()),
             value: message.value.clone().map(Bytes::from),
         };

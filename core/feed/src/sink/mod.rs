@@ -70,12 +70,6 @@ pub use testing::mem_transactions::{DestinationCopy, TransactionalDestination, T
 pub use crate::backoff::{Backoff, BackoffSettings};
 
 #[doc(hidden)]
-pub use retry_signal::RetrySignal as News;
-#[cfg(any(test, feature = "test-util"))]
-#[doc(hidden)]
-pub use testing::conformance::DeliveredChange as Held;
-
-#[doc(hidden)]
 pub use {
     backlog::Backlog,
     blocks::{BlockFollower, BlockProgress, EventBlock, block_source},

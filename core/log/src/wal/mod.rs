@@ -36,10 +36,6 @@ pub use read::{Filter, GroupReader, Log, LogSelector, PartitionExtent, Partition
 
 pub use source::{FoundLog, LogSource, LogStart, Visitor};
 
-/// The name of [`StorageOutcome`] in earlier versions.
-#[doc(hidden)]
-pub use provider::StorageOutcome as Fate;
-
 #[doc(hidden)]
 pub use {
     commit::{

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
 
-use super::file::{FileStorage, Manifest};
+use super::LogIdentity;
+use super::file::FileStorage;
 use super::{CommitRunner, DurableGroups, WalMetrics, WalStorage, Writer, WriterConfig, WriterStart};
 use crate::clock::{CeilingStore, HybridClock, SystemClock};
 use crate::disk::RealDisk;
@@ -59,7 +60,7 @@ impl Rig {
     async fn new() -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         let (tree, cluster) = (TreeName::new("t").expect("name"), ClusterId::new("c").expect("name"));
-        let manifest = Manifest {
+        let manifest = LogIdentity {
             incarnation: Incarnation::new(1),
             cluster: cluster.clone(),
             tree: tree.clone(),

@@ -48,7 +48,3 @@ pub use source::FileSource;
 pub use storage::{FileStorage, OpenedLog};
 
 pub use crate::wal::CopiedFile;
-
-/// The name of [`LogIdentity`](crate::wal::LogIdentity) in earlier versions.
-#[doc(hidden)]
-pub use crate::wal::LogIdentity as Manifest;

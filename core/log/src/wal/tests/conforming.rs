@@ -17,7 +17,8 @@ use crate::id::{ClusterId, Incarnation, Lsn, Offset, OriginTag, PartitionId, Tre
 use crate::limits::Limits;
 use crate::record::{Group, MergeMode};
 use crate::tasks::{Tasks, Threads};
-use crate::wal::file::{FileStorage, Manifest};
+use crate::wal::LogIdentity;
+use crate::wal::file::FileStorage;
 use crate::wal::provider::conformance;
 use crate::wal::{Bounds, Completion, FaultyStorage, MemStorage, WalFaults, WalStorage, WalSubject};
 
@@ -51,7 +52,7 @@ async fn the_log_with_faults_conforms_while_none_is_ordered_however_long_a_write
 async fn the_log_in_files_conforms() {
     for limits in [Limits::tiny_with_small_reads(), Limits::default()] {
         conformance(async || {
-            let manifest = Manifest {
+            let manifest = LogIdentity {
                 incarnation: INCARNATION,
                 cluster: cluster(),
                 tree: TreeName::new("t").expect("a name"),

@@ -14,14 +14,15 @@ use crate::limits::Limits;
 use crate::metrics::Metrics;
 use crate::record::{MergeMode, Mutation};
 use crate::tasks::{Tasks, Threads};
-use crate::wal::file::{FileStorage, Manifest};
+use crate::wal::LogIdentity;
+use crate::wal::file::FileStorage;
 use crate::wal::{CommitRunner, WalStorage, Writer};
 
 const DEADLINE: Duration = Duration::from_millis(400);
 
 /// A log on a disk that may hang.
 fn log_on(disk: &MemDisk, faults: &DiskFaults, name: &str, tasks: &Tasks) -> Arc<FileStorage> {
-    let manifest = Manifest {
+    let manifest = LogIdentity {
         incarnation: Incarnation::new(77),
         cluster: cluster(),
         tree: TreeName::new("t").expect("a name"),

@@ -1,6 +1,6 @@
 //! Reports the status of replication links, with one entry per peer, tree and direction.
 
-use tidewire_applier::{Held, ReceiveState, ReceiveStatus};
+use tidewire_applier::{BlockedOrigin, ReceiveState, ReceiveStatus};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::transport::refusal::{RefusalCause, RefusalKind};
 use tidewire_core::tree::{ApplyTarget, LogView};
@@ -156,7 +156,7 @@ impl Links {
         let Some(server) = self.server().filter(|_| !held.is_empty()) else { return Vec::new() };
         let now = self.wall.now_millis();
         let links = self.status();
-        let waits = |held: Held| {
+        let waits = |held: BlockedOrigin| {
             let on = enrolled.tree.origin_name(held.on);
             let carriers = server.carriers(tree, held.on);
             let brings = |link: &&PeerStatus| {
