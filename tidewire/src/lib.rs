@@ -79,6 +79,7 @@
 
 #[cfg(feature = "server")]
 pub mod cli;
+pub mod connectors;
 #[cfg(feature = "server")]
 pub mod http;
 #[cfg(feature = "server")]
@@ -92,6 +93,14 @@ mod serve;
 #[cfg(feature = "server")]
 mod server;
 
+#[doc(no_inline)]
+pub use self::{
+    changes::{Change, Event, Kind, Start},
+    cluster::SinkOptions,
+    replication::{ClusterId, RepairOptions, RepairOutcome},
+    resources::Limits,
+    streams::StreamStart,
+};
 #[cfg(feature = "testing")]
 #[doc(inline)]
 pub use tidewire_cluster::TestSites;
@@ -103,7 +112,6 @@ pub use tidewire_cluster::{
 };
 #[doc(inline)]
 pub use tidewire_cluster::{cluster, config, feed, retirement, site, status, trace};
-pub use tidewire_connectors as connectors;
 
 /// The results of a [`Batch`], batches across trees, and sagas.
 pub mod batches {
@@ -118,8 +126,8 @@ pub mod batches {
 pub mod changes {
     #[doc(inline)]
     pub use tidewire_cluster::{
-        BatchPart, Change, Changes, Conflict, ConflictEvent, Conflicts, Cursor, Event, KeyWatch, Kind,
-        NamedChanges, NamedStart, ObservedWrite, Observer, Observing, ReaderInfo, ReaderName, Start,
+        BatchPart, Change, Changes, Conflict, ConflictEvent, Conflicts, Cursor, Event, Kind, NamedChanges,
+        NamedStart, ObservedWrite, Observer, Observing, ReaderInfo, ReaderName, Start,
     };
 }
 
@@ -144,9 +152,8 @@ pub mod keys {
 pub mod merged {
     #[doc(inline)]
     pub use tidewire_cluster::{
-        Collection, ContributionCounts, Decided, ELEMENT_SEPARATOR, Element, ElementRef, Expiry, Finished,
-        Lane, ListEnd, MergeAnswer, MergeOperation, MergedChange, Number, OperationError, Pipeline,
-        Submitted, Transaction,
+        Collection, Decided, ELEMENT_SEPARATOR, Element, ElementRef, Expiry, Finished, ListEnd, MergeAnswer,
+        MergeOperation, MergedChange, Number, OperationError, Pipeline, Transaction,
     };
 }
 
@@ -162,9 +169,7 @@ pub mod replication {
 /// The limits of a site, how much of them a tree uses, and the control of long operations.
 pub mod resources {
     #[doc(inline)]
-    pub use tidewire_cluster::{
-        CancellationToken, LimitOverrides, Limits, MemoryBound, ReplayMonitor, TreeSize, ValueUsage,
-    };
+    pub use tidewire_cluster::{CancellationToken, LimitOverrides, Limits, MemoryBound, TreeSize};
 }
 
 /// The items, readers, producers and forks of a [`Stream`].
@@ -175,18 +180,3 @@ pub mod streams {
         StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamRule, StreamStart,
     };
 }
-
-// Released programs use these names at the root.
-#[doc(hidden)]
-pub use self::{
-    batches::*,
-    changes::*,
-    cluster::{Reloaded, SinkOptions},
-    consumers::*,
-    keys::*,
-    merged::*,
-    replication::*,
-    resources::*,
-    status::LogSaturation,
-    streams::*,
-};

@@ -14,7 +14,6 @@ const KNOWN: &str = "Any Arc AsRef AsyncFn BTreeMap BTreeSet Bound Box BoxFuture
     Fn FnMut FnOnce Future Into IntoIterator IoSlice Item Iterator Option Output Path PathBuf Range Result Self Send Sized \
     Serialize SocketAddr Stream String Sync Unpin Vec Weak";
 const FACADE: &str = "tidewire/src/lib.rs";
-const CLUSTER: &str = "tidewire/cluster/src/lib.rs";
 
 type Files = BTreeMap<String, Source>;
 /// The names that can be reached, each with the beginnings of the paths of files that may define it.
@@ -27,8 +26,6 @@ pub(super) fn findings(project: &[(String, String)]) -> Vec<String> {
     let files: Files = code.map(source).collect();
     let mut names = Names::new();
     exports(&files, FACADE, &mut names);
-    // The facade takes its top-level names from here, and only this file says where they are defined.
-    exports(&files, CLUSTER, &mut names);
     let shipped = files.values().filter(|source| !source.path.ends_with("tests.rs"));
     shipped.flat_map(|source| unnamed(source, &names)).collect()
 }
@@ -58,22 +55,15 @@ fn expand_settings(text: &str) -> String {
 /// What a module exports: by `pub use`, by a public module, by defining it.
 fn exports(files: &Files, path: &str, names: &mut Names) {
     let Some(source) = files.get(path) else { return };
-    let folder = path.strip_suffix("/lib.rs").or_else(|| path.strip_suffix("/mod.rs"));
-    let folder = folder.unwrap_or_else(|| path.trim_end_matches(".rs"));
-    let code = &source.code;
-    for (at, _) in code.match_indices("pub use ").filter(|(at, _)| !is_hidden(code, *at)) {
-        let tree = code[at + "pub use ".len()..].split(';').next().unwrap_or_default();
-        for used in flat(tree) {
-            let (place, name) = used.rsplit_once("::").unwrap_or(("", &used));
-            let home = home(folder, place);
-            if name.starts_with(char::is_uppercase) {
-                names.entry(name.to_owned()).or_default().push(home);
-            } else if name == "*" {
-                let (parent, module) = home.rsplit_once('/').unwrap_or_default();
-                submodule(files, parent, module, names);
-            } else {
-                submodule(files, &home, name, names);
-            }
+    let (folder, code) = (folder_of(path), &source.code);
+    for (home, name) in reexports(folder, code) {
+        if name.starts_with(char::is_uppercase) {
+            follow(files, home, &name, names.entry(name.clone()).or_default());
+        } else if name == "*" {
+            let (parent, module) = home.rsplit_once('/').unwrap_or_default();
+            submodule(files, parent, module, names);
+        } else {
+            submodule(files, &home, &name, names);
         }
     }
     for (at, _) in code.match_indices("pub mod ").filter(|(at, _)| !is_hidden(code, *at)) {
@@ -88,8 +78,42 @@ fn exports(files: &Files, path: &str, names: &mut Names) {
 fn submodule(files: &Files, folder: &str, name: &str, names: &mut Names) {
     // A crate is a module too: `tidewire_connectors`.
     let folder = if name.starts_with("tidewire_") { home("", name) } else { format!("{folder}/{name}") };
-    for path in [format!("{folder}.rs"), format!("{folder}/mod.rs"), format!("{folder}/lib.rs")] {
+    for path in module_files(&folder) {
         exports(files, &path, names);
+    }
+}
+
+fn module_files(folder: &str) -> [String; 3] {
+    [format!("{folder}.rs"), format!("{folder}/mod.rs"), format!("{folder}/lib.rs")]
+}
+
+fn folder_of(path: &str) -> &str {
+    let folder = path.strip_suffix("/lib.rs").or_else(|| path.strip_suffix("/mod.rs"));
+    folder.unwrap_or_else(|| path.trim_end_matches(".rs"))
+}
+
+/// The names in the visible `pub use` items of a file, each after the module from which it comes.
+fn reexports(folder: &str, code: &str) -> Vec<(String, String)> {
+    let items = code.match_indices("pub use ").filter(|(at, _)| !is_hidden(code, *at));
+    let paths =
+        items.flat_map(|(at, start)| flat(code[at + start.len()..].split(';').next().unwrap_or_default()));
+    let split = |used: String| {
+        let (place, name) = used.rsplit_once("::").unwrap_or(("", &used));
+        (home(folder, place), name.to_owned())
+    };
+    paths.map(split).collect()
+}
+
+/// Adds a module to the possible homes of a type, and the modules from which that one re-exports it.
+fn follow(files: &Files, home: String, name: &str, homes: &mut Vec<String>) {
+    if homes.contains(&home) {
+        return;
+    }
+    let sources = module_files(&home).into_iter().filter_map(|path| files.get(&path));
+    let further: Vec<_> = sources.flat_map(|source| reexports(&home, &source.code)).collect();
+    homes.push(home);
+    for (home, _) in further.into_iter().filter(|(_, exported)| exported == name) {
+        follow(files, home, name, homes);
     }
 }
 
@@ -269,6 +293,17 @@ mod tests {
             let found = findings(&[(FACADE.to_owned(), facade), (path.to_owned(), dot)]);
             assert!(found.len() == 1 && found[0].starts_with(path), "{found:?}");
         }
+    }
+
+    #[test]
+    fn a_type_that_another_crate_passes_on_is_checked_too() {
+        let files = [
+            (FACADE, "//! It.\npub use tidewire_cluster::Tree;\n"),
+            ("tidewire/cluster/src/lib.rs", "//! It.\npub use tidewire_core::tree::{Tree, Value};\n"),
+            ("core/src/tree/core.rs", "\npub struct Tree(pub Value);\n"),
+        ];
+        let found = findings(&files.map(|(path, text)| (path.to_owned(), text.to_owned())));
+        assert!(found.len() == 1 && found[0].contains("names Value"), "{found:?}");
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! bytes and seconds are numbers.
 
 mod batches;
+#[doc(hidden)]
 pub mod causes;
 mod comparisons;
 mod consumers;

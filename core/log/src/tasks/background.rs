@@ -150,6 +150,7 @@ impl BackgroundLoop {
 
 impl Tasks {
     /// Creates a loop that pauses for `interval` before each round, and that stops with this set.
+    #[doc(hidden)]
     pub fn background_loop(&self, interval: Duration) -> BackgroundLoop {
         let (problem, mut slots) = (Arc::default(), self.0.problems.lock());
         slots.retain(|slot| slot.strong_count() > 0);

@@ -188,11 +188,13 @@ impl SourceRig {
     }
 
     /// Returns the handle of the source that was started last.
+    #[doc(hidden)]
     pub fn handle(&self) -> &SourceHandle {
         &self.started.as_ref().expect("a source was started").0
     }
 
     /// Returns the status of that source.
+    #[doc(hidden)]
     pub fn report(&self) -> SourceReport {
         self.handle().report()
     }

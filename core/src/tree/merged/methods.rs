@@ -403,11 +403,13 @@ impl Tree {
     }
 
     /// Returns the number of live and removed contributions to the tree's merged values.
+    #[doc(hidden)]
     pub fn contribution_counts(&self) -> ContributionCounts {
         self.0.applied.read().contribution_counts()
     }
 
     /// Starts to watch some keys. Call this before reading them, so that no change is missed.
+    #[doc(hidden)]
     pub fn watch_keys(&self, keys: Vec<Bytes>) -> KeyWatch {
         KeyWatch::new(&self.0.merging, keys, self.0.closed.signal.clone())
     }

@@ -324,6 +324,7 @@ impl Tree {
     /// Queues a pipeline after those that were submitted in the same lane, without waiting for its round.
     ///
     /// If the caller has nothing else to do, [`run`](Self::run) is faster on an event loop, which may commit it.
+    #[doc(hidden)]
     pub async fn submit<P: Pipeline>(&self, lane: &mut Lane, pipeline: P) -> Submitted<P> {
         if let Err(error) = self.admit(access_of(&pipeline)).await {
             return Submitted { tree: self.clone(), job: Err(refused(pipeline, error)) };

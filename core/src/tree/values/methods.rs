@@ -43,6 +43,7 @@ pub struct ValueUsage {
 
 impl Tree {
     /// Returns how much of the tree's values is in memory and on disk. This reads no file.
+    #[doc(hidden)]
     pub fn value_usage(&self) -> ValueUsage {
         let (upkeep, mover) = (&self.0.values, &self.0.values.mover);
         let (pressure, dead_bytes) = (&mover.directory.pressure, mover.dead.bytes());

@@ -315,6 +315,7 @@ impl ClusterBuilder {
     ///
     /// It is not used with `[site]`, where [`SiteNode::metrics`](crate::site::SiteNode::metrics) shows the progress.
     #[must_use]
+    #[doc(hidden)]
     pub fn replay_monitor(mut self, monitor: ReplayMonitor) -> Self {
         self.replay_monitor = Some(monitor);
         self
