@@ -195,14 +195,14 @@ impl Shipper {
         let receiver = self.peer().tag();
         let own = welcomed.watermarks.origin(receiver).map(|marks| (receiver, marks));
         if !token.is_empty()
-            && let Some(seed) = log.resume_seed_for(&welcomed.interest, own, &token).await?
+            && let Some(seed) = log.resume_seed(&welcomed.interest, own, &token).await?
         {
             (self.config.hold)(seed.position());
             self.board().metrics().seeds_resumed.inc();
             return Ok((seed, token));
         }
         (self.config.hold)(log.end());
-        let seed = log.seed_for(&welcomed.interest, own).await?;
+        let seed = log.seed(&welcomed.interest, own).await?;
         Ok((seed, Bytes::new()))
     }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use parking_lot::Mutex;
 use tidewire_cluster::{Operation, Tree};
@@ -64,7 +65,7 @@ async fn count(
                 keys.extend([format!("q/{name}/left"), format!("q/{name}/right")]);
             }
             let sets = keys.into_iter().map(|key| Operation::Set(key.into(), value.clone().into()));
-            if tree.batch(sets.collect()).await.is_ok() {
+            if tree.commit(Batch::from_iter(sets)).await.is_ok() {
                 break;
             }
         }

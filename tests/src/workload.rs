@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use parking_lot::Mutex;
 use tidewire_cluster::{Error, Operation, PutOptions, Tree};
@@ -240,7 +241,7 @@ impl Writer {
         };
         let expires = expires && value.is_some();
         let vanishing = (expires || value.is_none()).then(|| self.unanswered.begin(&keys, None));
-        let answer = self.tally.count(tree.batch(keys.iter().map(operation).collect())).await;
+        let answer = self.tally.count(tree.commit(Batch::from_iter(keys.iter().map(operation)))).await;
         Asked { keys, end_key: None, value, expires, vanishing, answer }
     }
 

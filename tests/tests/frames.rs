@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -90,7 +91,7 @@ async fn write(tree: &Tree) {
         tree.put(format!("k{n:02}"), format!("value {n}")).await.expect("written");
     }
     let set = |n: u32| Operation::Set(format!("b{n:02}").into(), "batched".into());
-    tree.batch((0..8).map(set).collect()).await.expect("written");
+    tree.commit(Batch::from_iter((0..8).map(set))).await.expect("written");
     let options = PutOptions { ttl: Some(Duration::from_hours(24)) };
     tree.put_with("expires", "1", options).await.expect("written");
     tree.put("large", vec![7; 5_000]).await.expect("written");

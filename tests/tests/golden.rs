@@ -10,6 +10,7 @@ use std::fmt::Write as _;
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use tidewire_cluster::{Event, Operation, PutOptions, Start, Tree};
 use tidewire_core::disk::{Disk, MemDisk, OpenMode, read_whole};
@@ -127,10 +128,10 @@ async fn write(world: &mut World) {
             .expect("written");
         let soon = PutOptions::ttl(Duration::from_millis(500));
         let late = PutOptions::ttl(Duration::from_secs(3_000_000_000));
-        a.batch(vec![
+        a.commit(Batch::from_iter([
             Operation::Set(format!("pair-{round}-a").into(), "one of two".into()),
             Operation::SetWith(format!("pair-{round}-b").into(), "the other, for long".into(), late),
-        ])
+        ]))
         .await
         .expect("written");
         a.put_with(format!("soon-{round}"), "over by now", soon).await.expect("written");

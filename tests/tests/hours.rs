@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use parking_lot::Mutex;
 use tidewire_cluster::{Operation, Tree};
@@ -101,7 +102,7 @@ async fn write_apart(world: &World) -> u64 {
         for at in [A, B, C] {
             let key = |n: u64| format!("{at}-{}", (written + n) % 500);
             let set = |n: u64| Operation::Set(key(n).into(), vec![7; VALUE].into());
-            tree(world, at).batch((0..BURST).map(set).collect()).await.expect("a write");
+            tree(world, at).commit(Batch::from_iter((0..BURST).map(set))).await.expect("a write");
             written += BURST;
         }
         sleep(EVERY).await;

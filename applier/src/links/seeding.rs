@@ -144,7 +144,7 @@ impl Running {
             applier.target().enroll(name, *incarnation).await.map_err(|error| refused(&error))?;
             applier.metrics(name);
         }
-        let staged = applier.target().stage_from(&peer, &front.resume_token).await;
+        let staged = applier.target().stage(&peer, &front.resume_token).await;
         let mut staging = staged.map_err(|error| refused(&error))?;
         staging.dropped(front.dropped).map_err(|error| refused(&error))?;
         if front.cross_tree {

@@ -13,6 +13,7 @@ mod run;
 mod site;
 mod view;
 
+use crate::tree::Batch;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -103,7 +104,7 @@ async fn acknowledged_writes_survive_a_crash_at_any_moment_and_batches_stay_whol
                             let pair = random.below(8);
                             let keys = [0, 1].map(|half| format!("pair-{pair}-{half}"));
                             let sets = keys.map(|key| Operation::Set(key.into(), value.clone().into()));
-                            if tree.batch(sets.to_vec()).await.is_err() {
+                            if tree.commit(Batch::from_iter(sets)).await.is_err() {
                                 return;
                             }
                         } else {
@@ -227,7 +228,7 @@ async fn f27_a_tail_torn_by_a_crash_is_cut_and_everything_acknowledged_is_there(
         }
         faults.fail_all(DiskOperation::Sync);
         let sets = (0..4).map(|n| Operation::Set(format!("half-{n}").into(), vec![5; 600].into())).collect();
-        tree.batch(sets).await.expect_err("nothing is synced any more");
+        tree.commit(Batch::from_iter(sets)).await.expect_err("nothing is synced any more");
         let tree = site
             .open(Arc::new(memory.crash(seed)))
             .await
@@ -284,7 +285,7 @@ async fn changes_resume_inside_a_batch_and_leave_out_what_lost() {
     let (mut site, disk) = (Site::new("a", 12), MemDisk::new());
     let tree = site.open(Arc::new(disk)).await.expect("opens");
     let sets = (0..10).map(|n| Operation::Set(format!("k{n}").into(), "v".into())).collect();
-    tree.batch(sets).await.expect("batch");
+    tree.commit(Batch::from_iter(sets)).await.expect("batch");
     let mut seen = Vec::new();
     let mut cursor = None;
     for _ in 0..10 {
@@ -379,7 +380,10 @@ async fn f58_a_small_live_value_holds_nothing_of_the_buffer_that_it_came_in() {
     let (mut abroad, far) = (Site::new("b", 9), MemDisk::new());
     let other = abroad.open(Arc::new(far)).await.expect("opens");
     let large = Operation::Set("large".into(), vec![b'l'; 2_000].into());
-    other.batch(vec![Operation::Set("small".into(), "s".into()), large]).await.expect("written");
+    other
+        .commit(Batch::from_iter([Operation::Set("small".into(), "s".into()), large]))
+        .await
+        .expect("written");
     let groups = ready_groups(&other).await;
     let (of, incarnation) = (other.identity().cluster.clone(), other.identity().incarnation);
     drop(other);

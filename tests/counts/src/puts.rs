@@ -66,7 +66,8 @@ pub(crate) async fn batches(folder: &Path) -> Result<usize> {
     let (keys, new_value) = (keys(BATCHES * BATCH_KEYS), value(b'n'));
     let write = async |value: &Bytes| -> Result<()> {
         for keys in keys.chunks(BATCH_KEYS) {
-            tree.batch(keys.iter().map(|key| Operation::Set(key.clone(), value.clone())).collect()).await?;
+            tree.commit_strictly(keys.iter().map(|key| Operation::Set(key.clone(), value.clone())).collect())
+                .await?;
         }
         Ok(())
     };

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use tidewire_cluster::Operation;
 use tidewire_cluster::status::problem_kinds;
@@ -134,7 +135,7 @@ fn f60_what_one_path_leaves_out_no_other_path_brings_and_nothing_else_is_lost() 
                 let tree = world.sites[0].tree().expect("it runs");
                 let sets = ["eu/a", "us/a", "eu/b"]
                     .map(|key| Operation::Set(format!("{key}{turn}").into(), format!("{turn}").into()));
-                tree.batch(sets.to_vec()).await.expect("written");
+                tree.commit(Batch::from_iter(sets)).await.expect("written");
                 // One path after the other is cut, so that each brings a part.
                 let (open, shut) = if turn % 2 == 0 { (1, 2) } else { (2, 1) };
                 let ids = [open, shut, 3].map(|at: usize| world.sites[at].id().clone());
@@ -224,7 +225,11 @@ fn a_site_writes_no_key_that_it_does_not_hold() {
             tree.put("asia/1", "v").await,
             tree.delete("e").await,
             tree.delete_range("eu/", "us/1").await,
-            tree.batch(vec![Operation::Set("eu/2".into(), "v".into()), Operation::Delete("x".into())]).await,
+            tree.commit(Batch::from_iter([
+                Operation::Set("eu/2".into(), "v".into()),
+                Operation::Delete("x".into()),
+            ]))
+            .await,
         ] {
             let said = refused.expect_err("it does not hold these").to_string();
             assert!(said.contains("eu/") && said.contains("widen interest"), "{said}");

@@ -1,6 +1,7 @@
 //! Tracing a key, the conflicts that a site shows, and the links between other sites.
 
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use tidewire_cluster::config::{Consistency, Forward};
 use tidewire_cluster::plugin::OnPoison;
@@ -67,7 +68,7 @@ fn a_trace_tells_live_deleted_expired_and_unknown_keys_apart() {
         here.put("range 1", "v").await.expect("written");
         let range = here.delete_range("range", "rangf").await.expect("deleted");
         let expiring = Operation::SetWith("short".into(), "v".into(), PutOptions { ttl: Some(SECOND) });
-        let expired = here.batch(vec![expiring]).await.expect("written");
+        let expired = here.commit(Batch::from_iter([expiring])).await.expect("written");
         sleep(2 * SECOND).await;
         for (key, state, version) in [
             ("live", KeyState::Live, live),

@@ -1,6 +1,7 @@
 //! Two sites compare a tree while both take writes: they name what really differs, and nothing else.
 
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::{Difference, ErrorKind, KeyDifference, Operation, RepairOptions, RepairOutcome};
@@ -149,7 +150,8 @@ fn a_flipped_byte_is_found_among_a_million_keys_under_writes() {
         let [a, b] = [0, 1].map(|at: usize| world.sites[at].tree().expect("it runs"));
         for first in (0..1_000_000).step_by(10_000) {
             let set = |number| Operation::Set(format!("still {number:06}").into(), "v".into());
-            let version = a.batch((first..first + 10_000).map(set).collect()).await.expect("written");
+            let version =
+                a.commit(Batch::from_iter((first..first + 10_000).map(set))).await.expect("written");
             b.wait_for(&a.token(version), 60 * SECOND).await.expect("it arrives");
         }
         let workload = Workload::start_slow(&world.sites, 40, Mix::Plain, &world.random);

@@ -45,9 +45,9 @@ async fn compare(seed: u64) {
         world.tree(at).enroll(&sender, world.tree(SENDER).identity().incarnation).await.unwrap();
     }
 
-    let mut whole = LogView::seed(&world.tree(SENDER), &all).await.unwrap();
-    let mut reader = LogView::seed(&world.tree(SENDER), &all).await.unwrap();
-    let mut staging = world.tree(RECEIVER).stage_from(&sender, &[]).await.unwrap();
+    let mut whole = LogView::seed(&world.tree(SENDER), &all, None).await.unwrap();
+    let mut reader = LogView::seed(&world.tree(SENDER), &all, None).await.unwrap();
+    let mut staging = world.tree(RECEIVER).stage(&sender, &[]).await.unwrap();
     let mut breaks = 0;
     while !transfer(reader.as_mut(), staging.as_mut(), 5 + world.random.below(5)).await {
         staging.suspend().await;
@@ -59,12 +59,12 @@ async fn compare(seed: u64) {
             world.start(RECEIVER).await;
         }
         let token = world.tree(RECEIVER).seeds().partial_seed().expect("a part is stored").point.token;
-        reader = world.tree(SENDER).resume_seed(&all, &token).await.unwrap().expect("it resumes");
-        staging = world.tree(RECEIVER).stage_from(&sender, &token).await.unwrap();
+        reader = world.tree(SENDER).resume_seed(&all, None, &token).await.unwrap().expect("it resumes");
+        staging = world.tree(RECEIVER).stage(&sender, &token).await.unwrap();
         assert_eq!((reader.position(), reader.resumed_bytes()), (whole.position(), staging.bytes()));
     }
     staging.import().await.unwrap();
-    let mut staging = world.tree(WHOLE).stage().await.unwrap();
+    let mut staging = world.tree(WHOLE).stage(&sender, &[]).await.unwrap();
     assert!(transfer(whole.as_mut(), staging.as_mut(), u64::MAX).await && breaks >= 3);
     staging.import().await.unwrap();
     drop((reader, whole));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
@@ -153,7 +154,7 @@ async fn write_secrets(tree: &Tree, name: &str) {
         }
     }
     let sets = ["eu/batched", "us/secret"].map(|key| Operation::Set(key.into(), key.into()));
-    tree.batch(sets.to_vec()).await.unwrap();
+    tree.commit(Batch::from_iter(sets)).await.unwrap();
     for key in ["eu/counter", "secret-counter"] {
         tree.increment(key, 1).await.unwrap();
     }

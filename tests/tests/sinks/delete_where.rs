@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use bytes::Bytes;
 use tidewire_cluster::{KeySelection, Operation, Tree, ValueFilter};
@@ -104,7 +105,7 @@ fn a_delete_by_condition_may_have_more_keys_than_a_batch() {
         for part in 0..2 {
             let sets =
                 (0..half).map(|number| Operation::Set(format!("k{part}-{number}").into(), "old".into()));
-            world.tree(0).batch(sets.collect()).await.expect("written");
+            world.tree(0).commit(Batch::from_iter(sets)).await.expect("written");
         }
         assert_eq!(delete_old(&world.tree(0), &mut expected).await, 2 * half);
         world.kill_and_start(0).await;

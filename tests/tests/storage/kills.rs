@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tidewire_core::tree::Batch;
 
 use tidewire_cluster::config::TreeConfig;
 use tidewire_cluster::{Cluster, ClusterConfig, Operation, Tree};
@@ -92,7 +93,7 @@ impl Write {
                     Some(value) => Operation::Set(key.into(), value.into()),
                     None => Operation::Delete(key.into()),
                 };
-                tree.batch(operations.into_iter().map(one).collect()).await
+                tree.commit(Batch::from_iter(operations.into_iter().map(one))).await
             }
         }
         .map(|_| ())

@@ -42,7 +42,10 @@ async fn apart(count: u64, configure: impl FnOnce(&mut World)) -> World {
 async fn stage(world: &World) -> Result<Box<dyn Staging>, Error> {
     let (from, to) = (world.tree(0), world.tree(1));
     to.enroll(&from.identity().cluster, from.identity().incarnation).await?;
-    let (mut reader, mut staging) = (LogView::seed(&from, &Interest::all()).await?, to.stage().await?);
+    let (mut reader, mut staging) = (
+        LogView::seed(&from, &Interest::all(), None).await?,
+        to.stage(&LogView::identity(&from).cluster, &[]).await?,
+    );
     while let Some(piece) = reader.next().await? {
         staging.write(piece).await?;
     }
@@ -153,13 +156,13 @@ fn a_seed_keeps_the_values_of_its_position_although_no_snapshot_needs_their_file
         let world = apart(60, |_| {}).await;
         let (from, to) = (world.tree(0), world.tree(1));
         to.enroll(&from.identity().cluster, from.identity().incarnation).await.unwrap();
-        let mut reader = LogView::seed(&from, &Interest::all()).await.unwrap();
+        let mut reader = LogView::seed(&from, &Interest::all(), None).await.unwrap();
         from.delete_range(key(0), key(60)).await.unwrap();
         for _ in 0..2 {
             from.snapshot().await.unwrap();
         }
         sleep(SECOND).await;
-        let mut staging = to.stage().await.unwrap();
+        let mut staging = to.stage(&LogView::identity(&from).cluster, &[]).await.unwrap();
         while let Some(piece) = reader.next().await.unwrap() {
             staging.write(piece).await.unwrap();
         }
@@ -217,7 +220,7 @@ fn a_damaged_value_fails_an_outgoing_seed_until_it_is_overwritten() {
         flip(world.sites[0].disk(), DIRS[0], 50);
         assert_eq!(stage(&world).await.err().map(|error| error.kind()), Some(ErrorKind::Corrupt));
         // Once the damage is known, not even the first piece is sent.
-        let mut reader = LogView::seed(&world.tree(0), &Interest::all()).await.unwrap();
+        let mut reader = LogView::seed(&world.tree(0), &Interest::all(), None).await.unwrap();
         assert_eq!(reader.next().await.unwrap_err().kind(), ErrorKind::Corrupt);
         fill(&world.tree(0), 50..51).await;
         stage(&world).await.unwrap().import().await.unwrap();

@@ -1,6 +1,7 @@
 //! Writes in an open loop and measures how long the writes take to become visible on another site.
 
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use tidewire_cluster::local::{Latencies, PROBE_PREFIX, Probes};
 use tidewire_core::error::{Error, ErrorKind};
@@ -72,7 +73,9 @@ pub(super) async fn run(from: &Tree, to: &Tree, rate: f64, lasting: Duration) ->
         writers.spawn("live writes", async move {
             for at in (lane..batches).step_by(LANES as usize) {
                 sleep_until(began + lasting.mul_f64(f64::from(at) / f64::from(batches))).await;
-                if let Err(error) = tree.batch(sets(u64::from(at) * BATCH % BACKLOG, BATCH)).await {
+                if let Err(error) =
+                    tree.commit_strictly(Batch::from_iter(sets(u64::from(at) * BATCH % BACKLOG, BATCH))).await
+                {
                     tracing::warn!(%error, "a write failed; stopping this writer");
                     return;
                 }

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use serde::Serialize;
 use tidewire_cli::Table;
@@ -60,7 +61,7 @@ async fn run(dir: &Path, entries: u64, by_mailbox: bool) -> Result<f64, Error> {
         return Err(Error::shutting_down());
     };
     for first in (0..entries.div_ceil(BATCH)).map(|batch| batch * BATCH) {
-        from.batch(sets(first, BATCH.min(entries - first))).await?;
+        from.commit_strictly(Batch::from_iter(sets(first, BATCH.min(entries - first)))).await?;
     }
     let peers = [mailbox_peer(dir, sender, receiver)?, mailbox_peer(dir, receiver, sender)?];
     let began = Instant::now();

@@ -86,7 +86,7 @@ pub(super) async fn measure(
         let tree = site.tree().ok_or_else(Error::shutting_down)?;
         for orders in orders.chunks(1_000) {
             let set = |order: &Order| Operation::Set(order.key.clone().into(), order.json.clone().into());
-            tree.batch(orders.iter().map(set).collect()).await?;
+            tree.commit_strictly(orders.iter().map(set).collect()).await?;
         }
         let (mut results, rounds) = (Vec::new(), if quick { 1 } else { ROUNDS });
         for layout in [Layout::WholeValue, Layout::Columns] {

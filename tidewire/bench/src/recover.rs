@@ -138,7 +138,8 @@ async fn close(cluster: Cluster) {
 
 async fn fill(tree: &Tree) -> Result<(), Error> {
     for first in (0..ENTRIES).step_by(usize::try_from(BATCH).unwrap_or(1)) {
-        tree.batch((first..first + BATCH).map(|at| Operation::Set(key(at), value(at))).collect()).await?;
+        tree.commit_strictly((first..first + BATCH).map(|at| Operation::Set(key(at), value(at))).collect())
+            .await?;
     }
     Ok(())
 }

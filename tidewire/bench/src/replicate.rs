@@ -3,6 +3,7 @@
 
 use std::path::Path;
 use std::time::Duration;
+use tidewire_core::tree::Batch;
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -139,7 +140,7 @@ pub(super) fn sets(first: u64, count: u64) -> Vec<Operation> {
 
 async fn backlog(from: &Tree, to: &Tree, sites: &[LocalSite]) -> Result<PhaseRow, Error> {
     for first in (0..BACKLOG).step_by(usize::try_from(BATCH).unwrap_or(1)) {
-        from.batch(sets(first, BATCH)).await?;
+        from.commit_strictly(Batch::from_iter(sets(first, BATCH))).await?;
     }
     let began = Instant::now();
     connect_all(sites).await?;

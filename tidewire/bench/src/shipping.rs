@@ -65,7 +65,7 @@ async fn of_values(dir: &Path, value_bytes: usize) -> Result<ShippingRow, Error>
     let value = Bytes::from(vec![b'v'; value_bytes]);
     for first in (0..ENTRIES).step_by(usize::try_from(BATCH).unwrap_or(1)) {
         let set = |at: u64| Operation::Set(format!("key-{at:09}").into(), value.clone());
-        tree.batch((first..first + BATCH).map(set).collect()).await?;
+        tree.commit_strictly((first..first + BATCH).map(set).collect()).await?;
     }
     let files = segments(&dir.join("sender").join("trees").join(tree.identity().tree.as_str()).join("wal"))?;
     let tasks = Tasks::new(Threads::Spawn);

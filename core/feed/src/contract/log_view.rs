@@ -175,10 +175,12 @@ pub trait LogView: Send + Sync + 'static {
     }
 
     /// Returns the end of the applied log and the progress of each origin there.
+    #[doc(hidden)]
     fn standing(&self) -> Standing;
 
     /// Like [`standing`](Self::standing), but with the newest closed timestamp that this site can promise for its own
     /// writes.
+    #[doc(hidden)]
     async fn outlook(&self) -> Standing;
 
     /// Returns the sites that write to the tree, for `resolved` marks.
@@ -205,6 +207,7 @@ pub trait LogView: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails if the log cannot be read.
+    #[doc(hidden)]
     async fn locate(&self, origin: OriginTag, held: Option<&OriginMarks>) -> Result<Located, Error>;
 
     /// Like [`locate`](Self::locate) for this site's own records, but with further checks for a restored copy. A
@@ -214,6 +217,7 @@ pub trait LogView: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails if the disk cannot be read or written.
+    #[doc(hidden)]
     async fn locate_peer(
         &self,
         held: Option<&OriginMarks>,
@@ -254,10 +258,18 @@ pub trait LogView: Send + Sync + 'static {
     /// The seed contains all applied data for the keys in the receiver's interest, as of a position at or after the
     /// current end of the log. The caller must first ensure that the log is retained from that end onward.
     ///
+    /// `own` has the receiver's origin and its watermarks for its own writes. If the receiver was restored from a backup,
+    /// dead letters of writes that it still has do not keep the seed from covering its later ones.
+    ///
     /// # Errors
     /// Returns `Unavailable` while the tree is importing a seed, and `Refused` if the log cannot provide a seed for all
     /// of these keys.
-    async fn seed(&self, _interest: &Interest) -> Result<Box<dyn SeedReader>, Error> {
+    #[doc(hidden)]
+    async fn seed(
+        &self,
+        _interest: &Interest,
+        _own: Option<(OriginTag, &OriginMarks)>,
+    ) -> Result<Box<dyn SeedReader>, Error> {
         Err(Error::new(ErrorKind::Refused, "this log does not provide seeds"))
     }
 
@@ -266,33 +278,13 @@ pub trait LogView: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails like [`seed`](Self::seed).
+    #[doc(hidden)]
     async fn resume_seed(
         &self,
         _interest: &Interest,
+        _own: Option<(OriginTag, &OriginMarks)>,
         _token: &[u8],
     ) -> Result<Option<Box<dyn SeedReader>>, Error> {
         Ok(None)
-    }
-
-    /// Like [`seed`](Self::seed), given the receiver's origin and its watermarks for its own writes. If it was restored
-    /// from a backup, dead letters of writes that it still has do not keep the seed from covering its later ones.
-    #[doc(hidden)]
-    async fn seed_for(
-        &self,
-        interest: &Interest,
-        _own: Option<(OriginTag, &OriginMarks)>,
-    ) -> Result<Box<dyn SeedReader>, Error> {
-        self.seed(interest).await
-    }
-
-    /// Like [`resume_seed`](Self::resume_seed), for a seed that [`seed_for`](Self::seed_for) has started.
-    #[doc(hidden)]
-    async fn resume_seed_for(
-        &self,
-        interest: &Interest,
-        _own: Option<(OriginTag, &OriginMarks)>,
-        token: &[u8],
-    ) -> Result<Option<Box<dyn SeedReader>>, Error> {
-        self.resume_seed(interest, token).await
     }
 }

@@ -211,12 +211,16 @@ pub trait ApplyTarget: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Starts receiving a seed. The target then keeps requesting a seed until one is imported, even after a crash.
+    /// Starts receiving a seed, which `sender` may resume after a break. The target then keeps requesting a seed until
+    /// one is imported, even after a crash.
+    ///
+    /// `token` is empty for a new seed, and otherwise that of the [`partial_seed`](Self::partial_seed) to continue.
     ///
     /// # Errors
-    /// Returns `Busy` while another seed is being received, `Unavailable` if the seed cannot be stored, and `Refused`
-    /// if the target does not accept seeds.
-    async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
+    /// - `Busy` while another seed is being received, or the target is waiting for another site to resume its seed.
+    /// - `Unavailable` if the seed cannot be stored, or the partial seed no longer exists.
+    /// - `Refused` if the target does not accept seeds.
+    async fn stage(&self, _sender: &ClusterId, _token: &[u8]) -> Result<Box<dyn Staging>, Error> {
         Err(Error::new(ErrorKind::Refused, "this target does not accept seeds"))
     }
 
@@ -229,18 +233,5 @@ pub trait ApplyTarget: Send + Sync + 'static {
     /// Returns the stored part of the seed that is being received or was interrupted.
     fn partial_seed(&self) -> Option<PartialSeed> {
         None
-    }
-
-    /// Like [`stage`](Self::stage), for a seed that `sender` may resume after a break. `token` is empty for a new seed,
-    /// and otherwise that of the [`partial_seed`](Self::partial_seed) to continue.
-    ///
-    /// # Errors
-    /// Fails like `stage`. Also returns `Busy` while the target is waiting for another site to resume its seed, and
-    /// `Unavailable` if the partial seed no longer exists.
-    async fn stage_from(&self, _sender: &ClusterId, token: &[u8]) -> Result<Box<dyn Staging>, Error> {
-        if !token.is_empty() {
-            return Err(Error::new(ErrorKind::Unavailable, "this target cannot resume seeds"));
-        }
-        self.stage().await
     }
 }

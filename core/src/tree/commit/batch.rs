@@ -76,7 +76,7 @@ impl Tree {
         }
         if batch.conditions.is_empty() && batch.merges.is_empty() && batch.appends.is_empty() {
             // The batch does not depend on stored data, so it need not wait for a round of conditional writes.
-            let version = self.batch_until(batch.operations).await?;
+            let version = self.write(self.mutations(batch.operations.into_iter())?).await?;
             return Ok(Committed { version, appended: Vec::new(), answers: Vec::new() });
         }
         self.commit_with(batch, None).await

@@ -54,8 +54,8 @@ async fn fewer_keys_leave_at_once_and_stay_away_and_what_comes_back_is_not_whole
     tree.put("us/2", "v").await.expect("held from now on");
     assert!(tree.get("us/2").is_some());
     assert!(
-        tree.seeds().give_seed(&interest(&["eu/"])).is_ok()
-            && tree.seeds().give_seed(&Interest::all()).is_err()
+        tree.seeds().give_seed(&interest(&["eu/"]), None).is_ok()
+            && tree.seeds().give_seed(&Interest::all(), None).is_err()
     );
 }
 
@@ -83,8 +83,8 @@ async fn a_crash_leaves_what_the_configuration_of_the_next_start_says() {
         if after.is_all() && tree.seed_wish().is_some() {
             // It had dropped them, or was about to.
             assert_eq!(whole, Some(interest(&["eu/"])));
-            let mut reader = giver.seeds().give_seed(&Interest::all()).expect("given");
-            let mut staging = tree.seeds().stage_seed().await.expect("staged");
+            let mut reader = giver.seeds().give_seed(&Interest::all(), None).expect("given");
+            let mut staging = tree.seeds().stage_seed(&giver.0.identity.cluster, &[]).await.expect("staged");
             while let Some(piece) = reader.next().await.expect("read") {
                 staging.write(piece).await.expect("staged");
             }
@@ -122,7 +122,7 @@ async fn a_seed_on_its_way_ends_with_the_change_on_either_side() {
     for number in 0..200 {
         giver.put(format!("us/{number}"), vec![1; 100]).await.expect("written");
     }
-    let mut reader = giver.seeds().give_seed(&Interest::all()).expect("given");
+    let mut reader = giver.seeds().give_seed(&Interest::all(), None).expect("given");
     reader.next().await.expect("read").expect("the first bytes");
     giver.hold(interest(&["eu/"])).await.expect("fewer");
     let error = reader.next().await.map(drop).expect_err("the receiver would delete what the seed lacks");
@@ -130,9 +130,9 @@ async fn a_seed_on_its_way_ends_with_the_change_on_either_side() {
     giver.hold(Interest::all()).await.expect("more");
     assert!(reader.next().await.is_err(), "it does not have it again by that");
 
-    let mut reader = giver.seeds().give_seed(&interest(&["eu/"])).expect("this part is whole");
+    let mut reader = giver.seeds().give_seed(&interest(&["eu/"]), None).expect("this part is whole");
     tree.hold(interest(&["eu/"])).await.expect("fewer");
-    let mut staging = tree.seeds().stage_seed().await.expect("staged");
+    let mut staging = tree.seeds().stage_seed(&giver.0.identity.cluster, &[]).await.expect("staged");
     while let Some(piece) = reader.next().await.expect("read") {
         staging.write(piece).await.expect("staged");
     }

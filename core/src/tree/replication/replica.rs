@@ -157,10 +157,6 @@ impl ApplyTarget for Tree {
         self.upgrades().adopt_feature(feature.to_feature()).await
     }
 
-    async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
-        self.seeds().stage_seed().await
-    }
-
     fn import_progress(&self) -> u64 {
         self.0.seeds.import_progress()
     }
@@ -169,8 +165,8 @@ impl ApplyTarget for Tree {
         self.seeds().partial_seed()
     }
 
-    async fn stage_from(&self, sender: &ClusterId, token: &[u8]) -> Result<Box<dyn Staging>, Error> {
-        self.seeds().stage_seed_from(Some(sender), token).await
+    async fn stage(&self, sender: &ClusterId, token: &[u8]) -> Result<Box<dyn Staging>, Error> {
+        self.seeds().stage_seed(sender, token).await
     }
 }
 
@@ -365,27 +361,15 @@ impl LogView for Tree {
         Some(self.0.applied.shown().live_bytes)
     }
 
-    async fn seed(&self, interest: &Interest) -> Result<Box<dyn SeedReader>, Error> {
-        Ok(Box::new(self.seeds().give_seed(interest)?))
-    }
-
-    async fn resume_seed(
-        &self,
-        interest: &Interest,
-        token: &[u8],
-    ) -> Result<Option<Box<dyn SeedReader>>, Error> {
-        self.resume_seed_for(interest, None, token).await
-    }
-
-    async fn seed_for(
+    async fn seed(
         &self,
         interest: &Interest,
         own: Option<(OriginTag, &OriginMarks)>,
     ) -> Result<Box<dyn SeedReader>, Error> {
-        Ok(Box::new(self.seeds().give_seed_for(interest, own)?))
+        Ok(Box::new(self.seeds().give_seed(interest, own)?))
     }
 
-    async fn resume_seed_for(
+    async fn resume_seed(
         &self,
         interest: &Interest,
         own: Option<(OriginTag, &OriginMarks)>,

@@ -1,5 +1,6 @@
 //! Test helpers that apply local and remote writes to a tree, and capture its complete state for comparison.
 
+use crate::tree::Batch;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -84,7 +85,7 @@ async fn write_once(tree: &Tree, random: &Random, value: &str) {
         2 => {
             let first = random.below(39);
             let set = |at: u64| Operation::Set(format!("k{at:02}").into(), value.clone().into());
-            tree.batch(vec![set(first), set(first + 1)]).await
+            tree.commit(Batch::from_iter([set(first), set(first + 1)])).await
         }
         3 => tree.put_with(key(), value, PutOptions { ttl: Some(Duration::from_secs(3_600)) }).await,
         _ => tree.put(key(), value).await,

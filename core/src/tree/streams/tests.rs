@@ -1,5 +1,6 @@
 //! Tests of streams on a single site. The simulation covers multiple sites.
 
+use crate::tree::Batch;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -143,7 +144,7 @@ async fn streams_are_no_keys_to_whoever_does_not_ask_for_them() {
     assert_eq!(kept.len(), 3, "epoch, state and item are there for who asks");
     let refused = [
         tree.put(kept[0].key.clone(), "x").await,
-        tree.batch(vec![Operation::Delete(kept[1].key.clone())]).await,
+        tree.commit(Batch::from_iter([Operation::Delete(kept[1].key.clone())])).await,
         tree.delete_range(prefix, kept[2].key.clone()).await,
     ];
     for refused in refused {

@@ -27,12 +27,15 @@ async fn a_write_happens_only_if_what_it_asks_for_holds() {
     assert!(has_failed(&tree.put_if("k", "x", Condition::Version(second)).await));
 
     // All conditions, on keys that the batch need not write; all operations or none.
-    let set = |key: &'static str| (Operation::Set(key.into(), "b".into()), None);
-    let conditions = vec![("k".into(), value("3")), ("lock".into(), ABSENT)];
-    tree.batch_if(conditions.clone(), vec![set("lock"), set("x")]).await.expect("both hold");
-    assert!(has_failed(&tree.batch_if(conditions, vec![set("y")]).await));
+    let guarded = |keys: &[&'static str]| {
+        let mut batch: Batch = keys.iter().map(|key| Operation::Set((*key).into(), "b".into())).collect();
+        batch.require("k", value("3")).require("lock", ABSENT);
+        batch
+    };
+    tree.commit(guarded(&["lock", "x"])).await.expect("both hold");
+    assert!(has_failed(&tree.commit(guarded(&["y"])).await));
     assert_eq!(tree.get("y"), None);
-    assert_eq!(tree.batch_if(Vec::new(), Vec::new()).await.expect_err("empty").kind(), ErrorKind::Invalid);
+    assert_eq!(tree.commit_strictly(Batch::new()).await.expect_err("empty").kind(), ErrorKind::Invalid);
 
     let brief = PutOptions::ttl(Duration::from_millis(5));
     tree.put_with("brief", "1", brief).await.expect("written");

@@ -1,5 +1,6 @@
 //! Tests digests that are computed in steps while the tree accepts writes.
 
+use crate::tree::Batch;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ async fn write(tree: &Tree, random: &Random) {
         9 => _ = tree.persist(key).await.expect("persisted"),
         _ => {
             let sets = (0..5).map(|at| Operation::Set(format!("{key}{at}").into(), "v".into()));
-            tree.batch(sets.collect()).await.expect("written");
+            tree.commit(Batch::from_iter(sets)).await.expect("written");
         }
     }
 }
@@ -75,7 +76,7 @@ async fn a_digest_looks_at_few_entries_under_one_lock_and_at_fewer_large_ones() 
     let tree = Site::new("a", 1).open(Arc::new(MemDisk::new())).await.expect("opens");
     for at in 0..40 {
         let sets = (0..20).map(|key| Operation::Set(format!("{at}/{key}").into(), "v".into()));
-        tree.batch(sets.collect()).await.expect("written");
+        tree.commit(Batch::from_iter(sets)).await.expect("written");
     }
     let steps = |most| {
         let state = tree.0.applied.read();

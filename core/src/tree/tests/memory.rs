@@ -1,5 +1,6 @@
 //! Tests the memory limit. Operations that need more memory are rejected, and all others continue.
 
+use crate::tree::Batch;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
@@ -27,7 +28,7 @@ async fn at_the_bound_on_memory_values_are_refused_and_reads_and_deletes_go_on()
     assert_eq!(refused.kind(), ErrorKind::Unavailable);
     assert!(refused.to_string().contains("limits.max_memory_bytes"), "{refused}");
     let batch = vec![Operation::Delete("k".into()), Operation::Set("k3".into(), "v".into())];
-    tree.batch(batch).await.expect_err("a batch is refused whole");
+    tree.commit(Batch::from_iter(batch)).await.expect_err("a batch is refused whole");
     assert!(tree.get("k").is_some() && tree.get("k2").is_none() && tree.get("k3").is_none());
     let refused = tree
         .stream("s")

@@ -5,6 +5,7 @@ use super::*;
 use crate::dead_letters::{Fate, Letter, Stretch};
 use crate::id::{Dot, Lsn, Offset, PartitionId};
 use crate::record::RecordView;
+use crate::tree::Batch;
 
 /// The dead letter of the record of a key in some groups.
 pub(in crate::tree) fn letter_of(groups: &[ReadyGroup], key: impl AsRef<[u8]>) -> Letter {
@@ -54,7 +55,7 @@ impl Rig {
         let there = a.open(Arc::new(MemDisk::new())).await.expect("opens");
         there.put("first", "1").await.expect("put");
         let batch = ["x", "big", "y"].map(|key| Operation::Set(key.into(), vec![7; 90].into()));
-        there.batch(batch.into()).await.expect("batch");
+        there.commit(Batch::from_iter(batch)).await.expect("batch");
         there.put("last", "1").await.expect("put");
         let groups = ready_groups(&there).await;
         let letter = letter_of(&groups, "big");

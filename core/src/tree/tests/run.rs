@@ -1,6 +1,7 @@
 //! [`Run`]: subjects one tree to random writes, pages, snapshots, trims, faults and crashes, and checks it against
 //! its [`History`].
 
+use crate::tree::Batch;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -94,7 +95,7 @@ impl Write {
 
     async fn on(self, tree: &Tree) -> Result<Version, Error> {
         match self {
-            Self::Batch(operations) => tree.batch(operations).await,
+            Self::Batch(operations) => tree.commit(Batch::from_iter(operations)).await,
             Self::One(Operation::Set(key, value)) => tree.put(key, value).await,
             Self::One(Operation::SetWith(key, value, options)) => tree.put_with(key, value, options).await,
             Self::One(Operation::Delete(key)) => tree.delete(key).await,

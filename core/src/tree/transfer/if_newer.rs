@@ -21,7 +21,7 @@ impl<'a> Transfers<'a> {
     /// number. Each write has an optional deadline. Counters and collections are never replaced.
     ///
     /// # Errors
-    /// Fails like [`batch`](crate::tree::Tree::batch). If a version is ahead of this site's clock, returns `Unavailable`, or
+    /// Fails like [`commit`](crate::tree::Tree::commit). If a version is ahead of this site's clock, returns `Unavailable`, or
     /// `Conflict` if it is far ahead.
     #[inline(never)]
     pub fn import_if_newer(

@@ -126,6 +126,13 @@ impl Batch {
     }
 }
 
+impl FromIterator<Operation> for Batch {
+    fn from_iter<I: IntoIterator<Item = Operation>>(operations: I) -> Self {
+        let operations = operations.into_iter().map(|operation| (operation, None)).collect();
+        Self { operations, ..Self::default() }
+    }
+}
+
 /// Copies the batch, so that a chain of calls can be passed to [`Tree::commit`](crate::tree::Tree::commit).
 impl From<&mut Self> for Batch {
     fn from(batch: &mut Self) -> Self {

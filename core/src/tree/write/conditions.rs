@@ -92,24 +92,8 @@ impl Tree {
         condition: Condition,
     ) -> Result<Version, Error> {
         let key = key.into();
-        let set = Operation::Set(key.clone(), value.into());
-        self.batch_if(vec![(key, condition)], vec![(set, None)]).await
-    }
-
-    /// Applies a [batch](Self::batch_until) if all conditions hold. The conditions may refer to keys that the batch
-    /// does not write.
-    ///
-    /// # Errors
-    /// Fails like [`put_if`](Self::put_if), and returns `Invalid` for an invalid batch.
-    #[doc(hidden)]
-    pub async fn batch_if(
-        &self,
-        conditions: Vec<(Bytes, Condition)>,
-        operations: Vec<(Operation, Option<u64>)>,
-    ) -> Result<Version, Error> {
-        if operations.is_empty() {
-            return Err(Error::new(ErrorKind::Invalid, "a batch needs at least one operation"));
-        }
+        let (operations, conditions) =
+            (vec![(Operation::Set(key.clone(), value.into()), None)], vec![(key, condition)]);
         let batch = Batch { operations, conditions, ..Batch::default() };
         Ok(self.commit_with(batch, None).await?.version)
     }

@@ -60,29 +60,6 @@ impl Tree {
         self.write([Mutation::delete(key)]).await
     }
 
-    /// Applies operations on distinct keys atomically. They share one version and become visible together on every
-    /// site.
-    ///
-    /// # Errors
-    /// Fails like [`put`](Self::put), and returns `Invalid` if the batch is empty or contains a key twice.
-    #[doc(hidden)]
-    pub async fn batch(&self, operations: Vec<Operation>) -> Result<Version, Error> {
-        self.write(self.mutations(operations.into_iter().map(|operation| (operation, None)))?).await
-    }
-
-    /// Applies a [`batch`](Self::batch) in which each value can have a deadline, in milliseconds since 1970.
-    ///
-    /// Use this to copy values, so that a copy expires together with its original. If the deadline has already passed,
-    /// the key has no value afterwards, just like the original.
-    ///
-    /// # Errors
-    /// Fails like [`batch`](Self::batch), and returns `Invalid` for a deadline on a delete or on a value that also has
-    /// a time to live.
-    #[doc(hidden)]
-    pub async fn batch_until(&self, operations: Vec<(Operation, Option<u64>)>) -> Result<Version, Error> {
-        self.write(self.mutations(operations.into_iter())?).await
-    }
-
     /// Validates operations and their deadlines, and converts them to log mutations.
     pub(crate) fn mutations(
         &self,

@@ -1,5 +1,6 @@
 //! Tests which writes an observer sees and when, and that a panic in one observer affects nothing else.
 
+use crate::tree::Batch;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -61,7 +62,7 @@ async fn an_observer_sees_each_effective_write_in_log_order_before_its_writer_is
     there.put("z", "1").await.expect("put");
     ApplyTarget::enroll(&here, &there.identity().cluster, there.identity().incarnation).await.expect("known");
     here.apply(ready_groups(&there).await).await.expect("applied");
-    here.batch(vec![Operation::Set("b".into(), "1".into()), Operation::Delete("c".into())])
+    here.commit(Batch::from_iter([Operation::Set("b".into(), "1".into()), Operation::Delete("c".into())]))
         .await
         .expect("batch");
     let seen = recorder.seen.lock().clone();

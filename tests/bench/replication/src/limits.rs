@@ -1,5 +1,6 @@
 //! What this machine can do at most: syncs of its disk, and what one tree of Tidewire applies without any wire.
 
+use tidewire_core::tree::Batch;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Write;
@@ -94,7 +95,7 @@ async fn applying(kit: &Kit, workload: &Workload, entries: u64, rounds: usize) -
         let until = entries.min(first + BATCH);
         let value = |entry| workload.value(entry).to_owned().into();
         let sets = (first..until).map(|entry| Operation::Set(key(entry).into(), value(entry))).collect();
-        source.batch(sets).await?;
+        source.commit_strictly(Batch::from_iter(sets)).await?;
     }
     let pages = pages(&source).await?;
     let mut rates: [Vec<f64>; 3] = Default::default();

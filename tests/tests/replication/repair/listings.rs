@@ -1,6 +1,7 @@
 //! The rules that keep a comparison from taking a correct site for a damaged one, which a repair would then change.
 
 use std::collections::BTreeSet;
+use tidewire_core::tree::Batch;
 
 use futures::FutureExt;
 use tidewire_cluster::{Hlc, Operation, Prefer};
@@ -34,7 +35,7 @@ fn a_listing_has_the_progress_from_before_its_first_entry_and_keeps_tombstones_u
         let mut world = started(2, &Limits { reap_slots: 1, ..Limits::default() }).await;
         let (tree, origin) = (world.tree(0), world.sites[1].id().tag());
         let set = |number| Operation::Set(format!("key {number}").into(), "value".into());
-        tree.batch((0..500).map(set).collect()).await.expect("written");
+        tree.commit(Batch::from_iter((0..500).map(set))).await.expect("written");
         world.demand_convergence(60 * SECOND).await;
 
         // The listing yields after each entry, so the steps below fall between its first entry and its last.

@@ -3,6 +3,7 @@
 use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::{ErrorKind, Operation, RepairOptions, RepairOutcome};
 use tidewire_core::limits::Limits;
+use tidewire_core::tree::Batch;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
 
@@ -85,7 +86,7 @@ fn a_repair_of_more_than_a_thousand_keys_needs_force() {
         let mut world = started(2, &Limits { reap_after: 86_400 * SECOND, ..Limits::default() }).await;
         let set =
             |number| Operation::Set(format!("a rather long key, number {number:04}").into(), "v".into());
-        world.tree(1).batch((0..1_001).map(set).collect()).await.expect("written");
+        world.tree(1).commit(Batch::from_iter((0..1_001).map(set))).await.expect("written");
         world.demand_convergence(60 * SECOND).await;
         let (a, cluster) = (world.tree(0), world.cluster(0));
         assert!(a.stored_keys().iter().all(|key| a.lose_key(key)));

@@ -58,8 +58,8 @@ async fn run(seed: u64) {
     }
 
     let expected = state(&world.tree(SENDER));
-    let mut reader = LogView::seed(&world.tree(SENDER), &all).await.unwrap();
-    let mut staging = world.tree(RECEIVER).stage_from(&sender, &[]).await.unwrap();
+    let mut reader = LogView::seed(&world.tree(SENDER), &all, None).await.unwrap();
+    let mut staging = world.tree(RECEIVER).stage(&sender, &[]).await.unwrap();
     change(&world).await;
     let mut breaks = 0;
     while !send_some(&world, reader.as_mut(), staging.as_mut()).await {
@@ -73,8 +73,8 @@ async fn run(seed: u64) {
                 world.kill_and_start(if world.random.chance(0.6) { SENDER } else { RECEIVER }).await;
             }
             let token = world.tree(RECEIVER).seeds().partial_seed().expect("a part is stored").point.token;
-            reader = world.tree(SENDER).resume_seed(&all, &token).await.unwrap().expect("it resumes");
-            staging = world.tree(RECEIVER).stage_from(&sender, &token).await.unwrap();
+            reader = world.tree(SENDER).resume_seed(&all, None, &token).await.unwrap().expect("it resumes");
+            staging = world.tree(RECEIVER).stage(&sender, &token).await.unwrap();
         }
     }
     staging.import().await.unwrap();

@@ -28,7 +28,7 @@ enum Fate {
 }
 
 async fn seed_bytes(tree: &Tree) -> Vec<u8> {
-    let (mut reader, mut bytes) = (LogView::seed(tree, &Interest::all()).await.unwrap(), Vec::new());
+    let (mut reader, mut bytes) = (LogView::seed(tree, &Interest::all(), None).await.unwrap(), Vec::new());
     while let Some(piece) = reader.next().await.unwrap() {
         bytes.extend_from_slice(&piece);
     }
@@ -72,7 +72,8 @@ async fn tear_within_tree(world: &mut World) {
     let before = seed_bytes(&sender).await;
     transfer(&sender, &world.random).await;
     let seed = inexact_seed(&before, &seed_bytes(&sender).await, sender.identity().incarnation.get());
-    let mut staging = world.tree(RECEIVER).stage().await.unwrap();
+    let mut staging =
+        world.tree(RECEIVER).stage(&LogView::identity(&world.tree(SENDER)).cluster, &[]).await.unwrap();
     staging.write(seed.into()).await.unwrap();
     staging.import().await.unwrap();
     // The applier has not seen this import.

@@ -119,7 +119,7 @@ async fn prepare(tree: &Tree, entries: u64) -> Result<(), Error> {
     for first in (0..entries).step_by(usize::try_from(BATCH).unwrap_or(1)) {
         let sets =
             (first..entries.min(first + BATCH)).map(|at| Operation::Set(key(at).into(), value.clone()));
-        tree.batch(sets.collect()).await?;
+        tree.commit_strictly(sets.collect()).await?;
     }
     Ok(())
 }

@@ -144,7 +144,7 @@ async fn write_and_fill(
         let tree = shared.tree(TREE).await?;
         for first in (0..plan.keys).step_by(BATCH_KEYS) {
             let set = |number| Operation::Set(format!("key-{number:012}").into(), VALUE.into());
-            tree.batch((first..first + BATCH_KEYS).map(set).collect()).await?;
+            tree.commit_strictly((first..first + BATCH_KEYS).map(set).collect()).await?;
         }
         Ok(())
     };

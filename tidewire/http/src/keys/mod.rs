@@ -152,15 +152,21 @@ async fn write_one(
     tree: &Tree,
     key: Bytes,
     headers: &HeaderMap,
-    operation: (Operation, Option<u64>),
+    (operation, deadline_ms): (Operation, Option<u64>),
 ) -> Result<Version, RequestFailure> {
+    let mut batch = Batch::new();
+    batch.operation_until(operation, deadline_ms);
     let written = match condition_of(headers, tagged_version(tree, &key)).await {
-        Ok(None) => return Ok(tree.batch_until(vec![operation]).await?),
-        Ok(Some(condition)) => tree.batch_if(vec![(key.clone(), condition)], vec![operation]).await,
+        Ok(condition) => {
+            if let Some(condition) = condition {
+                batch.require(key.clone(), condition);
+            }
+            tree.commit_strictly(batch).await
+        }
         Err(error) => Err(error),
     };
     match written {
-        Ok(version) => Ok(version),
+        Ok(committed) => Ok(committed.version),
         Err(error) => Err(failed_write(tree, &key, error).await),
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use tidewire_core::tree::Batch;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -107,14 +108,14 @@ async fn a_page_shows_a_batch_whole_or_not_at_all() {
         let set = move |key| Operation::Set(format!("k{key:03}").into(), round.to_string().into());
         (0..KEYS).map(set).collect::<Vec<_>>()
     };
-    server.parts.tree.batch(batch(0)).await.expect("written");
+    server.parts.tree.commit(Batch::from_iter(batch(0))).await.expect("written");
     let (tree, done) = (server.parts.tree.clone(), Arc::new(AtomicBool::new(false)));
     let (over, tasks) = (done.clone(), server.parts.tasks.clone());
     tasks.spawn("writer", async move {
         let mut round = 0;
         while !over.load(Ordering::Relaxed) {
             round += 1;
-            tree.batch(batch(round)).await.expect("written");
+            tree.commit(Batch::from_iter(batch(round))).await.expect("written");
         }
     });
     let scans = tasks.blocking(move || {

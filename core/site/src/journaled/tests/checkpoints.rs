@@ -15,7 +15,10 @@ use crate::store::RequestKind;
 
 async fn seed(to: &Tree, from: &Tree) -> Result<Imported, Error> {
     to.enroll(&from.identity().cluster, from.identity().incarnation).await?;
-    let (mut reader, mut staging) = (LogView::seed(from, &Interest::all()).await?, to.stage().await?);
+    let (mut reader, mut staging) = (
+        LogView::seed(from, &Interest::all(), None).await?,
+        to.stage(&LogView::identity(from).cluster, &[]).await?,
+    );
     while let Some(piece) = reader.next().await? {
         staging.write(piece).await?;
     }

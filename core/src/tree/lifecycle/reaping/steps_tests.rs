@@ -1,5 +1,6 @@
 //! Tests incremental work that is interleaved with writes, and readers that need removed tombstones.
 
+use crate::tree::Batch;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -136,7 +137,7 @@ async fn unsettled(name: &'static str, seed: u64) -> Tree {
     for _ in 0..10 {
         let sets =
             (0..1_000).map(|_| Operation::Set(random.next_u64().to_be_bytes().to_vec().into(), "v".into()));
-        tree.batch(sets.collect()).await.expect("written");
+        tree.commit(Batch::from_iter(sets)).await.expect("written");
     }
     tree
 }

@@ -1,5 +1,6 @@
 //! Tests which entries reaping removes, and that none of them returns after a crash.
 
+use crate::tree::Batch;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -67,12 +68,12 @@ async fn memory_of_what_was_deleted_comes_back() {
     let names: Vec<String> = (0..KEYS).map(|at| format!("key-{at:06}")).collect();
     for part in names.chunks(1_000) {
         let sets = part.iter().map(|key| Operation::Set(key.clone().into(), vec![7; 100].into())).collect();
-        tree.batch(sets).await.expect("written");
+        tree.commit(Batch::from_iter(sets)).await.expect("written");
     }
     tree.put("stays", "here").await.expect("written");
     let full = tree.size();
     for part in names.chunks(1_000) {
-        tree.batch(part.iter().map(|key| Operation::Delete(key.clone().into())).collect())
+        tree.commit(Batch::from_iter(part.iter().map(|key| Operation::Delete(key.clone().into()))))
             .await
             .expect("deleted");
     }

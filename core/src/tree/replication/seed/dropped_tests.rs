@@ -1,5 +1,6 @@
 //! Tests writes whose dead letters were dropped. A seed never deletes them on another site, and can restore them.
 
+use crate::tree::Batch;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ async fn origin(site: &mut Site) -> Tree {
     let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
     tree.put("first", "1").await.expect("put");
     let batch = ["x", "big", "y"].map(|key| Operation::Set(key.into(), "v".into()));
-    tree.batch(batch.into()).await.expect("batch");
+    tree.commit(Batch::from_iter(batch)).await.expect("batch");
     tree.put("last", "1").await.expect("put");
     tree
 }
@@ -166,7 +167,8 @@ async fn a_sealed_site_keeps_the_writes_that_a_widened_site_went_without() {
     b.hold(Interest::all()).await.expect("widened");
     b.declare_members(Members { sealed: [a.identity().cluster.clone()].into(), ..Members::default() });
     seed(&b, &c).await.expect("seeded");
-    let listed = |interest: Interest| !b.seeds().give_seed(&interest).expect("given").dropped().is_empty();
+    let listed =
+        |interest: Interest| !b.seeds().give_seed(&interest, None).expect("given").dropped().is_empty();
     assert!(listed(Interest::all()) && !listed(Interest::new(["x"]).expect("a prefix")));
     for other in [&b, &c] {
         a.enroll(&other.identity().cluster, other.identity().incarnation).await.expect("enrolls");

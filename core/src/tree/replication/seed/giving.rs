@@ -67,12 +67,9 @@ pub(in crate::tree) struct Giving {
 
 impl Seeds<'_> {
     /// Starts a seed at the current position, limited to the receiver's interest.
-    pub(in crate::tree) fn give_seed(self, interest: &Interest) -> Result<Giving, Error> {
-        self.give_seed_for(interest, None)
-    }
-
-    /// Like [`give_seed`](Self::give_seed). `own` has the receiver's origin and its watermarks for its own writes.
-    pub(in crate::tree) fn give_seed_for(
+    ///
+    /// `own` has the receiver's origin and its watermarks for its own writes.
+    pub(in crate::tree) fn give_seed(
         self,
         interest: &Interest,
         own: Option<(OriginTag, &OriginMarks)>,

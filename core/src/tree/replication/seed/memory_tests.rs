@@ -56,7 +56,10 @@ async fn a_seed_that_does_not_fit_changes_nothing_and_is_taken_once_the_sender_h
     assert!(
         tree.seeds().seed_memory_shortage().is_some_and(|reason| reason.contains("limits.max_memory_bytes"))
     );
-    assert!(tree.seeds().stage_seed().await.is_err(), "the next transfer does not start at once");
+    assert!(
+        tree.seeds().stage_seed(&giver.0.identity.cluster, &[]).await.is_err(),
+        "the next transfer does not start at once"
+    );
 
     sender.delete_range("k020", "l").await.expect("deleted");
     tokio::time::sleep(Duration::from_secs(60)).await;

@@ -43,8 +43,7 @@ pub(super) struct TreeStaging {
     /// Bytes that are written.
     at: u64,
     slice: Vec<u8>,
-    /// The sender, if the seed may resume.
-    sender: Option<ClusterId>,
+    sender: ClusterId,
     /// The size of the seed when this session began.
     resumed_at: u64,
     /// The latest resume point, until it is stored.
@@ -123,14 +122,11 @@ impl<'a> Seeds<'a> {
     }
 
     /// Starts receiving a seed. The tree then keeps requesting a seed until one completes, even after a crash.
-    pub(in crate::tree) async fn stage_seed(self) -> Result<Box<dyn Staging>, Error> {
-        self.stage_seed_from(None, &[]).await
-    }
-
-    /// Like [`stage_seed`](Self::stage_seed), but continues the partial seed from `sender` unless `token` is empty.
-    pub(in crate::tree) async fn stage_seed_from(
+    ///
+    /// Continues the partial seed from `sender` unless `token` is empty.
+    pub(in crate::tree) async fn stage_seed(
         self,
-        sender: Option<&ClusterId>,
+        sender: &ClusterId,
         token: &[u8],
     ) -> Result<Box<dyn Staging>, Error> {
         self.check_memory_wait()?;
@@ -171,7 +167,7 @@ impl<'a> Seeds<'a> {
             tree,
             file,
             at: resumed_at,
-            sender: sender.cloned(),
+            sender: sender.clone(),
             resumed_at,
             point: None,
             slice,
@@ -186,23 +182,20 @@ impl<'a> Seeds<'a> {
     }
 
     /// Returns the offset at which a seed from `sender` is written: 0, or the end of the partial seed that it resumes.
-    fn staging_offset(self, sender: Option<&ClusterId>, token: &[u8]) -> Result<u64, Error> {
+    fn staging_offset(self, sender: &ClusterId, token: &[u8]) -> Result<u64, Error> {
         let partial = self.book.partial.get().filter(|_| self.tree.seed_wish().is_some());
         if !token.is_empty() {
-            let resumed =
-                partial.filter(|(seed, _)| Some(&seed.sender) == sender && seed.point.token == token);
+            let resumed = partial.filter(|(seed, _)| seed.sender == *sender && seed.point.token == token);
             let message = "the interrupted seed was discarded in the meantime; it starts over";
             return resumed
                 .map(|(seed, _)| seed.point.bytes)
                 .ok_or_else(|| Error::new(ErrorKind::Unavailable, message));
         }
-        let Some((seed, idle)) =
-            partial.filter(|(seed, _)| sender.is_some_and(|sender| *sender != seed.sender))
-        else {
+        let Some((seed, idle)) = partial.filter(|(seed, _)| seed.sender != *sender) else {
             return Ok(0);
         };
         let grace = (SHORTEST_GRACE + Duration::from_secs(seed.point.bytes >> 20)).min(LONGEST_GRACE);
-        let is_requested = self.tree.seed_wish().is_some_and(|wish| wish.from.as_ref() == sender);
+        let is_requested = self.tree.seed_wish().is_some_and(|wish| wish.from.as_ref() == Some(sender));
         if idle >= grace || is_requested {
             return Ok(0);
         }
@@ -264,7 +257,7 @@ impl TreeStaging {
         let (slice, at, file) = (std::mem::take(&mut self.slice), self.at, self.file.clone());
         self.at += slice.len() as u64;
         let point = self.point.take().filter(|point| (self.resumed_at + 1..=self.at).contains(&point.bytes));
-        let partial = self.sender.clone().zip(point).map(|(sender, point)| PartialSeed { sender, point });
+        let partial = point.map(|point| PartialSeed { sender: self.sender.clone(), point });
         let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seeds().seed_dir());
         // The merge writes the rows once more, so a seed that is too large stops before all of it has been sent.
         let limits = &self.tree.0.limits;

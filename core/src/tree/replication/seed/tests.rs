@@ -178,8 +178,8 @@ fn what_nothing_waited_for_comes_too_late() {
 }
 
 pub(in crate::tree) async fn seed(to: &Tree, from: &Tree) -> Result<Imported, Error> {
-    let mut reader = from.seeds().give_seed(&to.interest()).expect("given");
-    let mut staging = to.seeds().stage_seed().await.expect("staged");
+    let mut reader = from.seeds().give_seed(&to.interest(), None).expect("given");
+    let mut staging = to.seeds().stage_seed(&from.0.identity.cluster, &[]).await.expect("staged");
     staging.dropped(reader.dropped()).expect("a list");
     while let Some(piece) = reader.next().await.expect("read") {
         staging.write(piece).await.expect("staged");
@@ -267,8 +267,8 @@ async fn a_giver_that_lacks_what_was_passed_over_is_found_out_by_its_first_bytes
     tree.declare_members(Members::default());
 
     let refused = async |tree: &Tree| {
-        let mut reader = giver.seeds().give_seed(&Interest::all()).expect("given");
-        let mut staging = tree.seeds().stage_seed().await.expect("staged");
+        let mut reader = giver.seeds().give_seed(&Interest::all(), None).expect("given");
+        let mut staging = tree.seeds().stage_seed(&giver.0.identity.cluster, &[]).await.expect("staged");
         for pieces in 1.. {
             let piece = reader.next().await.expect("read").expect("it is not over");
             if let Err(error) = staging.write(piece).await {

@@ -1,5 +1,6 @@
 //! Tests the comparison of two trees in one process.
 
+use crate::tree::Batch;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -121,7 +122,7 @@ async fn a_full_list_leaves_out_whole_ranges_and_the_next_one_brings_them() {
     for batch in 0..40 {
         let key = |number: u32| format!("{:04}{}", batch * 20 + number, "-".repeat(3_000));
         let sets = (0..20).map(|number| crate::tree::Operation::Set(key(number).into(), "v".into()));
-        a.batch(sets.collect()).await.expect("written");
+        a.commit(Batch::from_iter(sets)).await.expect("written");
     }
     let ranges = KeyRanges::for_keys(800);
     let terms = SumTerms { ranges, ..SumTerms::default() };

@@ -34,7 +34,7 @@ async fn sender(disk: Arc<dyn Disk>) -> (Site, Tree) {
 }
 
 fn give(tree: &Tree) -> Giving {
-    let mut seed = tree.seeds().give_seed(&Interest::all()).unwrap();
+    let mut seed = tree.seeds().give_seed(&Interest::all(), None).unwrap();
     seed.set_receiver(RECEIVER);
     seed
 }

@@ -18,7 +18,7 @@ impl Seeds<'_> {
         token: &[u8],
     ) -> Result<Option<Giving>, Error> {
         // A new seed shows the current state of the tree, and stops tombstone removal before anything is checked.
-        let giving = self.give_seed_for(interest, own)?;
+        let giving = self.give_seed(interest, own)?;
         let checked = match ResumeToken::decode(token) {
             Ok(token) => self.check_token(&token, giving.basis()).await.map(|()| token),
             Err(_) => Err("the peer's resume token is unreadable"),

@@ -77,8 +77,8 @@ async fn transfer(reader: &mut dyn SeedReader, staging: &mut dyn Staging, pieces
 
 /// Starts a seed and interrupts it. Returns the stored token and the sender's pin.
 async fn interrupted(sender: &Host, receiver: &Host) -> (Bytes, Option<SeedPin>) {
-    let mut reader = sender.tree.seeds().give_seed(&Interest::all()).unwrap();
-    let mut staging = receiver.tree.stage_from(&name("a"), &[]).await.unwrap();
+    let mut reader = sender.tree.seeds().give_seed(&Interest::all(), None).unwrap();
+    let mut staging = receiver.tree.stage(&name("a"), &[]).await.unwrap();
     transfer(&mut reader, staging.as_mut(), 4).await;
     staging.suspend().await;
     // The sender completes its file.
@@ -94,7 +94,7 @@ async fn a_seed_resumes_after_both_sites_crash_and_leaves_no_files() {
     receiver.reopen(receiver.disk.crash(2)).await;
     let mut reader =
         sender.tree.seeds().continue_seed(&Interest::all(), None, &token).await.unwrap().unwrap();
-    let mut staging = receiver.tree.stage_from(&name("a"), &token).await.unwrap();
+    let mut staging = receiver.tree.stage(&name("a"), &token).await.unwrap();
     assert!(staging.bytes() > 0 && staging.bytes() == reader.resumed_bytes());
     transfer(&mut reader, staging.as_mut(), usize::MAX).await;
     assert_eq!(staging.import().await.unwrap().rows, 100);
@@ -132,8 +132,8 @@ async fn a_seed_starts_over_for_another_interest_or_after_the_sender_was_seeded(
 #[tokio::test(start_paused = true)]
 async fn an_older_copy_of_the_sender_does_not_resume_even_if_it_has_written_as_much() {
     let (mut sender, receiver) = pair().await;
-    let mut reader = sender.tree.seeds().give_seed(&Interest::all()).unwrap();
-    let (copy, mut staging) = (sender.disk.copy(), receiver.tree.stage_from(&name("a"), &[]).await.unwrap());
+    let mut reader = sender.tree.seeds().give_seed(&Interest::all(), None).unwrap();
+    let (copy, mut staging) = (sender.disk.copy(), receiver.tree.stage(&name("a"), &[]).await.unwrap());
     sender.tree.put("key 00", "only in the seed").await.unwrap();
     transfer(&mut reader, staging.as_mut(), 4).await;
     staging.suspend().await;
@@ -149,7 +149,7 @@ async fn another_sender_waits_briefly_and_then_replaces_the_seed() {
     let (sender, receiver) = pair().await;
     let (token, _pin) = interrupted(&sender, &receiver).await;
     let stage = async |from: &str, token: &[u8]| {
-        receiver.tree.stage_from(&name(from), token).await.map(drop).map_err(|error| error.kind())
+        receiver.tree.stage(&name(from), token).await.map(drop).map_err(|error| error.kind())
     };
     assert_eq!(stage("c", &token).await, Err(ErrorKind::Unavailable));
     assert_eq!(stage("c", &[]).await, Err(ErrorKind::Busy));
@@ -193,7 +193,7 @@ async fn a_token_cannot_name_the_file_of_a_seed_with_other_keys() {
     let (sender, receiver) = pair().await;
     let (of_all_keys, _pin) = interrupted(&sender, &receiver).await;
     let interest = Interest::new(["key 1"]).unwrap();
-    let mut reader = sender.tree.seeds().give_seed(&interest).unwrap();
+    let mut reader = sender.tree.seeds().give_seed(&interest, None).unwrap();
     while reader.next().await.unwrap().is_some() {
         let Some(point) = reader.take_resume_point() else { continue };
         let spool = ResumeToken::decode(&of_all_keys).unwrap().spool;
