@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_cluster::Cluster;
-use tidewire_cluster::status::{DetailedStatus, HealthState, ProblemSeverity};
+use tidewire_cluster::status::{HealthState, ProblemSeverity, Status};
 use tidewire_core::id::ClusterId;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -112,7 +112,7 @@ fn measure(
             let mut timer = Timer { position: work.position, since, unreported: None };
             if since.elapsed() >= MINUTE {
                 findings.stalls.insert((at, work.kind));
-                timer.unreported = check_health(id, &cluster.detailed_status(), &work, since.elapsed());
+                timer.unreported = check_health(id, &cluster.status(), &work, since.elapsed());
             }
             timers.insert(key, timer);
         }
@@ -121,16 +121,11 @@ fn measure(
 }
 
 /// Returns a complaint unless a problem that affects health explains the stuck work.
-fn check_health(
-    site: &ClusterId,
-    detailed: &DetailedStatus,
-    work: &PendingWork,
-    stuck: Duration,
-) -> Option<String> {
-    let (PendingWork { kind, name, explanations, .. }, problems) = (work, &detailed.problems);
+fn check_health(site: &ClusterId, status: &Status, work: &PendingWork, stuck: Duration) -> Option<String> {
+    let (PendingWork { kind, name, explanations, .. }, problems) = (work, &status.problems);
     let mut counted = problems.iter().filter(|problem| problem.severity > ProblemSeverity::Notice);
     let is_explained = counted.any(|problem| explanations.iter().any(|filter| filter.matches(problem)));
-    (detailed.status.health.state == HealthState::Ok || !is_explained).then(|| {
+    (status.health.state == HealthState::Ok || !is_explained).then(|| {
         format!(
             "on site {site}, {kind:?} {name} has had work and made no progress for {stuck:?}, but no health \
              problem matches any of {explanations:?}: {problems:#?}"

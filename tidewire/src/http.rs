@@ -1,8 +1,7 @@
 //! The HTTP API of a site.
 //!
 //! [`HttpServer`] owns the socket and validates the size, encoding and credentials of each request before the site sees
-//! it. It accesses the site only through the [`Site`] trait. `tidewire serve` starts the server; to start one yourself,
-//! begin with [`HttpConfig`].
+//! it. `tidewire serve` starts the server; to start one yourself, begin with [`HttpConfig`].
 //!
 //! The numbers of connections, open streams and buffered body bytes are limited regardless of client behavior. At the
 //! connection limit, a new connection replaces an idle one. Requests over the other limits get status 429. A client
@@ -49,11 +48,5 @@
 //! # Ok::<(), std::net::AddrParseError>(())
 //! ```
 
-#[doc(hidden)]
-pub use AdminCommand as Order;
 pub use tidewire_cluster::frontend::access::AccessToken;
-pub use tidewire_cluster::frontend::admin_command::{
-    AdminCommand, LetterAction, NodeAction, PeerAction, SinkAction, SourceAction,
-};
-pub use tidewire_cluster::frontend::site::Site;
 pub use tidewire_http::{HttpConfig, HttpServer, WebhookConfig};

@@ -35,5 +35,4 @@
 //! ```
 
 pub use tidewire_cluster::frontend::access::AccessToken;
-pub use tidewire_cluster::frontend::site::Site;
 pub use tidewire_redis::{RedisConfig, RedisServer};

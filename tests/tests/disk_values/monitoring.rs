@@ -28,7 +28,7 @@ fn status_and_metrics_show_the_files_until_the_values_have_returned_to_memory() 
         let mut world = World::new(1, 1);
         let cluster = filled(&mut world, ValueStorage::Disk).await;
         world.tree(0).delete("k0").await.expect("deleted");
-        let (shown, site) = (cluster.detailed_status().values[TREE].clone(), &mut world.sites[0]);
+        let (shown, site) = (cluster.status().values[TREE].clone(), &mut world.sites[0]);
         let files = value_files(site);
         let bytes: usize =
             files.iter().map(|path| read_whole(site.disk(), path).expect("a file").len()).sum();
@@ -43,7 +43,7 @@ fn status_and_metrics_show_the_files_until_the_values_have_returned_to_memory() 
         site.stop().await;
         site.start().await.expect("it starts");
         sleep(60 * SECOND).await;
-        let shown = site.cluster().expect("it runs").detailed_status().values;
+        let shown = site.cluster().expect("it runs").status().values;
         assert!(shown.is_empty() && value_files(site).is_empty(), "{shown:?}");
         assert!(world.tree(0).size().state_bytes > 49_000);
     });

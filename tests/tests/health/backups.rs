@@ -63,7 +63,7 @@ fn a_mistyped_name_is_not_a_failed_backup() {
         world.cluster(0).backup("daily").await.expect("a backup");
         sleep(60 * SECOND).await;
         world.cluster(0).backup("/mnt/daily").await.expect_err("it is a path");
-        let status = world.cluster(0).detailed_status().backup.expect("backups are set up");
+        let status = world.cluster(0).status().backup.expect("backups are set up");
         assert_eq!((status.age_seconds, status.failures), (Some(60), 0));
     });
 }

@@ -88,7 +88,7 @@ fn the_other_trees_are_served_and_the_damaged_one_keeps_its_files() {
             let cluster = world.cluster(0);
             cluster
                 .demand_problem(ProblemFilter::of(TREE_DAMAGED, ProblemSubject::of_tree("u")), &["reseed"]);
-            assert_eq!(cluster.readiness(), Ok(()));
+            assert_eq!(cluster.readiness(true).problems, []);
             cluster.batch(batch("whole", ["t", "v"])).await.expect("committed");
             world.sites[0].reload().await.expect("reloaded");
 
@@ -237,7 +237,7 @@ fn a_seal_names_the_damaged_tree_for_which_it_has_fetched_nothing() {
         world.sites[1].stop().await;
         damage(&world, SEGMENT);
         world.start(0).await;
-        let report = world.cluster(0).seal_site("b").await.expect("sealed");
+        let report = world.cluster(0).seal_peer("b").await.expect("sealed");
         assert!(
             report.unfetched.iter().any(|line| line.contains("tree u is damaged")),
             "{:?}",

@@ -31,7 +31,7 @@ fn f42_an_unreachable_peer_is_reported_once_writes_wait_for_it() {
             ProblemFilter::link("b"),
             &["66 records to send", "no answer", "reachable"],
         );
-        assert_eq!(world.sites[0].cluster().expect("it runs").readiness(), Ok(()));
+        assert_eq!(world.sites[0].cluster().expect("it runs").readiness(true).problems, []);
         demand_recovery(&mut world).await;
     });
 }

@@ -71,7 +71,7 @@ async fn demand_recovery(world: &mut World) {
     let all = |world: &World| (0..world.sites.len()).map(|at| health(world, at)).collect::<Vec<_>>();
     let end = Instant::now() + 90 * SECOND;
     while all(world).iter().any(|health| health.state != HealthState::Ok)
-        || (0..world.sites.len()).any(|at| world.cluster(at).readiness().is_err())
+        || (0..world.sites.len()).any(|at| !world.cluster(at).readiness(true).ready)
     {
         assert!(
             Instant::now() < end,

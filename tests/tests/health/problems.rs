@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_cluster::status::{DetailedStatus, HealthProblem, HealthState, ProblemSubject, problem_kinds};
+use tidewire_cluster::status::{HealthProblem, HealthState, ProblemSubject, Status, problem_kinds};
 use tidewire_cluster::{ConsumerOptions, Source};
 use tidewire_core::clock::WallClock;
 use tidewire_core::health::{ProblemKind, ProblemSeverity};
@@ -75,16 +75,16 @@ fn health_readiness_and_the_json_agree_with_the_problems() {
         sleep(60 * SECOND).await;
         let (cluster, reseeding) =
             (world.cluster(0), world.cluster(0).problems_like(problem_kinds::RESEEDING));
-        let detailed = cluster.detailed_status();
-        assert_eq!(detailed.status.health.state, HealthState::Degraded);
-        assert_eq!(cluster.detailed_readiness(true).problems, reseeding);
-        assert_eq!(cluster.readiness(), Err(vec![reseeding[0].to_string()]));
+        let status = cluster.status();
+        assert_eq!(status.health.state, HealthState::Degraded);
+        assert_eq!(cluster.readiness(true).problems, reseeding);
+        assert!(!cluster.readiness(true).ready);
 
         let link = ProblemSubject::of_tree("t").peer("b").direction("send");
         let at =
-            detailed.problems.iter().position(|problem| problem.is_about(problem_kinds::LINK_STALLED, &link));
-        let (at, json) = (at.expect("the link is stalled"), serde_json::to_value(&detailed).expect("JSON"));
-        let stalled = &detailed.problems[at];
+            status.problems.iter().position(|problem| problem.is_about(problem_kinds::LINK_STALLED, &link));
+        let (at, json) = (at.expect("the link is stalled"), serde_json::to_value(&status).expect("JSON"));
+        let stalled = &status.problems[at];
         let expected = serde_json::json!({
             "kind": "link_stalled", "subject": {"tree": "t", "peer": "b", "direction": "send"}, "severity": "degraded",
             "id": stalled.id, "cause": "link.unreachable", "actions": ["tidewire peers retire b"],
@@ -93,7 +93,7 @@ fn health_readiness_and_the_json_agree_with_the_problems() {
         });
         assert_eq!(json["problems"][at], expected);
         assert_eq!(json["health"]["reasons"][at], stalled.to_string());
-        assert_eq!(serde_json::from_value::<DetailedStatus>(json).expect("it reads back"), detailed);
+        assert_eq!(serde_json::from_value::<Status>(json).expect("it reads back"), status);
     });
 }
 
@@ -129,7 +129,7 @@ fn a_seed_is_a_notice_until_it_is_stuck_and_blocks_readiness_throughout() {
         for state in [HealthState::Ok, HealthState::Degraded] {
             sleep(20 * SECOND).await;
             assert_eq!(world.cluster(0).status().health.state, state);
-            assert!(world.cluster(0).readiness().is_err());
+            assert!(!world.cluster(0).readiness(true).ready);
             ids.push(world.cluster(0).problems_like(problem_kinds::RESEEDING).remove(0).id);
         }
         assert_ne!(ids[0], ids[1], "accepting the notice must not hide the problem");

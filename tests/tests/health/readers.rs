@@ -213,7 +213,7 @@ fn a_paused_sink_with_pending_records_is_reported_and_leaves_the_site_ready() {
             of_sink(problem_kinds::SINK_STALLED),
             &["is paused", "`tidewire sinks resume out --tree t`"],
         );
-        assert_eq!(cluster.readiness(), Ok(()));
+        assert_eq!(cluster.readiness(true).problems, []);
         cluster.resume_sink("t", "out").await.expect("resumed");
         demand_recovery(&mut world).await;
     });

@@ -40,7 +40,7 @@ fn a_forgotten_rejoin_is_one_report_for_all_trees() {
 
         let own = only_problem(&world, 2, "log.recreated");
         assert!(own.description.contains("trees t, u") && own.actions[0].contains("--rejoin"), "{own}");
-        assert!(own.blocks_readiness && world.cluster(2).readiness().is_err());
+        assert!(own.blocks_readiness && !world.cluster(2).readiness(true).ready);
         for at in [0, 1] {
             let problem = only_problem(&world, at, "link.peer_recreated");
             assert!(problem.to_string().contains("restart c with `tidewire serve --rejoin"), "{problem}");

@@ -107,7 +107,7 @@ fn a_file_of_an_idle_tree_is_missed_within_ten_seconds() {
         world.sites[0].disk().remove(Path::new("/data/a/trees/t/wal/MANIFEST")).expect("removed");
         sleep(10 * SECOND).await;
         assert_eq!(health(&world, 0).state, HealthState::Failing);
-        assert!(world.sites[0].cluster().expect("it runs").readiness().is_err());
+        assert!(!world.sites[0].cluster().expect("it runs").readiness(true).ready);
     });
 }
 
@@ -127,7 +127,7 @@ fn snapshots_that_keep_failing_are_reported_and_recover_without_a_write() {
             ProblemFilter::of(problem_kinds::SNAPSHOTS_FAILING, ProblemSubject::of_tree("t")),
             &["cannot rename"],
         );
-        assert_eq!(world.sites[0].cluster().expect("it runs").readiness(), Ok(()));
+        assert_eq!(world.sites[0].cluster().expect("it runs").readiness(true).problems, []);
         demand_recovery(&mut world).await;
         assert!(world.tree(0).last_snapshot().is_some());
     });

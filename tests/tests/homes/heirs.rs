@@ -102,7 +102,7 @@ fn a_home_that_is_readmitted_before_its_heir_took_over_waits_for_all_sites_again
         let mut world = mesh(0, 3, |_| {}).await;
         world.sites[2].crash().await;
         world.sites[0].crash().await;
-        let summary = world.cluster(1).retire_sites(&["a"], &RetireOptions::default()).await;
+        let summary = world.cluster(1).retire_peers(&["a"], &RetireOptions::default()).await;
         assert_eq!(summary.expect("announced").state, RetirementState::Blocked);
         world.cluster(1).resume_peer("a").await.expect("readmitted");
         world.start(0).await;

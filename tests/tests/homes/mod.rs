@@ -12,7 +12,7 @@ mod settings;
 use std::time::Duration;
 
 use tidewire_cluster::retirement::{
-    RetireOptions, RetirementState, RetirementSummary, ReturnMode, ReturnSummary,
+    RetireOptions, RetirementReport, RetirementState, ReturnMode, ReturnSummary,
 };
 use tidewire_cluster::{Cluster, ErrorKind, TreeHome};
 use tidewire_core::limits::Limits;
@@ -25,8 +25,8 @@ const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
 fn account(world: &World) -> String {
     let describe = |cluster: &Cluster| {
-        let detailed = cluster.detailed_status();
-        format!("\n{}: {:?} {:?}", cluster.id(), detailed.homes, detailed.problems)
+        let status = cluster.status();
+        format!("\n{}: {:?} {:?}", cluster.id(), status.homes, status.problems)
     };
     let sites: String = world.sites.iter().filter_map(Site::cluster).map(describe).collect();
     format!("seed {}:{sites}", world.seed)
@@ -103,7 +103,7 @@ async fn complete_return(world: &World, at: usize, site: usize) -> ReturnSummary
 /// Returns whether a site's health asks for the replacement of its own copy.
 fn is_late(world: &World, at: usize) -> bool {
     let remedy = format!("stop {}, move trees/t", NAMES[at]);
-    world.cluster(at).detailed_status().problems.iter().any(|problem| problem.to_string().contains(&remedy))
+    world.cluster(at).status().problems.iter().any(|problem| problem.to_string().contains(&remedy))
 }
 
 /// Follows the remedy for a late copy.
@@ -119,10 +119,10 @@ async fn rejoin(world: &mut World, at: usize) {
     world.start(at).await;
 }
 
-async fn retire(world: &World, heir: usize, lost: usize, accept_loss: bool) -> RetirementSummary {
+async fn retire(world: &World, heir: usize, lost: usize, accept_loss: bool) -> RetirementReport {
     let options = RetireOptions { accept_loss, ..RetireOptions::default() };
     for _ in 0..20 {
-        match world.cluster(heir).retire_sites(&[NAMES[lost]], &options).await {
+        match world.cluster(heir).retire_peers(&[NAMES[lost]], &options).await {
             Ok(summary) if summary.state == RetirementState::Complete => return summary,
             Err(error) if error.kind() != ErrorKind::Conflict => panic!("{error}; {}", account(world)),
             _ => sleep(2 * SECOND).await,

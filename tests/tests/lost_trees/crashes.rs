@@ -56,7 +56,7 @@ async fn crash_before(operation: DiskOperation, nth: u64) -> bool {
         flag.store(true, Ordering::SeqCst);
     });
     let was_acknowledged = matches!(timeout(SECOND, rejoin(&world)).await, Ok(Ok(_)));
-    let is_over = || has_crashed.load(Ordering::SeqCst) || world.cluster(0).readiness().is_ok();
+    let is_over = || has_crashed.load(Ordering::SeqCst) || world.cluster(0).readiness(true).ready;
     until(&world, "the rejoin ends", is_over).await;
     let is_reached = has_crashed.load(Ordering::SeqCst);
     restart(&mut world, was_acknowledged, nth.is_multiple_of(2)).await;
@@ -138,7 +138,7 @@ fn deleting_a_tree_that_cannot_rejoin_unblocks_the_site() {
         world.cluster(0).demand_problem(RESTORING, &["trees delete carts"]);
         delete(&world).await;
         world.sites[0].faults.heal();
-        let is_ready = || world.cluster(0).readiness().is_ok();
+        let is_ready = || world.cluster(0).readiness(true).ready;
         world.eventually(30 * SECOND, SECOND / 10, "the site is ready", is_ready).await;
         assert!(world.cluster(0).find_tree(LOST).is_none());
     });

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 use tidewire_cluster::ErrorKind;
+use tidewire_cluster::admin::AdminRequest;
+use tidewire_cluster::admin::trees::ListTrees;
 use tidewire_cluster::config::TreeConfig;
-use tidewire_cluster::frontend::admin_command::AdminCommand;
-use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::status::problem_kinds::LINK_REFUSED;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::{sleep, timeout};
@@ -14,7 +14,9 @@ use super::{
 };
 
 async fn deleted(world: &World) -> Value {
-    Site::carry_out(&world.cluster(0), AdminCommand::ListTrees).await.expect("listed")["deleted"].take()
+    let cluster = world.cluster(0);
+    let response = ListTrees::ENDPOINT.call(&cluster, Vec::new()).expect("it takes no arguments");
+    response.await.expect("listed")["deleted"].take()
 }
 
 /// While only some sites have a tree, the others refuse its links. Nothing else may be reported.

@@ -113,7 +113,7 @@ async fn demand_agreement(world: &World, name: &str) {
     .await;
     until(world, "the sites are healthy", || {
         clusters()
-            .all(|cluster| cluster.status().health.state == HealthState::Ok && cluster.readiness().is_ok())
+            .all(|cluster| cluster.status().health.state == HealthState::Ok && cluster.readiness(true).ready)
     })
     .await;
 }

@@ -26,7 +26,7 @@ fn reports(cluster: &Cluster, kind: ProblemKind) -> bool {
 }
 
 fn awaited(cluster: &Cluster) -> Vec<String> {
-    cluster.detailed_status().awaited_upgrades.remove("t").unwrap_or_default()
+    cluster.status().awaited_upgrades.remove("t").unwrap_or_default()
 }
 
 #[test]

@@ -97,10 +97,7 @@ fn every_site_names_the_one_that_evicts_and_it_continues_after_a_restart_in_an_o
     virtual_time(async {
         let mut world = cache(1, &[0]).await;
         for at in 0..2 {
-            assert_eq!(
-                world.cluster(at).detailed_status().evicting_sites["t"],
-                [("a".to_owned(), BUDGET)].into()
-            );
+            assert_eq!(world.cluster(at).status().evicting_sites["t"], [("a".to_owned(), BUDGET)].into());
         }
         world.sites[1].stop().await;
         world.sites[0].stop().await;
@@ -129,7 +126,7 @@ fn only_the_home_evicts_and_only_by_its_own_budget() {
         world.sites[0].reload().await.expect("reloaded");
         sleep(10 * SECOND).await;
         assert!(world.tree(1).live_bytes() <= BUDGET && world.tree(1).eviction().evicted_keys() == 0);
-        assert_eq!(world.cluster(1).detailed_status().evicting_sites["t"], [("a".to_owned(), BUDGET)].into());
+        assert_eq!(world.cluster(1).status().evicting_sites["t"], [("a".to_owned(), BUDGET)].into());
     });
 }
 

@@ -49,7 +49,8 @@ impl Run {
                 let event = [Event::MoveBack, Event::Move][other_store];
                 (
                     "move",
-                    async move { cluster.move_store(STORES[other_store]).await.map(|_| Some(event)) }.boxed(),
+                    async move { cluster.move_store(STORES[other_store], None).await.map(|_| Some(event)) }
+                        .boxed(),
                 )
             }
             7..=9 => {

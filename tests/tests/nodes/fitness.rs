@@ -132,7 +132,7 @@ fn without_peers_an_owner_whose_clock_jumps_keeps_the_time_and_yields() {
                 sleep(SECOND).await;
             }
             assert!(!accepts_writes(&cluster).await);
-            let report = cluster.node_report().await.expect("the store is readable");
+            let report = cluster.nodes().await.expect("the store is readable");
             assert_eq!(Vec::from_iter(report.unfit.into_keys()), [name]);
 
             sleep(20 * SECOND).await;
@@ -140,7 +140,7 @@ fn without_peers_an_owner_whose_clock_jumps_keeps_the_time_and_yields() {
             assert_ne!(at, former, "the owner has kept the site");
             assert!(has_session(&cluster) && accepts_writes(&cluster).await);
             sleep(60 * SECOND).await;
-            for report in [cluster.node_report().await, world.nodes[at].builder().node_report().await] {
+            for report in [cluster.nodes().await, world.nodes[at].builder().list_nodes().await] {
                 let unfit = report.expect("the store is readable").unfit;
                 assert!(unfit.len() == 1 && unfit[name].contains("its clock was"), "{unfit:?}");
             }

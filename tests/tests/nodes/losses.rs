@@ -189,7 +189,7 @@ impl LossRun {
                 sleep(SECOND).await;
             }
             "handover" => drop(cluster.hand_over(None).await),
-            "move" => drop(cluster.move_store(STORES[1 - live]).await),
+            "move" => drop(cluster.move_store(STORES[1 - live], None).await),
             _ => drop(cluster.snapshot(NODE_TREES[0]).await),
         }
     }

@@ -91,7 +91,7 @@ fn a_listing_decides_nothing() {
             run.start_nodes();
             run.pass(10 * SECOND).await;
             let (_, owner) = run.await_owner().await;
-            owner.cluster.move_store(STORES[to]).await.expect("the site moves");
+            owner.cluster.move_store(STORES[to], None).await.expect("the site moves");
             owner.cluster.reclaim_store(STORES[1 - to]).await.expect("the source is reclaimed");
             run.audit();
         }
@@ -125,7 +125,7 @@ fn a_move_cut_at_any_request_leaves_one_live_store() {
                 }
             });
             owner.tasks.spawn("move", async move {
-                cluster.move_store(STORES[1 - source]).await.expect("the site moves");
+                cluster.move_store(STORES[1 - source], None).await.expect("the site moves");
                 ledger.lock().count(Event::Move);
             });
             let is_done = |run: &Run| run.ledger.lock().occurrences(Event::Move) > moves;

@@ -113,7 +113,7 @@ impl Run {
                 (!self.has_sealed(at, victim) || self.world.random.chance(0.1)).then_some(())?;
                 for at in if self.world.random.chance(0.7) { survivors } else { vec![at] } {
                     let (cluster, id) = (self.cluster(at), self.id(victim));
-                    self.issue((step, at, ""), |_| true, async move { cluster.seal_site(id.as_str()).await });
+                    self.issue((step, at, ""), |_| true, async move { cluster.seal_peer(id.as_str()).await });
                 }
             }
             _ => {

@@ -375,7 +375,7 @@ impl Run {
         let first = self.world.tree(self.round.heir);
         for at in self.members.iter().copied() {
             let (id, tree, health) = (self.id(at), self.world.tree(at), self.cluster(at).status().health);
-            let is_serving = health.state == HealthState::Ok && self.cluster(at).readiness().is_ok();
+            let is_serving = health.state == HealthState::Ok && self.cluster(at).readiness(true).ready;
             if !is_serving || !self.states[at].commands.is_empty() {
                 return Some(format!("{id} is {:?}, is not ready, or still runs a command", health.state));
             }

@@ -123,7 +123,7 @@ fn f46_f48_a_seed_that_is_cut_short_is_asked_for_again_and_said_so_meanwhile() {
             let b = world.sites[1].tree().expect("runs");
             let wanted = b.seed_wish().is_some();
             if wanted {
-                let problems = world.cluster(1).detailed_readiness(true).problems;
+                let problems = world.cluster(1).readiness(true).problems;
                 assert!(
                     problems.iter().any(|problem| problem.is(problem_kinds::RESEEDING)),
                     "it is not whole: {problems:?}"
@@ -149,7 +149,7 @@ fn f46_f48_a_seed_that_is_cut_short_is_asked_for_again_and_said_so_meanwhile() {
             assert!(world.sites[1].tree().expect("runs").seed_wish().is_none());
             // A new site first stores that it has caught up.
             sleep(Duration::from_secs(1)).await;
-            world.sites[1].cluster().expect("runs").readiness().expect("it is whole");
+            assert!(world.sites[1].cluster().expect("runs").readiness(true).ready, "it is whole");
         }
         println!("{interrupted} interrupted, {whole} whole when the crash came");
         assert!(interrupted > 0 || !enough_seeds(SEEDS), "{interrupted} {whole}");

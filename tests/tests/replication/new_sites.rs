@@ -12,11 +12,11 @@ const LOST: usize = 2;
 const NEW: usize = 3;
 
 fn is_ready(world: &World, at: usize) -> bool {
-    world.sites[at].cluster().expect("it runs").readiness().is_ok()
+    world.sites[at].cluster().expect("it runs").readiness(true).ready
 }
 
 fn demand_catching_up(world: &World, at: usize, cause: &str) {
-    let problems = world.cluster(at).detailed_readiness(true).problems;
+    let problems = world.cluster(at).readiness(true).problems;
     let mut delays = problems.iter().filter(|problem| problem.is(problem_kinds::CATCHING_UP));
     assert!(
         delays.any(|delay| delay.description.contains(cause)),

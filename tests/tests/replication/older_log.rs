@@ -271,7 +271,7 @@ fn an_older_copy_serves_nothing_until_a_peer_has_seeded_it() {
         tokio::time::sleep(Duration::from_secs(2)).await;
         assert!(
             problem(&world, 0, problem_kinds::LOG_WENT_BACK).is_some()
-                && world.cluster(0).readiness().is_err()
+                && !world.cluster(0).readiness(true).ready
         );
         demand_refused_writes(&world).await;
         assert_eq!(
@@ -281,7 +281,7 @@ fn an_older_copy_serves_nothing_until_a_peer_has_seeded_it() {
         world.network.heal_all();
         world.demand_convergence(Duration::from_secs(60)).await;
         tokio::time::sleep(Duration::from_secs(5)).await;
-        assert_eq!(world.cluster(0).readiness(), Ok(()));
+        assert_eq!(world.cluster(0).readiness(true).problems, []);
         world.tree(0).put("k", "v").await.expect("the gate is open");
     });
 }

@@ -109,7 +109,7 @@ fn f17_a_sealed_peer_holds_nothing_and_is_no_member_and_is_seeded_when_it_return
         let c = ClusterId::new("c").expect("a name").tag();
         let tree = world.sites[0].tree().expect("it runs");
         assert!(tree.members().expect("declared").contains_key(&c));
-        let freed = a.seal_peer("c").await.expect("sealed");
+        let freed = a.seal_peer("c").await.expect("sealed").freed_bytes;
         let after = a.gc("t", false).await.expect("a pass");
         assert_eq!(freed, before.held_bytes - after.held_bytes, "it says what it frees");
         assert!(freed > 200 * 300 && after.trimmed_records > 200, "{freed} {after:?}");

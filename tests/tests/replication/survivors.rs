@@ -213,7 +213,7 @@ fn a_seed_that_would_be_refused_is_not_requested_and_the_gap_is_reported() {
         sleep(35 * SECOND).await;
         write(&world, A, "later", 1).await;
         within(&world, 2, "the link still works", || has(&world, B, "later 0")).await;
-        assert_eq!(world.sites[B].cluster().expect("it runs").readiness(), Ok(()));
+        assert_eq!(world.sites[B].cluster().expect("it runs").readiness(true).problems, []);
         let reasons = waits(&world, B);
         assert!(
             reasons.contains("a has 200 records from c") && reasons.contains("were trimmed"),

@@ -40,7 +40,7 @@ pub(super) async fn until_reaped(world: &World, at: usize) {
 async fn seal_early(world: &World) {
     cut(world, 0, 1);
     sleep(40 * SECOND).await;
-    cluster(world, 1).seal_site("c").await.expect("sealed");
+    cluster(world, 1).seal_peer("c").await.expect("sealed");
     world.network.heal(world.sites[0].id(), world.sites[1].id());
 }
 
@@ -137,7 +137,7 @@ fn a_seed_is_accepted_if_its_sender_lacks_only_writes_that_are_older_than_its_st
             write_and_delete(&world, 0).await;
             world.sites[2].crash().await;
             seal_early(&world).await;
-            cluster(&world, 1).seal_site("d").await.expect("sealed");
+            cluster(&world, 1).seal_peer("d").await.expect("sealed");
             until_reaped(&world, 1).await;
             assert_eq!((count(&world, 0, "only on b"), count(&world, 1, "lost/")), (0, 0));
 

@@ -14,7 +14,7 @@ async fn demand_writes_refused(world: &World, at: usize) {
     let error = world.tree(at).put("refused", "v").await.expect_err("the site is retired");
     assert!(error.to_string().contains("tidewire peers resume"), "{error}");
     let site = cluster(world, at);
-    assert!(site.status().health.state == HealthState::Failing && site.readiness().is_err());
+    assert!(site.status().health.state == HealthState::Failing && !site.readiness(true).ready);
     assert!(
         site.metrics()
             .render()

@@ -130,7 +130,7 @@ fn an_earlier_seal_is_named_with_a_reseed_that_removes_the_obstacle() {
         lose_last_site(&mut world, 0).await;
         world.sites[0].crash().await;
         until(&world, "b has noticed", || !cluster(&world, 1).status().peers.iter().any(is_connected)).await;
-        let sealed = cluster(&world, 1).seal_site("c").await.expect("sealed");
+        let sealed = cluster(&world, 1).seal_peer("c").await.expect("sealed");
         assert!(sealed.unfetched[0].contains("peers reseed a"), "{sealed:?}");
         world.start(0).await;
         sleep(5 * SECOND).await;

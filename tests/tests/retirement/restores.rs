@@ -38,7 +38,7 @@ async fn backup_before_readmission(world: &World, retires: bool) -> (MemDisk, Me
     if retires {
         retire_completely(world, 0, &[id], &RetireOptions::default()).await;
     } else {
-        cluster(world, 0).seal_site(id).await.expect("sealed");
+        cluster(world, 0).seal_peer(id).await.expect("sealed");
     }
     let backup = world.sites[0].backup();
     world.network.heal_all();
@@ -101,7 +101,7 @@ fn a_seal_from_a_backup_stands_if_it_is_repeated_or_its_site_is_down_or_has_no_l
             restore(&mut world, backup).await;
             until(&world, "a doubts the seal", || restore_reason(&world).contains("`tidewire peers seal b`"))
                 .await;
-            cluster(&world, 0).seal_site("b").await.expect("sealed again");
+            cluster(&world, 0).seal_peer("b").await.expect("sealed again");
             until_writable(&world).await;
 
             put(&world, 0, "newest").await;
@@ -201,7 +201,7 @@ fn a_site_that_a_restore_could_not_ask_is_reported_until_it_is_resumed_or_sealed
             if resumes {
                 cluster(&world, 0).resume_peer("b").await.expect("readmitted");
             } else {
-                cluster(&world, 0).seal_site("b").await.expect("sealed again");
+                cluster(&world, 0).seal_peer("b").await.expect("sealed again");
                 assert_eq!(cluster(&world, 0).retirements().len(), usize::from(retires));
             }
             assert!(!cluster(&world, 0).has_problem(kind), "{}", account(&world));

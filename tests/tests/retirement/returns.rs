@@ -292,7 +292,7 @@ fn it_lifts_seals_and_pauses_on_all_sites_and_reseeds_an_older_copy() {
         world.sites[2].crash().await;
         sleep(30 * SECOND).await;
         cluster(&world, 0).pause_peer("c").await.expect("paused");
-        cluster(&world, 1).seal_site("c").await.expect("sealed");
+        cluster(&world, 1).seal_peer("c").await.expect("sealed");
         world.sites[2].restore(older);
         world.start(2).await;
         let done = demand_return(&mut world, "c").await;
@@ -379,11 +379,11 @@ fn a_retirement_waits_for_the_links_of_a_frozen_site_and_names_work_that_cannot_
             sleep(3 * SECOND).await;
             let options = RetireOptions { heir: Some(heir.to_owned()), ..RetireOptions::default() };
             let began = Instant::now();
-            cluster(&world, 0).retire_sites(&["c"], &options).await.expect_err("c responds");
+            cluster(&world, 0).retire_peers(&["c"], &options).await.expect_err("c responds");
             assert!(began.elapsed() < 3 * SECOND);
 
             world.isolate(2);
-            cluster(&world, 0).retire_sites(&["c"], &options).await.expect("the links time out");
+            cluster(&world, 0).retire_peers(&["c"], &options).await.expect("the links time out");
             let report = retire_completely(&world, 0, &["c"], &options).await;
             for part in ["consumer reader", "min_replicas is 3"] {
                 let is_named =

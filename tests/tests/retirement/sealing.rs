@@ -11,7 +11,7 @@ use super::{SECOND, account, cluster, count, lose_last_site, mesh, put, retire_c
 
 async fn seal(world: &World, at: usize) -> SealReport {
     for _ in 0..60 {
-        match cluster(world, at).seal_site("c").await {
+        match cluster(world, at).seal_peer("c").await {
             Ok(report) => return report,
             Err(_) => sleep(SECOND).await,
         }

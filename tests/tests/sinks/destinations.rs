@@ -51,8 +51,8 @@ async fn caught_up(seed: u64, site: &Site) -> u32 {
             "caught_up" => return resets,
             "halted" => {
                 assert!(reason.contains("tidewire sinks reset out --to beginning"), "seed {seed}: {reason}");
-                assert!(cluster.readiness().is_err(), "seed {seed}: a halted sink is not healthy");
-                assert_eq!(cluster.readiness_without_sinks(), Ok(()), "seed {seed}");
+                assert!(!cluster.readiness(true).ready, "seed {seed}: a halted sink is not healthy");
+                assert_eq!(cluster.readiness(false).problems, [], "seed {seed}");
                 cluster.reset_sink(TREE, SINK, Start::Beginning).await.expect("there is such a sink");
                 resets += 1;
             }

@@ -118,7 +118,7 @@ fn a_former_owner_that_returns_becomes_a_standby_without_fencing_anyone() {
             problem_kinds::SINK_OWNER_UNREACHABLE,
             &["owner a is unreachable", "sinks takeover out"],
         );
-        assert_eq!(cluster(world, 1).readiness(), Ok(()));
+        assert_eq!(cluster(world, 1).readiness(true).problems, []);
         sink.take_over(&world.sites[1]).await.expect("a standby");
         put(world, 1, "k", "2").await;
         sink.demand_complete(world).await;

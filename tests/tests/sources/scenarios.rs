@@ -87,14 +87,14 @@ fn the_heir_of_a_retired_site_takes_its_source_if_it_is_a_standby() {
     for is_standby in [true, false] {
         scenario(async |world, upstream| {
             if !is_standby {
-                cluster(world, 1).remove_source(TREE, SOURCE).await.expect("removed");
+                cluster(world, 1).remove_source(TREE, SOURCE, false).await.expect("removed");
             }
             lose_owner(world, upstream).await;
             sleep(60 * SECOND).await;
             let heir = cluster(world, 1);
             let dry_run = RetireOptions { dry_run: true, ..RetireOptions::default() };
-            let plan = heir.retire_sites(&["a"], &dry_run).await.expect("planned");
-            let report = heir.retire_sites(&["a"], &RetireOptions::default()).await.expect("retired");
+            let plan = heir.retire_peers(&["a"], &dry_run).await.expect("planned");
+            let report = heir.retire_peers(&["a"], &RetireOptions::default()).await.expect("retired");
             assert_eq!(report.state, RetirementState::Complete, "{report:?}");
             let moved: &[&str] = if is_standby { &[SOURCE] } else { &[] };
             for summary in [&plan, &report] {
@@ -129,7 +129,7 @@ fn a_pause_survives_a_restart_and_ends_with_the_source_or_its_tree() {
             ("paused", Some("0/5"))
         );
         // The standbys need the position, so it stays.
-        cluster(world, 0).remove_source(TREE, SOURCE).await.expect("removed");
+        cluster(world, 0).remove_source(TREE, SOURCE, false).await.expect("removed");
         upstream.add_to_all(world).await;
         upstream.demand_each_once(world).await;
 
@@ -153,7 +153,7 @@ fn a_pause_survives_a_restart_and_ends_with_the_source_or_its_tree() {
 #[test]
 fn the_position_is_hidden_from_users_and_from_a_site_with_a_narrower_interest() {
     scenario(async |world, upstream| {
-        cluster(world, 2).remove_source(TREE, SOURCE).await.expect("removed");
+        cluster(world, 2).remove_source(TREE, SOURCE, false).await.expect("removed");
         world.hold_now(2, &["last"]).await.expect("narrowed");
         let tree = world.tree(0);
         tree.delete_range(vec![0], vec![255; 20]).await.expect("deleted");

@@ -244,7 +244,7 @@ fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_wo
         let status = cluster.status();
         assert_eq!(status.health.state, HealthState::Failing, "{:?}", status.health);
         cluster.demand_problem(problem_kinds::BATCH_STUCK, &["trees t, v"]);
-        assert!(cluster.readiness().is_err());
+        assert!(!cluster.readiness(true).ready);
         let stuck: Vec<bool> = status.trees.iter().map(|tree| tree.stuck_batch.is_some()).collect();
         assert_eq!(stuck, [true, false, true]);
         let refused = world.sites[0].take_backup().await.map(drop).expect_err("no backup").to_string();

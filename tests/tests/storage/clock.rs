@@ -34,14 +34,14 @@ async fn right_clocks(seed: u64, sites: usize) -> World {
 
 /// Returns whether a site is ready.
 fn is_ready(world: &World, at: usize) -> bool {
-    world.cluster(at).readiness().is_ok()
+    world.cluster(at).readiness(true).ready
 }
 
 /// Fails unless a problem of this kind keeps the first site from being ready, and its text contains all `parts`.
 #[track_caller]
 fn demand_unready(world: &World, kind: ProblemKind, parts: &[&str]) {
     world.cluster(0).demand_problem(kind, parts);
-    assert!(world.cluster(0).detailed_readiness(true).problems.iter().any(|problem| problem.is(kind)));
+    assert!(world.cluster(0).readiness(true).problems.iter().any(|problem| problem.is(kind)));
 }
 
 async fn restart(world: &mut World, at: usize) {

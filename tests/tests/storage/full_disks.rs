@@ -107,7 +107,7 @@ fn a_log_that_is_held_is_reported_early_and_released_without_a_command() {
                 fill_log(&world, 0).await;
             }
             cluster.demand_problem(LOG_FAILING, &hints);
-            assert!(!cluster.has_problem(DISK_LOW) && cluster.readiness().is_err());
+            assert!(!cluster.has_problem(DISK_LOW) && !cluster.readiness(true).ready);
             let metric = |name: &str| world.sites[0].counter(&format!("tidewire_disk_{name}_bytes"));
             assert!(0 < metric("free") && metric("free") < metric("reserved") + 4_096);
             assert_eq!(world.sites[0].counter("tidewire_wal_failing"), 1);

@@ -79,12 +79,8 @@ fn a_full_site_receives_deletes_that_are_queued_behind_values() {
                     "seed {seed}, {what}: {:?}",
                     world.cluster(1).problems()
                 );
-                assert!(world.cluster(1).readiness().is_err());
-                assert_eq!(
-                    world.cluster(1).readiness_without_sinks(),
-                    Ok(()),
-                    "clients must be able to delete"
-                );
+                assert!(!world.cluster(1).readiness(true).ready);
+                assert!(world.cluster(1).readiness(false).ready, "clients must be able to delete");
                 assert_eq!(world.sites[1].counter("tidewire_reseeds_total"), 0, "no seed can help yet");
                 match what {
                     "stream" => peer.stream("mail").delete().await.expect("deleted"),

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn refusal(world: &World) -> Option<String> {
-    let problems = world.cluster(0).detailed_readiness(true).problems;
+    let problems = world.cluster(0).readiness(true).problems;
     problems.iter().find(|problem| problem.is(problem_kinds::RESTORING)).map(ToString::to_string)
 }
 

@@ -95,7 +95,10 @@ fn an_unreachable_peer_does_not_keep_a_new_site_from_creating_streams_once_anoth
         world.sites[NEW].connect(&tidewire_cluster::ClusterId::new("lost").expect("a name"));
         world.start_all().await;
         sleep(3 * SECOND).await;
-        assert!(world.sites[NEW].cluster().expect("it runs").readiness().is_err(), "it waits for that peer");
+        assert!(
+            !world.sites[NEW].cluster().expect("it runs").readiness(true).ready,
+            "it waits for that peer"
+        );
         world.tree(NEW).stream("of/c").append("first").await.expect("created");
     });
 }

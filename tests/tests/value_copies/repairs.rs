@@ -32,7 +32,7 @@ async fn demand_corrupt(world: &World, number: u64) {
 async fn demand_cured(world: &mut World, count: u64) {
     assert_eq!(world.tree(0).verify("b").await.unwrap().differences, []);
     until(world, "the site is healthy", || world.cluster(0).status().health.state == HealthState::Ok).await;
-    until(world, "the site is ready", || world.cluster(0).readiness().is_ok()).await;
+    until(world, "the site is ready", || world.cluster(0).readiness(true).ready).await;
     world.sites[0].take_backup().await.unwrap();
     world.sites[0].crash().await;
     world.start(0).await;

@@ -5,8 +5,6 @@ use super::source::Source;
 const SIMULATION: [&str; 2] = ["tests/src/", "tests/tests/"];
 /// What the simulation may do with the health reasons: check that there are none. Spaces do not count.
 const CHECKS_FOR_NONE: [&str; 2] = [".is_empty()", ",[\"\";0]"];
-/// The calls that return the reasons of a failed readiness check.
-const TAKES_ERROR: [&str; 3] = ["().err(", "().expect_err(", "().unwrap_err("];
 /// The fields of a status that hold the text of a problem, and the methods that search in text.
 const TEXT_FIELDS: [&str; 5] = ["reason", "reasons", "problem", "description", "advice"];
 const SEARCHES: [&str; 6] = [".includes(", ".startsWith(", ".endsWith(", ".match(", ".search(", ".indexOf("];
@@ -26,13 +24,8 @@ pub(super) fn reasons_in_the_simulation(source: &Source) -> Vec<String> {
         endings.iter().any(|ending| rest.starts_with(ending))
     };
     let fields = source.words("reasons").filter(|at| source.code[..*at].ends_with('.'));
-    let mut found: Vec<usize> =
-        fields.filter(|at| !is_followed_by(*at, "reasons", &CHECKS_FOR_NONE)).collect();
-    for check in ["readiness", "readiness_without_sinks"] {
-        found.extend(source.words(check).filter(|at| is_followed_by(*at, check, &TAKES_ERROR)));
-    }
-    found
-        .into_iter()
+    fields
+        .filter(|at| !is_followed_by(*at, "reasons", &CHECKS_FOR_NONE))
         .map(|at| source.finding(at, "select the problem by its kind, with `ProblemQueries`"))
         .collect()
 }
@@ -55,13 +48,12 @@ pub(super) fn searches_in_the_dashboard(path: &str, text: &str) -> Vec<String> {
 #[test]
 fn a_simulation_that_reads_health_reasons_is_caught() {
     let caught = |path, text| reasons_in_the_simulation(&Source::new(path, text)).len();
-    for text in ["health.reasons.join(x)", "let all = health\n.reasons;", "site.readiness()\n.expect_err(x)"]
-    {
+    for text in ["health.reasons.join(x)", "let all = health\n.reasons;", "site.readiness(true).reasons[0]"] {
         assert_eq!(caught("tests/tests/x.rs", text), 1, "{text}");
         assert_eq!(caught("tidewire/tests/x.rs", text), 0, "{text}");
     }
     for text in
-        ["assert_eq!(health.reasons, [\"\"; 0])", "health.reasons.is_empty()", "site.readiness().is_err()"]
+        ["assert_eq!(health.reasons, [\"\"; 0])", "health.reasons.is_empty()", "site.readiness(true).ready"]
     {
         assert_eq!(caught("tests/src/x.rs", text), 0, "{text}");
     }

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tidewire_cluster::admin::nodes::{HandOverSite, ListNodes, StartedHandover};
 use tidewire_cluster::internal::Types;
-use tidewire_cluster::status::{NodeList, NodeOwner, NodeReport, NodeStatus, StandbyStatus};
+use tidewire_cluster::status::{NodeList, NodeOwner, NodeStatus, StandbyStatus};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 
@@ -58,9 +58,9 @@ pub fn run(command: &NodesCommand, types: &Types, out: &mut dyn Write) -> Result
 }
 
 fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let (json, NodeReport { nodes, unfit, .. }) = match &args.config {
+    let (json, nodes) = match &args.config {
         Some(file) => {
-            let report = with_builder(file, types, async |builder| builder.node_report().await)?;
+            let report = with_builder(file, types, async |builder| builder.list_nodes().await)?;
             (json!(report), report)
         }
         None => {
@@ -78,7 +78,7 @@ fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
         write!(
             out,
             "{}",
-            table(nodes.owner.as_ref(), nodes.owner_version.as_deref(), &nodes.standbys, &unfit)
+            table(nodes.owner.as_ref(), nodes.owner_version.as_deref(), &nodes.standbys, &nodes.unfit)
         )?;
     }
     Ok(())
@@ -106,7 +106,7 @@ fn await_new_owner(client: &Client, old_epoch: u64) -> Result<(String, u64), Com
     let mut failed_polls = 0;
     for _ in 0..POLLS {
         wait(POLL_MILLIS);
-        match client.call(&ListNodes {}).and_then(|reply| reply.parse()).map(|report| report.nodes) {
+        match client.call(&ListNodes {}).and_then(|reply| reply.parse()) {
             Ok(NodeList { owner: Some(owner), epoch, .. }) if epoch > old_epoch => {
                 return Ok((owner.name, epoch));
             }
@@ -187,15 +187,14 @@ mod tests {
             "owner": {"name": "a", "url": null},
             "standbys": [{"name": "b", "settings_differ": true}, {"name": "c"}],
         });
-        let older: NodeReport = serde_json::from_value(answer.clone()).expect("the answer of release 0.3");
+        let older: NodeList = serde_json::from_value(answer.clone()).expect("the answer of release 0.3");
         answer["unfit"] = json!({"a": "its clock is wrong", "b": "it lacks a tree"});
-        let newer: NodeReport = serde_json::from_value(answer).expect("an answer");
+        let newer: NodeList = serde_json::from_value(answer).expect("an answer");
         for (report, problems) in [
             (older, ["-", "different settings", "-"]),
             (newer, ["unfit: its clock is wrong", "unfit: it lacks a tree", "-"]),
         ] {
-            let text =
-                table(report.nodes.owner.as_ref(), None, &report.nodes.standbys, &report.unfit).to_string();
+            let text = table(report.owner.as_ref(), None, &report.standbys, &report.unfit).to_string();
             assert_eq!(text.lines().count(), 4, "{text}");
             for (line, problem) in text.lines().skip(1).zip(problems) {
                 assert!(line.trim_end().ends_with(problem), "{text}");

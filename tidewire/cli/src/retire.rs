@@ -4,9 +4,7 @@ use std::io::Write;
 
 use clap::Args;
 use tidewire_cluster::admin::peers::RetirePeers;
-use tidewire_cluster::retirement::{
-    NameList, RetiredSiteSummary, RetiredTreeSummary, RetirementState, RetirementSummary,
-};
+use tidewire_cluster::retirement::{NameList, RetiredSite, RetiredTree, RetirementReport, RetirementState};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
 use tidewire_core::error::{Error, ErrorKind};
@@ -81,9 +79,9 @@ pub(super) fn retire(args: &RetireArgs, out: &mut dyn Write) -> Result<(), Comma
     Err(Error::new(ErrorKind::Conflict, problem).into())
 }
 
-fn lines(report: &RetirementSummary) -> Vec<String> {
+fn lines(report: &RetirementReport) -> Vec<String> {
     let (mut lines, is_complete) = (Vec::new(), report.state == RetirementState::Complete);
-    for RetiredSiteSummary { id, heir, trees, .. } in &report.sites {
+    for RetiredSite { id, heir, trees, .. } in &report.sites {
         lines.push(match report.state {
             RetirementState::Complete => format!("retired {id}; its heir is {heir}"),
             RetirementState::Planned => format!("would retire {id}; its heir would be {heir}"),
@@ -91,7 +89,7 @@ fn lines(report: &RetirementSummary) -> Vec<String> {
                 format!("retiring {id}; its heir is {heir}")
             }
         });
-        for summary @ RetiredTreeSummary { tree, writes, last_write_ms, .. } in trees {
+        for summary @ RetiredTree { tree, writes, last_write_ms, .. } in trees {
             let verb = if is_complete { "survived" } else { "would survive" };
             let last = last_write_ms.and_then(moment).map(|time| format!(", the last at {time}"));
             lines.push(format!(

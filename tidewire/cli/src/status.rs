@@ -8,8 +8,8 @@ use std::io::Write;
 
 use serde::Deserialize;
 use tidewire_cluster::status::{
-    BackupStatus, ComparisonStatus, DetailedStatus, Direction, HealthProblem, HealthState, HomeStatus, Lag,
-    MemoryStatus, PeerState, PeerStatus, ProblemSeverity, RefusedStatus, Status, TreeStatus, problem_kinds,
+    BackupStatus, ComparisonStatus, Direction, HealthProblem, HealthState, HomeStatus, Lag, MemoryStatus,
+    PeerState, PeerStatus, ProblemSeverity, RefusedStatus, Status, TreeStatus, problem_kinds,
 };
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -36,27 +36,24 @@ pub fn status(args: &StatusArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     if args.all {
         return super::setup::all_sites::status(connection, out);
     }
-    let (raw, status) = fetch(&connection.or_running_site()?)?;
+    let (raw, mut status) = fetch(&connection.or_running_site()?)?;
     if connection.json {
         writeln!(out, "{raw}")?;
         return Ok(());
     }
-    // A later release may send details that this one cannot read.
-    let mut detailed =
-        DetailedStatus::deserialize(&raw).unwrap_or_else(|_| DetailedStatus::new(status, Vec::new()));
-    let edges = if args.full { String::new() } else { edge_sites::summarize(&mut detailed) };
-    let totals = (!args.full && detailed.status.trees.len() > summary::MANY_TREES)
-        .then(|| summary::shorten(&mut detailed));
-    write_health(&detailed, totals.is_some(), out)?;
-    write_vitals(&detailed, out)?;
-    write_notes(&detailed, out)?;
+    let edges = if args.full { String::new() } else { edge_sites::summarize(&mut status) };
+    let totals =
+        (!args.full && status.trees.len() > summary::MANY_TREES).then(|| summary::shorten(&mut status));
+    write_health(&status, totals.is_some(), out)?;
+    write_vitals(&status, out)?;
+    write_notes(&status, out)?;
     write!(out, "{edges}")?;
-    write_tables(&detailed, args.full, totals.as_deref(), out)
+    write_tables(&status, args.full, totals.as_deref(), out)
 }
 
 /// Prints the first line, the problems and the notices.
-fn write_health(detailed: &DetailedStatus, is_summary: bool, out: &mut dyn Write) -> std::io::Result<()> {
-    let DetailedStatus { status, problems, .. } = detailed;
+fn write_health(status: &Status, is_summary: bool, out: &mut dyn Write) -> std::io::Result<()> {
+    let problems = &status.problems;
     let uptime = seconds_for_people(status.uptime_seconds);
     let health = serde_json::to_value(status.health.state).unwrap_or_default();
     writeln!(
@@ -84,8 +81,8 @@ fn write_health(detailed: &DetailedStatus, is_summary: bool, out: &mut dyn Write
 }
 
 /// Prints the memory, the last backup and the request latency, as far as the server reports them.
-fn write_vitals(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Result<()> {
-    if let Some(MemoryStatus { used_bytes, limit_bytes, .. }) = detailed.memory {
+fn write_vitals(status: &Status, out: &mut dyn Write) -> std::io::Result<()> {
+    if let Some(MemoryStatus { used_bytes, limit_bytes, .. }) = status.memory {
         let limit = limit_bytes.map_or_else(
             || "(no limit)".to_owned(),
             |limit| {
@@ -94,7 +91,7 @@ fn write_vitals(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Resu
         );
         writeln!(out, "memory {} {limit}", bytes_for_people(used_bytes))?;
     }
-    if let Some(BackupStatus { age_seconds, failures, .. }) = detailed.backup {
+    if let Some(BackupStatus { age_seconds, failures, .. }) = status.backup {
         let last = age_seconds.map_or_else(
             || "no backup yet".to_owned(),
             |age| format!("last backup {} ago", seconds_for_people(age)),
@@ -102,7 +99,7 @@ fn write_vitals(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Resu
         let failed = (failures > 0).then(|| format!("  {}", counted(failures, "failed attempt")));
         writeln!(out, "{last}{}", failed.unwrap_or_default())?;
     }
-    for (protocol, latency) in &detailed.latency {
+    for (protocol, latency) in &status.latency {
         let requests = counted(latency.requests, &format!("{} request", on_one_line(protocol)));
         let (median, p99) = (latency.median_seconds * 1e3, latency.p99_seconds * 1e3);
         writeln!(out, "latency median {median:.2} ms  p99 {p99:.2} ms  ({requests} in the last 5m)")?;
@@ -111,8 +108,7 @@ fn write_vitals(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Resu
 }
 
 /// Prints the addresses, and the facts that have no table.
-fn write_notes(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Result<()> {
-    let status = &detailed.status;
+fn write_notes(status: &Status, out: &mut dyn Write) -> std::io::Result<()> {
     let address = |bound: &Option<String>| bound.as_deref().map_or_else(|| "off".to_owned(), on_one_line);
     writeln!(
         out,
@@ -128,7 +124,7 @@ fn write_notes(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Resul
     if let Some(report) = &status.last_shutdown {
         writeln!(out, "the last shutdown abandoned {}", report.abandoned)?;
     }
-    print_tree_notes(detailed, out)?;
+    print_tree_notes(status, out)?;
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
         let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
@@ -156,12 +152,12 @@ fn unfit_nodes(problems: &[HealthProblem]) -> BTreeMap<String, String> {
 
 /// `totals` is set if the status was shortened.
 fn write_tables(
-    detailed: &DetailedStatus,
+    status: &Status,
     is_full: bool,
     totals: Option<&str>,
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
-    let (status, unfit) = (&detailed.status, unfit_nodes(&detailed.problems));
+    let unfit = unfit_nodes(&status.problems);
     if !status.peers.is_empty() {
         let mut links = status.peers.clone();
         links.sort_by_key(|link| link.state.is_flowing());
@@ -208,17 +204,28 @@ fn write_tables(
 pub(super) fn fetch(connection: &Connection) -> Result<(serde_json::Value, Status), CommandFailure> {
     let client = Client::new(connection)?;
     let raw = client.json("/v1/status", &[])?;
-    let status = Status::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
+    let status = parse(&raw).map_err(|error| client.not_understood(&error))?;
     Ok((raw, status))
 }
 
+/// Parses a status. A later release may send details that this one cannot read, and then only the basics are kept.
+fn parse(raw: &serde_json::Value) -> serde_json::Result<Status> {
+    const BASICS: &str = "cluster version boot uptime_seconds listen health node trees peers members \
+                          retirements sinks sources last_shutdown";
+    Status::deserialize(raw).or_else(|_| {
+        serde_json::from_value(
+            BASICS.split(' ').filter_map(|name| Some((name, raw.get(name)?.clone()))).collect(),
+        )
+    })
+}
+
 /// Names the homes of trees, their value files, the sites that evict, and the sites that have to be upgraded.
-fn print_tree_notes(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::Result<()> {
-    for HomeStatus { tree, home, waiting, .. } in &detailed.homes {
+fn print_tree_notes(status: &Status, out: &mut dyn Write) -> std::io::Result<()> {
+    for HomeStatus { tree, home, waiting, .. } in &status.homes {
         let note = waiting.as_ref().map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();
         writeln!(out, "{}", on_one_line(&format!("the home of tree {tree} is {home}{note}")))?;
     }
-    for (tree, values) in &detailed.values {
+    for (tree, values) in &status.values {
         let [memory, disk, reclaimable] =
             [values.memory_bytes, values.disk_bytes, values.reclaimable_bytes].map(bytes_for_people);
         let line = format!(
@@ -226,13 +233,13 @@ fn print_tree_notes(detailed: &DetailedStatus, out: &mut dyn Write) -> std::io::
         );
         writeln!(out, "{}", on_one_line(&line))?;
     }
-    for (tree, budgets) in &detailed.evicting_sites {
+    for (tree, budgets) in &status.evicting_sites {
         for (site, budget) in budgets {
             let line = format!("{site} evicts keys of tree {tree} above {}", bytes_for_people(*budget));
             writeln!(out, "{}", on_one_line(&line))?;
         }
     }
-    for (tree, sites) in &detailed.awaited_upgrades {
+    for (tree, sites) in &status.awaited_upgrades {
         let line = format!(
             "tree {tree} merges deadlines once these sites are upgraded and connected: {}",
             sites.join(", ")
@@ -504,6 +511,17 @@ pub(super) fn lag_for_people(lag: Lag) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_status_with_unreadable_details_keeps_its_basics() {
+        let mut raw = serde_json::json!({
+            "cluster": "a", "version": "9", "boot": "2", "uptime_seconds": 3, "listen": {}, "clock_ms": 4,
+            "health": {"state": "ok", "reasons": []}, "trees": [], "peers": [], "sinks": [],
+        });
+        assert_eq!(parse(&raw).expect("a status").clock_ms, Some(4));
+        raw["problems"] = "of a later release".into();
+        assert_eq!(parse(&raw).expect("the basics").cluster, "a");
+    }
 
     #[test]
     fn notices_of_any_kind_are_listed_and_a_summary_shortens_them() {

@@ -1,9 +1,9 @@
-//! The options and results of [retiring](crate::Cluster::retire_sites) or [sealing](crate::Cluster::seal_site) a site
+//! The options and results of [retiring](crate::Cluster::retire_peers) or [sealing](crate::Cluster::seal_peer) a site
 //! that is permanently lost, and of [bringing one back](crate::Cluster::complete_return).
 
 use serde::{Deserialize, Serialize};
 
-/// The options of [`Cluster::retire_sites`](crate::Cluster::retire_sites).
+/// The options of [`Cluster::retire_peers`](crate::Cluster::retire_peers).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RetireOptions {
     /// The site that takes over the streams, consumers, sinks and sources. The default is the heir that was named
@@ -15,7 +15,7 @@ pub struct RetireOptions {
     pub accept_loss: bool,
 }
 
-/// The outcome of a call to [`Cluster::retire_sites`](crate::Cluster::retire_sites). A [`ReturnSummary`] has the same states.
+/// The outcome of a call to [`Cluster::retire_peers`](crate::Cluster::retire_peers). A [`ReturnSummary`] has the same states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RetirementState {
@@ -29,81 +29,9 @@ pub enum RetirementState {
     Complete,
 }
 
-/// What a retirement has done, or would do. Later versions may add fields.
+/// What a retirement has done, or would do.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[non_exhaustive]
-pub struct RetirementSummary {
-    /// How far the retirement has come.
-    pub state: RetirementState,
-    /// The retired sites, sorted by id.
-    pub sites: Vec<RetiredSiteSummary>,
-    /// What holds the retirement up, each with its remedy.
-    pub obstacles: Vec<String>,
-    /// Losses that were accepted, and steps that are left to the operator.
-    pub warnings: Vec<String>,
-}
-
-/// The part of a [`RetirementSummary`] about one lost site.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[non_exhaustive]
-pub struct RetiredSiteSummary {
-    /// The id of the lost site.
-    pub id: String,
-    /// The site that takes over its streams, consumers, sinks and sources.
-    pub heir: String,
-    /// The trees of this site in which the lost site took part, sorted by name.
-    pub trees: Vec<RetiredTreeSummary>,
-}
-
-/// What remains of a lost site in one tree, and what moves to its heir.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[non_exhaustive]
-pub struct RetiredTreeSummary {
-    /// The tree's name.
-    pub tree: String,
-    /// The number of the lost site's writes that a survivor has.
-    pub writes: u64,
-    /// The time of the last of these writes, in milliseconds since 1970.
-    pub last_write_ms: Option<u64>,
-    /// The streams that move to the heir.
-    pub streams: NameList,
-    /// The consumers that move to the heir.
-    pub consumers: NameList,
-    /// The sinks that move to the heir.
-    pub sinks: NameList,
-    /// The sources that move to the heir. Older servers list none.
-    #[serde(default)]
-    pub sources: NameList,
-    /// The tree itself, if its home moves to the heir.
-    #[serde(default)]
-    pub homes: NameList,
-}
-
-impl RetiredTreeSummary {
-    /// Returns each list of things that move to the heir, with the singular noun for its kind, such as `stream`.
-    pub fn moved(&self) -> impl Iterator<Item = (&'static str, &NameList)> {
-        let Self { tree: _, writes: _, last_write_ms: _, streams, consumers, sinks, sources, homes } = self;
-        [("stream", streams), ("consumer", consumers), ("sink", sinks), ("source", sources), ("home", homes)]
-            .into_iter()
-    }
-}
-
-impl From<RetirementSummary> for RetirementReport {
-    fn from(RetirementSummary { state, sites, obstacles, warnings }: RetirementSummary) -> Self {
-        let tree = |RetiredTreeSummary { tree, writes, last_write_ms, streams, consumers, sinks, .. }| {
-            RetiredTree { tree, writes, last_write_ms, streams, consumers, sinks }
-        };
-        let site = |RetiredSiteSummary { id, heir, trees }| RetiredSite {
-            id,
-            heir,
-            trees: trees.into_iter().map(tree).collect(),
-        };
-        Self { state, sites: sites.into_iter().map(site).collect(), obstacles, warnings }
-    }
-}
-
-/// The result of [`Cluster::retire_peers`](crate::Cluster::retire_peers): a [`RetirementSummary`] without sources.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct RetirementReport {
     /// How far the retirement has come.
     pub state: RetirementState,
@@ -117,6 +45,7 @@ pub struct RetirementReport {
 
 /// The part of a [`RetirementReport`] about one lost site.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
 pub struct RetiredSite {
     /// The id of the lost site.
     pub id: String,
@@ -126,8 +55,9 @@ pub struct RetiredSite {
     pub trees: Vec<RetiredTree>,
 }
 
-/// What remains of a lost site in one tree.
+/// What remains of a lost site in one tree, and what moves to its heir.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
 pub struct RetiredTree {
     /// The tree's name.
     pub tree: String,
@@ -141,6 +71,21 @@ pub struct RetiredTree {
     pub consumers: NameList,
     /// The sinks that move to the heir.
     pub sinks: NameList,
+    /// The sources that move to the heir.
+    #[serde(default)]
+    pub sources: NameList,
+    /// The tree itself, if its home moves to the heir.
+    #[serde(default)]
+    pub homes: NameList,
+}
+
+impl RetiredTree {
+    /// Returns each list of things that move to the heir, with the singular noun for its kind, such as `stream`.
+    pub fn moved(&self) -> impl Iterator<Item = (&'static str, &NameList)> {
+        let Self { tree: _, writes: _, last_write_ms: _, streams, consumers, sinks, sources, homes } = self;
+        [("stream", streams), ("consumer", consumers), ("sink", sinks), ("source", sources), ("home", homes)]
+            .into_iter()
+    }
 }
 
 /// A number of things, and the names of the first 100.
@@ -188,9 +133,10 @@ pub struct RetirementStatus {
     pub stage: RetirementStage,
 }
 
-/// The result of [`Cluster::seal_site`](crate::Cluster::seal_site).
+/// The result of [`Cluster::seal_peer`](crate::Cluster::seal_peer).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default)]
+#[non_exhaustive]
 pub struct SealReport {
     /// The number of log bytes that were retained only for the sealed site.
     pub freed_bytes: u64,

@@ -35,8 +35,8 @@ pub use consumers::UnattendedConsumerStatus;
 pub use homes::{HomeMove, HomeStatus};
 pub use listen::{ListenStatus, RefusedStatus};
 pub use mailbox::MailboxStatus;
-pub use node::{NodeList, NodeOwner, NodeReport, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
-pub use problems::{DetailedStatus, Readiness};
+pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
+pub use problems::{Readiness, Status};
 pub use retention::FallOffStatus;
 use serde::{Deserialize, Serialize};
 pub use shared_settings::SharedSettings;
@@ -58,72 +58,10 @@ pub use vitals::{BackupStatus, LatencyStatus, MemoryStatus};
 pub use waiting::{ComesFrom, WaitingPins, WaitingStatus, WaitsFor};
 
 use crate::config::{Peer, TreeConfig};
-use crate::retirement::RetirementStatus;
 
 /// The state of a sink or source that is no longer configured, but still holds the log or a replication slot.
 #[doc(hidden)]
 pub const REMOVED: &str = "removed";
-
-/// The state of a site at one moment, as returned by [`Cluster::status`](crate::Cluster::status).
-///
-/// # Examples
-///
-/// ```
-/// # extern crate tidewire_cluster as tidewire;
-/// use tidewire::status::HealthState;
-/// use tidewire::{Cluster, ClusterConfig};
-///
-/// # #[tokio::main(flavor = "current_thread")]
-/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// # let dir = tempfile::tempdir()?;
-/// # let mut config = ClusterConfig::new("eu-west", dir.path());
-/// # config.listen.replication = "127.0.0.1:0".parse()?;
-/// let cluster = Cluster::open(config).await?;
-/// cluster.tree("orders").await?.put("order-17", "paid").await?;
-///
-/// let status = cluster.status();
-/// assert_eq!(status.health.state, HealthState::Ok);
-/// assert_eq!(status.trees[0].entries, 1);
-/// # cluster.shutdown().await?;
-/// # Ok(())
-/// # }
-/// ```
-#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
-pub struct Status {
-    /// The site's id.
-    pub cluster: String,
-    /// The version of the program.
-    pub version: String,
-    /// The id of this run, which changes at every start.
-    pub boot: String,
-    /// The number of seconds since the site started.
-    pub uptime_seconds: u64,
-    /// The addresses that the site listens on.
-    pub listen: ListenStatus,
-    /// The site's health, with the reasons for any problems.
-    pub health: Health,
-    /// The node that reports this status, if the site is kept in a store.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub node: Option<NodeStatus>,
-    /// The open trees, sorted by name.
-    pub trees: Vec<TreeStatus>,
-    /// The replication links, with one entry per peer, tree and direction.
-    pub peers: Vec<PeerStatus>,
-    /// The known peers, and whether each is paused or sealed.
-    #[serde(default)]
-    pub members: Vec<Member>,
-    /// The sites that are retired or being retired.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub retirements: Vec<RetirementStatus>,
-    /// The sinks, by tree and name.
-    pub sinks: Vec<SinkStatus>,
-    /// The sources, by tree and name.
-    #[serde(default)]
-    pub sources: Vec<SourceStatus>,
-    /// What the last shutdown had to abandon, if anything.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_shutdown: Option<ShutdownReport>,
-}
 
 /// The source of a peer's settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]

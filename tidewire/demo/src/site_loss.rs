@@ -122,7 +122,7 @@ impl SiteLoss<'_> {
             self.sites[survivor].connect(&self.sites[LOST].as_peer()).await?;
         }
         let cluster = running(&self.sites[LOST])?.0;
-        while cluster.readiness().is_err() {
+        while !cluster.readiness(true).ready {
             if since.elapsed() >= PATIENCE {
                 return Ok(self.tell(&StoryEvent::GaveUp { waited: PATIENCE })?);
             }
@@ -157,10 +157,10 @@ fn running(site: &LocalSite) -> Result<(&Cluster, &Tree), Error> {
 fn health_problem(site: &LocalSite) -> Option<String> {
     let cluster = site.cluster()?;
     let health = cluster.status().health;
-    let reasons = match cluster.readiness() {
-        Ok(()) if health.state == HealthState::Ok => return None,
-        Ok(()) => health.reasons,
-        Err(reasons) => reasons,
+    let reasons = match cluster.readiness(true) {
+        readiness if !readiness.ready => readiness.reasons,
+        _ if health.state == HealthState::Ok => return None,
+        _ => health.reasons,
     };
     Some(format!("{}: {}", site.name(), reasons.first().map_or("no reason given", String::as_str)))
 }

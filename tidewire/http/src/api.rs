@@ -10,9 +10,9 @@ use axum::http::header::{
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
+use tidewire_cluster::Cluster;
 use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
 use tidewire_cluster::frontend::access::{AccessToken, Caller};
-use tidewire_cluster::frontend::site::Site;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{Access, Tree};
@@ -59,7 +59,7 @@ pub(super) const BUDGET_PIECE: usize = 1024;
 
 /// The state that all connections share.
 pub(super) struct Api {
-    pub(super) site: Arc<dyn Site>,
+    pub(super) site: Arc<Cluster>,
     pub(super) config: HttpConfig,
     /// Starts as `config.tokens`, and follows reloads.
     pub(super) tokens: Arc<AcceptedTokens>,
@@ -86,7 +86,7 @@ pub(super) struct Api {
 
 impl Api {
     /// Creates the state for up to `connections` connections. `config.address` must be the bound address.
-    pub(super) fn new(site: Arc<dyn Site>, config: HttpConfig, tasks: Tasks, connections: usize) -> Self {
+    pub(super) fn new(site: Arc<Cluster>, config: HttpConfig, tasks: Tasks, connections: usize) -> Self {
         let largest = config.max_record_bytes.max(config.max_batch_bytes);
         let budget = BODY_BUDGET.max(largest.saturating_mul(2)).div_ceil(BUDGET_PIECE);
         serve_webhooks(&site, &config, &tasks);
@@ -198,8 +198,8 @@ impl Api {
         let gaps = self.gaps(&resource, caller, parts);
         let began = is_timed(&resource, query).then(Instant::now);
         let result = self.respond(resource, caller, parts, special, body).await;
-        if let Some((began, latencies)) = began.zip(self.site.latencies()) {
-            latencies.api.record(began);
+        if let Some(began) = began {
+            self.site.latencies().api.record(began);
         }
         let mut response = result?;
         if let Some(gaps) = gaps {
@@ -339,7 +339,7 @@ impl Api {
 }
 
 /// Returns the tree of a site that holds the streams under `/v1/stream`.
-pub(super) fn default_streams_tree(site: &dyn Site, config: &HttpConfig) -> Result<String, Error> {
+pub(super) fn default_streams_tree(site: &Cluster, config: &HttpConfig) -> Result<String, Error> {
     if let Some(tree) = &config.streams_tree {
         return Ok(tree.clone());
     }

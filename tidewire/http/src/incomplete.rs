@@ -31,7 +31,9 @@ impl Api {
             Resource::Streams(tree) | Resource::DeleteWhere(tree) => (tree, None),
             // A backup restores this site, so the keys outside its interest are not missing from it.
             Resource::Admin(_) if parts.uri.path() == "/v1/admin/backup" => {
-                return header_of(self.site.trees().iter().flat_map(|tree| self.site.gaps(tree)).collect());
+                return header_of(
+                    self.site.trees().iter().flat_map(|tree| self.site.gaps_of(tree)).collect(),
+                );
             }
             Resource::Sagas(SagaResource::List) => return self.damage_header(caller),
             Resource::Admin(_) if parts.method.is_safe() && SITE_LISTS.contains(&parts.uri.path()) => {
@@ -41,7 +43,7 @@ impl Api {
         };
         let tree = self.site.find_tree(tree)?;
         let is_partial = prefix.is_some_and(|prefix| !tree.interest().contains(&prefix));
-        header_of(self.site.gaps(&tree).into_iter().chain(is_partial.then_some("interest")).collect())
+        header_of(self.site.gaps_of(&tree).into_iter().chain(is_partial.then_some("interest")).collect())
     }
 
     /// Names the damaged trees that the caller has access to.

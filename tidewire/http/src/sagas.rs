@@ -1,18 +1,17 @@
 //! The endpoints under `/v1/sagas`.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use serde_json::{Map, Value, json};
+use tidewire_cluster::Cluster;
 use tidewire_cluster::frontend::access::Caller;
-use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::record_text::version_text;
-use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::error::Error;
 use tidewire_core::id::Version;
-use tidewire_core::tree::{PreparedWrite, Saga, SagaHost, SagaInfo, SagaState, Tree};
+use tidewire_core::tree::{PreparedWrite, Saga, SagaInfo, SagaState, Tree};
 use tidewire_core::units::HumanDuration;
 
 use super::api::Api;
@@ -77,7 +76,7 @@ impl Api {
                     Some(steps) => saga.commit_steps(steps).await.map_err(in_saga)?,
                     None => saga.commit().await.map_err(in_saga)?,
                 };
-                let (writes, response) = self.saga_changed(&info)?;
+                let (writes, response) = self.saga_changed(&info);
                 self.confirm_all(wanted, &writes, response).await
             }
             SagaResource::Abort(name) => {
@@ -85,7 +84,7 @@ impl Api {
                 let saga = self.find_saga(&name, caller, &mut Query::parse(query, &["site"])?)?;
                 let wanted = self.replica_wait_all(&self.trees_of(&saga.info()?), headers)?;
                 let info = saga.abort().await.map_err(in_saga)?;
-                let (writes, response) = self.saga_changed(&info)?;
+                let (writes, response) = self.saga_changed(&info);
                 self.confirm_all(wanted, &writes, response).await
             }
         })
@@ -113,7 +112,7 @@ impl Api {
         let with_writes = query.take_flag("writes")?;
         let saga = self.find_saga(name, caller, &mut query)?;
         let info = saga.info()?;
-        let mut answer = saga_json(&*self.site, &info, self.saga_host()?.now_ms());
+        let mut answer = saga_json(&self.site, &info, self.site.saga_host().now_ms());
         if with_writes && info.state == SagaState::Open {
             let _place = self.paging.acquire().await.map_err(|_| Error::shutting_down())?;
             let writes = self.tasks.blocking(move || saga.prepared_writes()).await??;
@@ -124,11 +123,11 @@ impl Api {
 
     async fn list_sagas(&self, caller: Caller<'_>, query: Option<&str>) -> Result<Response, Error> {
         Query::parse(query, &[])?;
-        let (host, site, allowed) = (self.saga_host()?, self.site.clone(), allowed_trees(caller));
+        let (host, site, allowed) = (self.site.saga_host(), self.site.clone(), allowed_trees(caller));
         let list = move || {
             let (now_ms, mut sagas) = (host.now_ms(), Saga::list(&*host));
             sagas.retain(|saga| allowed.is_empty() || saga.trees.iter().all(|tree| allowed.contains(tree)));
-            let sagas: Vec<Value> = sagas.iter().map(|saga| saga_json(&*site, saga, now_ms)).collect();
+            let sagas: Vec<Value> = sagas.iter().map(|saga| saga_json(&site, saga, now_ms)).collect();
             json_answer(&json!({"sagas": sagas}))
         };
         // A list may sort new keys and take much memory, like a page of a scan.
@@ -153,22 +152,18 @@ impl Api {
         let parts = self.tasks.blocking(move || parse_step(&bytes)).await??;
         let names: Vec<&str> = parts.iter().map(|part| part.tree.as_str()).collect();
         let wanted = self.replica_wait_all(&self.writable_trees(caller, &names)?, headers)?;
-        let saga = Saga::begin(self.saga_host()?, name, timeout)?.limited_to(allowed_trees(caller));
+        let saga = Saga::begin(self.site.saga_host(), name, timeout)?.limited_to(allowed_trees(caller));
         let parts: Vec<_> = parts.into_iter().map(|part| (part.tree, part.batch)).collect();
         let info = saga.prepare(&step, parts).await.map_err(in_saga)?;
         // Release the budget for bodies before waiting.
         drop(received);
-        let (writes, response) = self.saga_changed(&info)?;
+        let (writes, response) = self.saga_changed(&info);
         Ok(self.confirm_all(wanted, &writes, response).await)
-    }
-
-    fn saga_host(&self) -> Result<Arc<dyn SagaHost>, Error> {
-        self.site.sagas().ok_or_else(|| Error::new(ErrorKind::NotFound, "this server does not support sagas"))
     }
 
     fn find_saga(&self, name: &str, caller: Caller<'_>, query: &mut Query) -> Result<Saga, Error> {
         let site = query.take_text("site")?;
-        Ok(Saga::find(self.saga_host()?, name, site.as_deref())?.limited_to(allowed_trees(caller)))
+        Ok(Saga::find(self.site.saga_host(), name, site.as_deref())?.limited_to(allowed_trees(caller)))
     }
 
     fn trees_of(&self, saga: &SagaInfo) -> Vec<Tree> {
@@ -176,14 +171,14 @@ impl Api {
     }
 
     /// Returns the writes of a change, one for each tree, and the response to it.
-    fn saga_changed(&self, saga: &SagaInfo) -> Result<(Vec<(Tree, Version)>, Response), Error> {
+    fn saga_changed(&self, saga: &SagaInfo) -> (Vec<(Tree, Version)>, Response) {
         let writes: Vec<_> = self.trees_of(saga).into_iter().map(|tree| (tree, saga.version)).collect();
         let tokens = writes.iter().map(|(tree, version)| {
             (tree.identity().tree.to_string(), Value::from(tree.token(*version).to_string()))
         });
-        let mut answer = saga_json(&*self.site, saga, self.saga_host()?.now_ms());
+        let mut answer = saga_json(&self.site, saga, self.site.saga_host().now_ms());
         answer["tokens"] = tokens.collect::<Map<String, Value>>().into();
-        Ok((writes, json_answer(&answer)))
+        (writes, json_answer(&answer))
     }
 }
 
@@ -203,7 +198,7 @@ fn write_json(PreparedWrite { step, tree, key, op, summary }: PreparedWrite) -> 
     json.into()
 }
 
-fn saga_json(site: &dyn Site, saga: &SagaInfo, now_ms: u64) -> Value {
+fn saga_json(site: &Cluster, saga: &SagaInfo, now_ms: u64) -> Value {
     let tree = saga.trees.iter().find_map(|name| site.find_tree(name));
     let mut json = json!({
         "name": saga.name,

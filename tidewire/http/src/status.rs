@@ -58,13 +58,13 @@ impl Api {
     }
 
     pub(super) fn status(&self, caller: Caller<'_>) -> Response {
-        let mut detailed = self.site.detailed_status();
-        caller.narrow(&mut detailed);
+        let mut status = self.site.status();
+        caller.narrow(&mut status);
         if let Caller::Token(token) = caller {
-            detailed.token_secrets = Some(BTreeSet::from_iter(&token.secrets).len());
+            status.token_secrets = Some(BTreeSet::from_iter(&token.secrets).len());
         }
-        detailed.status.listen.http.get_or_insert_with(|| self.config.address.to_string());
-        json_answer(&detailed)
+        status.listen.http.get_or_insert_with(|| self.config.address.to_string());
+        json_answer(&status)
     }
 
     pub(super) fn saturation(&self, tree: &str) -> Result<Response, Error> {
@@ -74,7 +74,7 @@ impl Api {
     pub(super) fn ready(&self, query: Option<&str>) -> Response {
         // Any other query reports the readiness of everything, including sinks.
         let alone = query.unwrap_or_default().split('&').any(|part| part == "sinks=false");
-        readiness_response(&self.site.detailed_readiness(!alone))
+        readiness_response(&self.site.readiness(!alone))
     }
 }
 

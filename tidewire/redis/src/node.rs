@@ -11,12 +11,12 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tidewire_cluster::Cluster;
 use tidewire_cluster::forwarding::{NodeStream, OwnerWait, RedisListener, RemoteOwner, Routes};
 use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
 use tidewire_cluster::frontend::connection_budget::ConnectionSlot;
 use tidewire_cluster::frontend::drain::Drain;
 use tidewire_cluster::frontend::listener::ClientListener;
-use tidewire_cluster::frontend::site::Site;
 use tidewire_core::error::Error;
 use tidewire_core::metrics::Metrics;
 use tidewire_core::metrics::series::Gauge;
@@ -124,7 +124,7 @@ impl NodeRedisPort {
     /// Starts serving new connections from `site`.
     ///
     /// The returned future holds back new connections. It must be awaited before a planned stop of the site.
-    pub fn attach(&self, site: Arc<dyn Site>, tasks: &Tasks) -> BoxFuture<'static, ()> {
+    pub fn attach(&self, site: Arc<Cluster>, tasks: &Tasks) -> BoxFuture<'static, ()> {
         let mut state = ServerState::new(self.config.clone());
         state.tokens = self.tokens.clone();
         let state = Arc::new(state);

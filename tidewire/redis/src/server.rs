@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use socket2::{SockRef, TcpKeepalive};
+use tidewire_cluster::Cluster;
 use tidewire_cluster::frontend::accepted_tokens::OpenRequest;
 use tidewire_cluster::frontend::connection_budget::{ConnectionSlot, connection_limit};
 use tidewire_cluster::frontend::drain::Drain;
 use tidewire_cluster::frontend::listener::{ClientListener, bind, bind_error, check_open_port};
-use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::frontend::tls::handshake;
 use tidewire_cluster::frontend::write_timeout::WriteTimeout;
 use tidewire_connectors::tls::keep_current;
@@ -64,7 +64,7 @@ impl RedisServer {
     /// # Errors
     /// Returns `Unavailable` if the address cannot be bound yet, for example because it is in use. Returns `Invalid` if
     /// the process may not bind it, a token is empty, or other machines could reach the server without a token.
-    pub async fn start(config: RedisConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
+    pub async fn start(config: RedisConfig, site: Arc<Cluster>, tasks: &Tasks) -> Result<Self, Error> {
         if config.tokens.is_empty() && !config.insecure_plaintext {
             check_open_port(PROTOCOL, config.address)?;
         }
@@ -111,7 +111,7 @@ impl RedisServer {
 
     /// Starts serving the site's trees, also on the connections that are already open.
     #[doc(hidden)]
-    pub fn attach(&self, site: Arc<dyn Site>, tasks: &Tasks) {
+    pub fn attach(&self, site: Arc<Cluster>, tasks: &Tasks) {
         if let Some(certificate) = self.state.config.certificate.clone() {
             tasks.spawn("redis certificate", keep_current(certificate, tasks.clone()));
         }

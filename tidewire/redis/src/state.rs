@@ -3,8 +3,9 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use tidewire_cluster::Cluster;
 use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
-use tidewire_cluster::frontend::site::Site;
+use tidewire_cluster::frontend::client_links::ClientLinks;
 use tidewire_core::id::TreeName;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Tree;
@@ -24,7 +25,7 @@ use super::pubsub::events::{self, EventSetting};
 
 /// The parts that exist only once the trees are open.
 pub(crate) struct OpenSite {
-    pub(crate) site: Arc<dyn Site>,
+    pub(crate) site: Arc<Cluster>,
     pub(crate) tasks: Tasks,
     pub(crate) metrics: RedisMetrics,
 }
@@ -64,7 +65,7 @@ pub(crate) struct ServerState {
 impl ServerState {
     /// Returns the memory limit to report. The site's own limit follows reloads.
     pub(crate) fn memory_limit(&self) -> u64 {
-        self.open.get().and_then(|open| open.site.memory_limit()).unwrap_or(self.config.max_memory_bytes)
+        self.open.get().map_or(self.config.max_memory_bytes, |open| open.site.memory_limit())
     }
 
     pub(crate) fn new(config: RedisConfig) -> Self {
@@ -97,18 +98,15 @@ impl ServerState {
     }
 
     /// Starts serving the trees of a site, to its own clients and to those that its peers pass on.
-    pub(crate) fn attach(self: &Arc<Self>, site: Arc<dyn Site>, tasks: &Tasks) {
+    pub(crate) fn attach(self: &Arc<Self>, site: Arc<Cluster>, tasks: &Tasks) {
         site.watch_redis(self.config.address, self.connections.clone(), self.config.certificate.clone());
-        let links = site.client_links();
         self.open.get_or_init(|| OpenSite {
             metrics: RedisMetrics::new(site.metrics()),
-            site,
+            site: site.clone(),
             tasks: tasks.clone(),
         });
         events::apply_configured(self);
-        if let Some(links) = links {
-            links.register(Arc::<Self>::downgrade(self));
-        }
+        site.register(Arc::<Self>::downgrade(self));
     }
 
     pub(crate) fn requires_password(&self) -> bool {
@@ -116,7 +114,7 @@ impl ServerState {
     }
 
     /// Returns the site, or `LOADING` while its trees are being opened.
-    pub(crate) fn site(&self) -> Result<&Arc<dyn Site>, CommandError> {
+    pub(crate) fn site(&self) -> Result<&Arc<Cluster>, CommandError> {
         self.open.get().map(|open| &open.site).ok_or(CommandError::LOADING)
     }
 

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use tidewire_cluster::cluster::Cluster;
-use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::memory::used_bytes;
 use tidewire_core::heap::tidy_heap;
 use tidewire_core::tasks::Tasks;
@@ -55,7 +54,10 @@ pub(super) fn tidy_while_full(cluster: &Cluster, redis_thread: Option<EventLoop>
         let mut peak = stored_bytes(&site);
         loop {
             sleep(CHECK_INTERVAL).await;
-            let Some(limit) = site.memory_limit().filter(|limit| *limit > 0) else { continue };
+            let limit = site.memory_limit();
+            if limit == 0 {
+                continue;
+            }
             // A reload may have lowered the limit.
             avoid_huge_pages(limit);
             let Some(used) = used_bytes().filter(|used| *used > limit / 2) else { continue };

@@ -132,7 +132,7 @@ async fn retire_and_converge(world: &mut World, hubs: usize) {
     world.sites[lost].crash().await;
     let name = world.sites[lost].id().to_string();
     let summary =
-        cluster(world, 0).retire_sites(&[&name], &RetireOptions::default()).await.expect("announced");
+        cluster(world, 0).retire_peers(&[&name], &RetireOptions::default()).await.expect("announced");
     assert_eq!(summary.state, RetirementState::Complete, "{summary:?}");
     assert_eq!(summary.warnings, [""; 0]);
     sleep(40 * SECOND).await;

@@ -51,7 +51,7 @@ fn a_new_site_that_has_heard_of_data_stays_closed_until_it_has_it_or_an_operator
             sleep(5 * SECOND).await;
             world.sites[0].crash().await;
             sleep(60 * SECOND).await;
-            assert!(world.cluster(1).readiness().is_err(), "a site that refuses reads is not ready");
+            assert!(!world.cluster(1).readiness(true).ready, "a site that refuses reads is not ready");
             world.sites[1].crash().await;
             world.start(1).await;
             assert_eq!(exists(&world, 1, "t", "old 599").await, Err(ErrorKind::Unavailable));
@@ -72,7 +72,7 @@ fn a_new_site_that_has_heard_of_data_stays_closed_until_it_has_it_or_an_operator
                 world.start(0).await;
             }
             sleep(2 * SECOND).await;
-            within(&world, 30, "the site is ready", || world.cluster(1).readiness().is_ok()).await;
+            within(&world, 30, "the site is ready", || world.cluster(1).readiness(true).ready).await;
             assert_eq!(exists(&world, 1, "t", "old 599").await, Ok(!gives_up));
         });
     }

@@ -141,7 +141,7 @@ impl Run {
             assert!(found.is_some_and(|found| found.value != "again"), "seed {}: {number}", self.world.seed);
         }
         self.world.demand_convergence(120 * SECOND).await;
-        within(&self.world, 60, "the site is ready", || self.world.cluster(at).readiness().is_ok()).await;
+        within(&self.world, 60, "the site is ready", || self.world.cluster(at).readiness(true).ready).await;
     }
 }
 

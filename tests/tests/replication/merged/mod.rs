@@ -161,7 +161,7 @@ fn the_contributions_of_a_sealed_site_stay_and_its_late_ones_come_with_a_seed() 
             increment(&world, 2, "late", 3).await;
             sleep(60 * SECOND).await;
             for site in &world.sites[..2] {
-                site.cluster().expect("it runs").seal_site("c").await.expect("sealed");
+                site.cluster().expect("it runs").seal_peer("c").await.expect("sealed");
             }
             world.tree(0).delete("deleted").await.expect("deleted");
             increment(&world, 0, "late", 1).await;

@@ -103,7 +103,7 @@ fn reports_batch(site: &Cluster) -> bool {
 async fn watching<T>(world: &World, work: impl Future<Output = T>) -> T {
     let site = world.cluster(RECEIVER);
     let watch = async {
-        while !is_torn(&site) || site.readiness().is_err() {
+        while !is_torn(&site) || !site.readiness(true).ready {
             sleep(SECOND / 4).await;
         }
     };
@@ -117,7 +117,7 @@ async fn watching<T>(world: &World, work: impl Future<Output = T>) -> T {
 async fn retire(world: &World, at: usize, accept_loss: bool) -> RetirementState {
     let options = RetireOptions { accept_loss, ..RetireOptions::default() };
     for _ in 0..60 {
-        match world.cluster(at).retire_sites(&["a"], &options).await {
+        match world.cluster(at).retire_peers(&["a"], &options).await {
             Ok(report) if report.state != RetirementState::InProgress => return report.state,
             Err(error) if error.kind() != ErrorKind::Conflict => panic!("seed {}: {error}", world.seed),
             _ => sleep(2 * SECOND).await,
@@ -133,7 +133,7 @@ async fn run(seed: u64) {
     world.add_trees(&["u"]);
     world.start_all().await;
     open_accounts(&world.tree(SENDER)).await;
-    let is_level = |at| world.cluster(at).readiness().is_ok() && total(&accounts(&world.tree(at))) == TOTAL;
+    let is_level = |at| world.cluster(at).readiness(true).ready && total(&accounts(&world.tree(at))) == TOTAL;
     until(&world, "all sites are ready", || (0..sites).all(is_level)).await;
     for tree in ["t", "u"].into_iter().filter(|_| sites == 3 && fate != Fate::Survives) {
         world.cut_tree(SENDER, THIRD, tree);
@@ -161,13 +161,13 @@ async fn run(seed: u64) {
             assert_eq!(state, RetirementState::Blocked, "seed {seed}");
             assert!(site.problems().iter().any(|problem| problem.is(problem_kinds::RESEEDING)));
             assert_eq!(retire(&world, at, true).await, RetirementState::Complete, "seed {seed}");
-            until(&world, "the site is ready", || site.readiness().is_ok()).await;
+            until(&world, "the site is ready", || site.readiness(true).ready).await;
             assert!(reports_batch(&site), "seed {seed}: {:?}", site.problems());
             return;
         }
         assert_eq!(state, RetirementState::Complete, "seed {seed}: {:?}", site.problems());
     }
-    watching(&world, until(&world, "the site is ready", || site.readiness().is_ok())).await;
+    watching(&world, until(&world, "the site is ready", || site.readiness(true).ready)).await;
     assert!(!is_torn(&site) && !reports_batch(&site), "seed {seed}: {:?}", site.problems());
 }
 
@@ -187,7 +187,7 @@ async fn replace_lost_site(seed: u64, case: Replacement) {
     let mut world = World::new(seed, 3);
     world.add_trees(&["u"]);
     world.start_all().await;
-    until(&world, "all sites are ready", || (0..3).all(|at| world.cluster(at).readiness().is_ok())).await;
+    until(&world, "all sites are ready", || (0..3).all(|at| world.cluster(at).readiness(true).ready)).await;
     for (from, tree) in [(lost, "t"), (lost, "u"), (survivor, "t"), (survivor, "u")] {
         world.cut_tree(from, new, tree);
     }
@@ -214,7 +214,7 @@ async fn replace_lost_site(seed: u64, case: Replacement) {
     }
     world.heal_trees();
     let site = world.cluster(new);
-    let is_ready = || !is_torn(&site) && site.readiness().is_ok();
+    let is_ready = || !is_torn(&site) && site.readiness(true).ready;
     until(&world, "the new site is ready", is_ready).await;
     assert_eq!(retire(&world, new, false).await, RetirementState::Complete, "seed {seed}");
     until(&world, "the mark ends", || world.tree(new).partially_seeded().is_none()).await;

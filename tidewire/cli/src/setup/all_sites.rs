@@ -35,15 +35,15 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         table.row([name.as_str(), state, "-", "-", "-", "-", "-"].map(str::to_owned));
     }
     write!(out, "{table}")?;
-    for SiteReport { site, detailed, .. } in &survey.reports {
-        if let [first, others @ ..] = detailed.status.health.reasons.as_slice() {
+    for SiteReport { site, status, .. } in &survey.reports {
+        if let [first, others @ ..] = status.health.reasons.as_slice() {
             writeln!(out, "! {}: {}", site.name, on_one_line(first))?;
             if !others.is_empty() {
                 writeln!(out, "  and {} more: tidewire status --at {}", others.len(), site.name)?;
             }
         }
     }
-    let mut problems = survey.reports.iter().flat_map(|report| &report.detailed.problems);
+    let mut problems = survey.reports.iter().flat_map(|report| &report.status.problems);
     if problems.any(|problem| !problem.actions.is_empty()) {
         writeln!(out, "Add `--at SITE` to run a command on the site that advises it.")?;
     }
@@ -60,7 +60,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
 }
 
 fn status_row(report: &SiteReport) -> [String; 7] {
-    let status = &report.detailed.status;
+    let status = &report.status;
     let links = || status.peers.iter().filter(|link| !report.has_retired(&link.id));
     let peers: BTreeSet<&String> = links().map(|link| &link.id).collect();
     let is_up = |state| matches!(state, PeerState::CaughtUp | PeerState::Streaming | PeerState::Waiting);

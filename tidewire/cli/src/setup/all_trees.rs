@@ -201,7 +201,7 @@ fn check_deletion(
     check_unlisted(plan.survey, name, "remove it there and send SIGHUP")?;
     let mut is_known = plan.survey.deleting_site(name).is_some()
         || plan.files.sites.values().any(|site| site.members.trees.named(name).is_some());
-    for SiteReport { site, detailed, trees, named_trees, .. } in &plan.survey.reports {
+    for SiteReport { site, status, trees, named_trees, .. } in &plan.survey.reports {
         if plan.files.sites[&site.name].listed.trees.named(name).is_some() {
             let file = config_file(&plan.files.profile, &site.name);
             return Err(refusal(&format!(
@@ -217,10 +217,8 @@ fn check_deletion(
                 site.name
             )));
         }
-        let sinks = detailed.status.sinks.iter().map(|sink| &sink.tree);
-        if !force
-            && sinks.chain(detailed.status.sources.iter().map(|source| &source.tree)).any(|tree| tree == name)
-        {
+        let sinks = status.sinks.iter().map(|sink| &sink.tree);
+        if !force && sinks.chain(status.sources.iter().map(|source| &source.tree)).any(|tree| tree == name) {
             return Err(refusal(&format!(
                 "{name} has a sink or a source on {}; remove that, or add --force",
                 site.name

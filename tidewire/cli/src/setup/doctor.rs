@@ -112,7 +112,7 @@ fn fix(
         changes.extend(plan.files.unsaved().iter().map(|file| format!("updated {}", file.display())));
         plan.files.save()?;
         let steps = plan.steps();
-        let mut problems = survey.reports.iter().flat_map(|report| &report.detailed.problems);
+        let mut problems = survey.reports.iter().flat_map(|report| &report.status.problems);
         let is_settled = seconds == 0
             || findings::all(&plan).is_empty() && !problems.any(|problem| problem.blocks_readiness);
         if steps.is_empty() && is_settled || seconds == SETTLING_SECONDS || !failures.is_empty() {

@@ -187,7 +187,7 @@ fn print_next_steps(files: &MemberFiles, site: &SiteAddress, out: &mut dyn Write
 
 /// Describes the contents or users that a tree has on a hub, if there are any.
 fn use_of_tree(hub: &SiteReport, name: &str) -> Result<Option<&'static str>, CommandFailure> {
-    let status = &hub.detailed.status;
+    let status = &hub.status;
     // The entries include those of streams and consumers.
     if status.trees.iter().any(|tree| tree.name == name && tree.entries > 0) {
         return Ok(Some("is not empty"));

@@ -50,8 +50,8 @@ pub(super) fn all(plan: &RepairPlan<'_>) -> Vec<Finding> {
 
 /// Returns one line for each site that has notices. It quotes the one that keeps the site from being ready, or else the first.
 pub(super) fn notices(survey: &Survey) -> Vec<String> {
-    let describe = |SiteReport { site, detailed, .. }: &SiteReport| {
-        let notices = detailed.problems.iter().filter(|problem| problem.severity == ProblemSeverity::Notice);
+    let describe = |SiteReport { site, status, .. }: &SiteReport| {
+        let notices = status.problems.iter().filter(|problem| problem.severity == ProblemSeverity::Notice);
         let first = notices.clone().min_by_key(|notice| !notice.blocks_readiness)?;
         let (name, state) = (&site.name, if first.blocks_readiness { " is not ready" } else { "" });
         let more = match notices.count() - 1 {
@@ -139,10 +139,9 @@ fn renewal(profile: &Profile, site: &str, options: &str) -> String {
 /// Reports the links that are down although both sites run. Health ignores such a link while it has nothing to send.
 fn broken_links(survey: &Survey) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for SiteReport { site, detailed, .. } in &survey.reports {
+    for SiteReport { site, status, .. } in &survey.reports {
         for ProfileSite { name, replication, .. } in survey.reports.iter().map(|other| &other.site) {
-            let mut links =
-                detailed.status.peers.iter().filter(|link| link.id == *name && link.mailbox.is_none());
+            let mut links = status.peers.iter().filter(|link| link.id == *name && link.mailbox.is_none());
             if let Some(link) =
                 links.find(|link| link.direction == Direction::Send && link.state == PeerState::Connecting)
             {
@@ -254,22 +253,21 @@ fn site_differences(survey: &Survey) -> Vec<Finding> {
     let mut findings = differences(
         survey,
         ("version", "version"),
-        |report| Some(report.detailed.status.version.clone()),
+        |report| Some(report.status.version.clone()),
         |version| version.split(['.', '-']).map(|part| part.parse::<u64>().ok()).collect::<Vec<_>>(),
         |report, newest| format!("install version {newest} on {}, and restart it", report.site.name),
     );
     findings.extend(differences(
         survey,
         ("max_record_bytes", "limits.max_record_bytes ="),
-        |report| Some(format!("\"{}\"", ByteSize::new(report.detailed.settings.as_ref()?.max_record_bytes))),
+        |report| Some(format!("\"{}\"", ByteSize::new(report.status.settings.as_ref()?.max_record_bytes))),
         // Lowering the limit would not help with the writes that exist.
         |size| size.trim_matches('"').parse::<ByteSize>().map_or(0, |size| size.get()),
         set("limits.max_record_bytes"),
     ));
     let databases = |report: &SiteReport| {
-        let databases = &report.detailed.settings.as_ref()?.redis_databases;
-        (report.detailed.status.listen.redis.is_some() && !databases.is_empty())
-            .then(|| format!("{databases:?}"))
+        let databases = &report.status.settings.as_ref()?.redis_databases;
+        (report.status.listen.redis.is_some() && !databases.is_empty()).then(|| format!("{databases:?}"))
     };
     findings.extend(differences(
         survey,
@@ -316,7 +314,7 @@ fn clock_differences(survey: &Survey) -> Vec<Finding> {
 fn own_problems(profile: &Profile, survey: &Survey, report: &SiteReport) -> Vec<Finding> {
     let site = &report.site;
     let problems =
-        report.detailed.problems.iter().filter(|problem| problem.severity != ProblemSeverity::Notice);
+        report.status.problems.iter().filter(|problem| problem.severity != ProblemSeverity::Notice);
     let (expiring, others): (Vec<&HealthProblem>, Vec<_>) = problems.partition(|problem| {
         // `certificates issue` renews neither a CA nor the certificates of a sink.
         problem.is(problem_kinds::CERTIFICATE_EXPIRING)
@@ -348,7 +346,7 @@ fn is_explained_by_peer(survey: &Survey, problem: &HealthProblem) -> bool {
     let peer = survey.reports.iter().find(|report| problem.subject.peer.as_ref() == Some(&report.site.name));
     matches!(problem.cause.as_deref(), Some("link.peer_recreated" | "link.peer_has_other_tree"))
         && peer
-            .is_some_and(|peer| peer.detailed.problems.iter().any(|own| own.is(problem_kinds::LOG_RECREATED)))
+            .is_some_and(|peer| peer.status.problems.iter().any(|own| own.is(problem_kinds::LOG_RECREATED)))
 }
 
 /// Returns health's own advice. Its commands name no site, so without `--at` they could reach the wrong one.

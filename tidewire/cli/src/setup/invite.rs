@@ -131,7 +131,7 @@ fn add(
     if survey
         .reports
         .iter()
-        .map(|report| &report.detailed.status)
+        .map(|report| &report.status)
         .any(|status| status.sinks.len() + status.sources.len() > 0)
     {
         writeln!(out, "Sinks and sources were not copied. Add those for which {name} should be a standby.")?;
@@ -213,20 +213,17 @@ pub(super) fn check_settled(survey: &Survey) -> Result<(), CommandFailure> {
 /// Describes a retirement or a change of a home that has not reached every site.
 fn change_in_progress(survey: &Survey) -> Option<String> {
     let mut homes = SmallMap::new();
-    for SiteReport { site, detailed, .. } in &survey.reports {
-        let announced = detailed
-            .status
-            .retirements
-            .iter()
-            .filter(|retirement| retirement.stage == RetirementStage::Announced);
-        let lost_homes = detailed.homes.iter().map(|tree| &tree.home).filter(|home| survey.is_retired(home));
+    for SiteReport { site, status, .. } in &survey.reports {
+        let announced =
+            status.retirements.iter().filter(|retirement| retirement.stage == RetirementStage::Announced);
+        let lost_homes = status.homes.iter().map(|tree| &tree.home).filter(|home| survey.is_retired(home));
         if let Some(id) = announced.map(|retirement| &retirement.id).chain(lost_homes).next() {
             return Some(format!(
                 "{} is still retiring {id}; finish that with `tidewire peers retire {id}`",
                 site.name
             ));
         }
-        for HomeStatus { tree, home, .. } in &detailed.homes {
+        for HomeStatus { tree, home, .. } in &status.homes {
             if homes.insert(tree, home).is_some_and(|other| other != home) {
                 return Some(format!("the sites disagree about the home of {tree}; run `tidewire doctor`"));
             }
@@ -269,18 +266,17 @@ fn prepare_folder(
 pub(super) fn template_of(survey: &Survey) -> SiteTemplate {
     let mut template = SiteTemplate::new(Vec::new());
     template.trees = survey.tree_names().into_iter().filter_map(|name| survey.tree_to_copy(name)).collect();
-    let statuses = || survey.reports.iter().map(|report| &report.detailed);
-    let with_redis = statuses().find(|detailed| detailed.status.listen.redis.is_some());
+    let statuses = || survey.reports.iter().map(|report| &report.status);
+    let with_redis = statuses().find(|status| status.listen.redis.is_some());
     template.has_redis = with_redis.is_some();
-    let mut settings =
-        with_redis.into_iter().chain(statuses()).filter_map(|detailed| detailed.settings.as_ref());
+    let mut settings = with_redis.into_iter().chain(statuses()).filter_map(|status| status.settings.as_ref());
     if let Some(first) = settings.next() {
         template.settings = first.clone();
         // The new site must accept the largest write of any other.
         template.settings.max_record_bytes =
             settings.map(|other| other.max_record_bytes).fold(first.max_record_bytes, u64::max);
     }
-    let mut releases = statuses().map(|detailed| detailed.settings.as_ref()?.oldest_release.as_deref());
+    let mut releases = statuses().map(|status| status.settings.as_ref()?.oldest_release.as_deref());
     template.settings.oldest_release.take_if(|release| releases.any(|other| other != Some(release.as_str())));
     template
 }

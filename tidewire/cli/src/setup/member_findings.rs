@@ -90,7 +90,7 @@ fn missing_peers(plan: &RepairPlan<'_>, steps: &[RepairStep<'_>], report: &SiteR
 
 /// Whether a site does not even try to connect to a peer that should get all its trees.
 fn is_ignored(report: &SiteReport, id: &str) -> bool {
-    let status = &report.detailed.status;
+    let status = &report.status;
     report.peer(id).is_some_and(|peer| restriction(peer).is_none())
         && report.member(id).is_some_and(|member| !member.paused)
         && !status.trees.is_empty()
@@ -197,9 +197,7 @@ pub(super) fn notes(plan: &RepairPlan<'_>) -> Vec<String> {
             )
         };
         for peer @ Peer { id, .. } in members.peers.iter().filter(|peer| !plan.is_retired(&peer.id)) {
-            if let Some(own) =
-                added_peers(&report.detailed.status.members).find(|own| own.id == *id && *own != peer)
-            {
+            if let Some(own) = added_peers(&report.status.members).find(|own| own.id == *id && *own != peer) {
                 note(differs("peer", id, changed_settings(peer, own), changed_settings(own, peer)));
             } else if report.member(id).is_none() && plan.files.profile.site(id).is_err() {
                 let add = add_peer_command(peer, name);

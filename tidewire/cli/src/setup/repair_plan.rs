@@ -47,7 +47,7 @@ impl<'a> RepairPlan<'a> {
 
     fn record_retirements(&mut self) {
         let (survey, marked) = (self.survey, self.files.retired());
-        let reported = survey.reports.iter().flat_map(|report| &report.detailed.status.retirements);
+        let reported = survey.reports.iter().flat_map(|report| &report.status.retirements);
         for name in marked.iter().chain(reported.map(|retirement| &retirement.id)) {
             let others = || survey.reports.iter().filter(|report| report.site.name != *name);
             let is_retired = if marked.contains(name) {
@@ -66,7 +66,7 @@ impl<'a> RepairPlan<'a> {
     fn record_own_entries(&mut self) {
         let survey = self.survey;
         for report in &survey.reports {
-            for peer in added_peers(&report.detailed.status.members) {
+            for peer in added_peers(&report.status.members) {
                 if !self.is_excluded(&peer.id) && !self.may_be_cancelled(peer) {
                     self.files.members_mut(&report.site.name).peers.add_missing(peer);
                 }

@@ -93,7 +93,6 @@ pub(super) fn notes(plan: &RepairPlan<'_>) -> Vec<String> {
 /// Also counts a sink of the configuration.
 fn has_sink(report: &SiteReport, sink: &SinkConfig) -> bool {
     report
-        .detailed
         .status
         .sinks
         .iter()

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use tidewire_cluster::admin::sinks::{AddedSinks, ListSinkSettings};
 use tidewire_cluster::admin::trees::{ListTrees, TreeList};
 use tidewire_cluster::config::{Dial, Peer, SinkConfig, TreeConfig};
-use tidewire_cluster::status::{DetailedStatus, Member, PeerSource, PeerState, TreeMember, TreeSource};
+use tidewire_cluster::status::{Member, PeerSource, PeerState, Status, TreeMember, TreeSource};
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::clock::{SystemClock, WallClock};
 
@@ -37,7 +37,7 @@ pub(super) struct SiteReport {
     pub(super) site: ProfileSite,
     pub(super) client: Client,
     pub(super) json: serde_json::Value,
-    pub(super) detailed: DetailedStatus,
+    pub(super) status: Status,
     pub(super) trees: Vec<TreeMember>,
     /// The trees that were deleted on this site. Older servers do not report them.
     pub(super) deleted_trees: Vec<String>,
@@ -110,15 +110,14 @@ impl Survey {
 
     /// Makes the reports look as they will once a readmission has reached every site.
     pub(super) fn assume_readmitted(&mut self, name: &str) {
-        for SiteReport { site, detailed, deleted_trees, .. } in &mut self.reports {
+        for SiteReport { site, status, deleted_trees, .. } in &mut self.reports {
             // What the returning site remembers about other sites and about deleted trees is outdated.
             let is_outdated = |id: &str| id == name || site.name == name;
-            let status = &mut detailed.status;
             status.retirements.retain(|retirement| !is_outdated(&retirement.id));
             status.members.retain(|member| member.peer.is_some() || !is_outdated(&member.id));
             status.members.iter_mut().for_each(|member| member.sealed &= !is_outdated(&member.id));
             deleted_trees.retain(|_| site.name != name);
-            detailed.joined_peers.push(name.to_owned());
+            status.joined_peers.push(name.to_owned());
         }
     }
 
@@ -161,7 +160,7 @@ impl Survey {
     pub(super) fn has_linked(&self, site: &str) -> bool {
         self.reports.iter().any(|report| {
             if report.site.name == site {
-                !report.detailed.joined_peers.is_empty()
+                !report.status.joined_peers.is_empty()
             } else {
                 report.has_heard_from(site)
             }
@@ -242,20 +241,19 @@ impl SiteReport {
         let asked = SystemClock.now_millis();
         let json = client.json("/v1/status", &[])?;
         let answered = SystemClock.now_millis();
-        let detailed = DetailedStatus::deserialize(&json).map_err(|error| client.not_understood(&error))?;
-        if detailed.status.cluster != site.name {
-            let message =
-                format!("{} is the site {}; correct the profile", site.url, detailed.status.cluster);
+        let status = Status::deserialize(&json).map_err(|error| client.not_understood(&error))?;
+        if status.cluster != site.name {
+            let message = format!("{} is the site {}; correct the profile", site.url, status.cluster);
             return Err(CommandFailure::usage(message));
         }
-        let clock_offset_ms = detailed.clock_ms.map(|clock| {
+        let clock_offset_ms = status.clock_ms.map(|clock| {
             clock.wrapping_sub(answered).cast_signed()..=clock.wrapping_sub(asked).cast_signed()
         });
         Ok(Self {
             site: site.clone(),
             client,
             json,
-            detailed,
+            status,
             trees: list.trees,
             deleted_trees: list.deleted,
             named_trees: list.named,
@@ -265,11 +263,11 @@ impl SiteReport {
     }
 
     pub(super) fn has_retired(&self, site: &str) -> bool {
-        self.detailed.status.retirements.iter().any(|retirement| retirement.id == site)
+        self.status.retirements.iter().any(|retirement| retirement.id == site)
     }
 
     pub(super) fn member(&self, site: &str) -> Option<&Member> {
-        self.detailed.status.members.iter().find(|member| member.id == site)
+        self.status.members.iter().find(|member| member.id == site)
     }
 
     pub(super) fn peer(&self, site: &str) -> Option<&Peer> {
@@ -278,7 +276,7 @@ impl SiteReport {
 
     /// Returns the peers that are neither sealed nor retired.
     pub(super) fn active_peers(&self) -> impl Iterator<Item = &Peer> {
-        let members = self.detailed.status.members.iter();
+        let members = self.status.members.iter();
         members
             .filter(|member| !member.sealed && !self.has_retired(&member.id))
             .filter_map(|member| member.peer.as_ref())
@@ -289,7 +287,7 @@ impl SiteReport {
     }
 
     pub(super) fn replicates_with(&self, site: &str) -> bool {
-        let mut links = self.detailed.status.peers.iter().filter(|link| link.id == site);
+        let mut links = self.status.peers.iter().filter(|link| link.id == site);
         self.has_active_peer(site)
             && links.any(|link| matches!(link.state, PeerState::CaughtUp | PeerState::Streaming))
     }
@@ -312,10 +310,10 @@ impl SiteReport {
 
     /// Whether this site has ever had a link with the other one, has its writes, or knows it as a home.
     pub(super) fn has_heard_from(&self, site: &str) -> bool {
-        let status = &self.detailed.status;
-        self.detailed.joined_peers.iter().any(|peer| peer == site)
+        let status = &self.status;
+        self.status.joined_peers.iter().any(|peer| peer == site)
             || status.peers.iter().any(|link| link.id == site && link.last_ack.is_some())
-            || self.detailed.homes.iter().any(|tree| tree.home == site)
+            || self.status.homes.iter().any(|tree| tree.home == site)
             || status.trees.iter().any(|tree| tree.frontier.get(site).is_some_and(|time| time != "0"))
     }
 
@@ -323,10 +321,9 @@ impl SiteReport {
     pub(super) fn tree(&self, name: &str) -> Option<TreeConfig> {
         let member = self.trees.iter().find(|tree| tree.name == name)?;
         let mut tree = member.settings.clone().or_else(|| member.open.then(|| TreeConfig::new(name)))?;
-        if let Some(open) = self.detailed.status.trees.iter().find(|tree| tree.name == name) {
+        if let Some(open) = self.status.trees.iter().find(|tree| tree.name == name) {
             tree.partitions = open.partitions;
-            tree.home =
-                self.detailed.homes.iter().find(|home| home.tree == name).map(|home| home.home.clone());
+            tree.home = self.status.homes.iter().find(|home| home.tree == name).map(|home| home.home.clone());
         }
         Some(tree)
     }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use tidewire_cluster::config::Dial;
-use tidewire_cluster::status::{DetailedStatus, Direction, HealthProblem, PeerState, PeerStatus};
+use tidewire_cluster::status::{Direction, HealthProblem, PeerState, PeerStatus, Status};
 use tidewire_core::small_map::SmallMap;
 
 use crate::table::{Table, bytes_for_people, counted, seconds_for_people};
@@ -54,18 +54,18 @@ fn is_overdue(problem: &HealthProblem) -> bool {
 }
 
 /// Removes from a status the links of edge sites that need no row of their own, and returns the lines that stand for them.
-pub(super) fn summarize(detailed: &mut DetailedStatus) -> String {
-    let mut sites = edge_sites(detailed);
+pub(super) fn summarize(status: &mut Status) -> String {
+    let mut sites = edge_sites(status);
     if sites.is_empty() {
         return String::new();
     }
     let presence: SmallMap<&str, Presence> =
         sites.iter().map(|site| (site.name.as_str(), site.presence)).collect();
-    detailed.status.peers.retain(|link| match presence.get(link.id.as_str()) {
+    status.peers.retain(|link| match presence.get(link.id.as_str()) {
         Some(Presence::Connected) => !super::summary::keeps_up(link),
         other => other.is_none(),
     });
-    shorten_reasons(detailed);
+    shorten_reasons(status);
 
     let count = |wanted: Presence| sites.iter().filter(|site| site.presence == wanted).count();
     let counts = Presence::ALL.into_iter().filter(|presence| count(*presence) > 0);
@@ -83,8 +83,8 @@ pub(super) fn summarize(detailed: &mut DetailedStatus) -> String {
     text
 }
 
-fn edge_sites(detailed: &DetailedStatus) -> Vec<EdgeSite> {
-    let DetailedStatus { status, problems, clock_ms, .. } = detailed;
+fn edge_sites(status: &Status) -> Vec<EdgeSite> {
+    let Status { problems, clock_ms, .. } = status;
     let overdue: BTreeSet<&String> = problems
         .iter()
         .filter(|problem| is_overdue(problem))
@@ -119,10 +119,10 @@ fn edge_sites(detailed: &DetailedStatus) -> Vec<EdgeSite> {
         .collect()
 }
 
-fn shorten_reasons(detailed: &mut DetailedStatus) {
-    let overdue = detailed.problems.iter().filter(|problem| is_overdue(problem));
+fn shorten_reasons(status: &mut Status) {
+    let overdue = status.problems.iter().filter(|problem| is_overdue(problem));
     let hidden: BTreeSet<String> = overdue.skip(LISTED_REASONS).map(ToString::to_string).collect();
-    let reasons = &mut detailed.status.health.reasons;
+    let reasons = &mut status.health.reasons;
     reasons.retain(|reason| !hidden.contains(reason));
     reasons.extend(
         (!hidden.is_empty()).then(|| format!("and {}", counted(hidden.len() as u64, "more overdue peer"))),

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use tidewire_cluster::status::{DetailedStatus, HealthProblem, PeerState, PeerStatus, TreeStatus};
+use tidewire_cluster::status::{HealthProblem, PeerState, PeerStatus, Status, TreeStatus};
 use tidewire_cluster::terminal::on_one_line;
 use tidewire_core::small_map::SmallMap;
 
@@ -22,8 +22,8 @@ const NAMED_TREES: usize = 3;
 pub(super) const NOTABLE_LAG_SECONDS: u64 = 5;
 
 /// Removes most trees from a status, and returns the lines that stand for them.
-pub(super) fn shorten(detailed: &mut DetailedStatus) -> String {
-    let DetailedStatus { status, problems, .. } = detailed;
+pub(super) fn shorten(status: &mut Status) -> String {
+    let problems = &status.problems;
     shorten_reasons(&mut status.health.reasons, problems);
     let mut counts = SmallMap::<&str, usize>::new();
     for tree in problems.iter().filter_map(|problem| problem.subject.tree.as_deref()) {
@@ -43,7 +43,7 @@ pub(super) fn shorten(detailed: &mut DetailedStatus) -> String {
     );
     trees.sort_by_key(|tree| Reverse((urgency(tree), tree.entries)));
     let listed: BTreeSet<String> = trees.iter().take(LISTED_TREES).map(|tree| tree.name.clone()).collect();
-    detailed.retain_trees(&|tree| listed.contains(tree));
+    status.retain_trees(&|tree| listed.contains(tree));
     totals
 }
 

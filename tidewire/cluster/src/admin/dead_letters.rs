@@ -5,7 +5,6 @@ use super::endpoint::commands;
 use super::schema::responses;
 use super::sinks::{SINK, TREE_OF_SINK};
 use super::trees::TREE;
-use crate::frontend::admin_command::{AdminCommand, LetterAction};
 
 const ORIGIN: Parameter = Parameter::path("The site where the write was made.").example("us-east");
 const PARTITION: Parameter = Parameter::path("The partition of the write.")
@@ -20,7 +19,7 @@ commands! {
     ListDeadLetters: Get "/v1/admin/trees/{tree}/dead-letters", Admin {
         tree: String = TREE,
     } -> DeadLetters, "The records that this site cannot apply, without their contents."
-    => AdminCommand::Letters { tree, action: LetterAction::List };
+    => |site| site.list_tree_letters(&tree)?;
 
     /// Get a dead letter of a tree
     GetDeadLetter: Get "/v1/admin/trees/{tree}/dead-letters/{origin}/{partition}/{offset}", Admin {
@@ -29,7 +28,7 @@ commands! {
         partition: String = PARTITION,
         offset: String = OFFSET,
     } -> DeadLetterContents, "The dead letter, including its contents."
-    => AdminCommand::Letters { tree, action: LetterAction::Show(dot([origin, partition, offset])) };
+    => |site| site.show_tree_letter(&tree, &dot([origin, partition, offset]))?;
 
     /// Drop a dead letter of a tree
     DropDeadLetter: Delete "/v1/admin/trees/{tree}/dead-letters/{origin}/{partition}/{offset}", Admin {
@@ -38,7 +37,7 @@ commands! {
         partition: String = PARTITION,
         offset: String = OFFSET,
     } -> DroppedDeadLetter, "The dead letter was dropped. Its record will never be applied."
-    => AdminCommand::Letters { tree, action: LetterAction::Drop(dot([origin, partition, offset])) };
+    => |site| site.drop_tree_letter(&tree, dot([origin, partition, offset])).await?;
 
     /// Replay a dead letter of a tree
     ReplayDeadLetter: Post "/v1/admin/trees/{tree}/dead-letters/{origin}/{partition}/{offset}/replay", Admin {
@@ -47,14 +46,14 @@ commands! {
         partition: String = PARTITION,
         offset: String = OFFSET,
     } -> ReplayedDeadLetter, "The record was applied."
-    => AdminCommand::Letters { tree, action: LetterAction::Replay(dot([origin, partition, offset])) };
+    => |site| site.replay_tree_letter(&tree, dot([origin, partition, offset])).await?;
 
     /// List the dead letters of a sink
     ListSinkDeadLetters: Get "/v1/admin/dead-letters/{sink}", Admin {
         sink: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> SinkDeadLetters, "The records that the sink's destination rejected, without their contents."
-    => AdminCommand::DeadLetters { name: sink, tree, action: LetterAction::List };
+    => |site| site.list_sink_letters(&site.tree_or_that_of_sink(tree, &sink)?, &sink).await?;
 
     /// Get a dead letter of a sink
     GetSinkDeadLetter: Get "/v1/admin/dead-letters/{sink}/{origin}/{partition}/{offset}", Admin {
@@ -66,10 +65,9 @@ commands! {
     } -> SinkDeadLetterContents,
         "The dead letter, including its contents in value_base64. The sink's exclude_fields and mask_fields \
          apply, and value_base64 is null if they cannot."
-    => AdminCommand::DeadLetters {
-        name: sink,
-        tree,
-        action: LetterAction::Show(dot([origin, partition, offset])),
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &sink)?;
+        site.show_sink_letter(&tree, &sink, &dot([origin, partition, offset])).await?
     };
 
     /// Drop a dead letter of a sink
@@ -80,10 +78,9 @@ commands! {
         offset: String = OFFSET,
         tree: Option<String> = TREE_OF_SINK,
     } -> DroppedDeadLetter, "The dead letter was dropped. Its record will never be delivered."
-    => AdminCommand::DeadLetters {
-        name: sink,
-        tree,
-        action: LetterAction::Drop(dot([origin, partition, offset])),
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &sink)?;
+        site.drop_sink_letter(&tree, &sink, dot([origin, partition, offset])).await?
     };
 
     /// Replay a dead letter of a sink by sending the current value of its key
@@ -94,10 +91,9 @@ commands! {
         offset: String = OFFSET,
         tree: Option<String> = TREE_OF_SINK,
     } -> ReplayedDeadLetter, "The key was delivered, and the dead letter was removed."
-    => AdminCommand::DeadLetters {
-        name: sink,
-        tree,
-        action: LetterAction::Replay(dot([origin, partition, offset])),
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &sink)?;
+        site.replay_sink_letter(&tree, &sink, dot([origin, partition, offset])).await?
     };
 }
 

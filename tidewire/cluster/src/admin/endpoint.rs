@@ -1,13 +1,18 @@
 //! [`Endpoint`], the description of one admin command, and the macro that declares commands.
 
+use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tidewire_core::error::Error;
 
 use super::parameter::Decoder;
-use super::{Action, Arguments, HasSchema, Location, Parameter, Schema};
+use super::{Arguments, HasSchema, Location, Parameter, Schema};
+use crate::cluster::Cluster;
 use crate::config::Role;
+
+/// The JSON response of a valid request. The command does nothing until this is awaited.
+pub type PendingResponse<'a> = BoxFuture<'a, Result<Value, Error>>;
 
 /// The request method of an admin command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +58,8 @@ pub struct Endpoint {
     pub response_description: &'static str,
     /// The ways in which the command differs from most others.
     pub(super) flags: &'static [Flag],
-    /// Decodes the fields of the request type, and builds the action from them.
-    pub(super) decode: fn(&mut Decoder) -> Result<Action, Error>,
+    /// Decodes the fields of the request type, and prepares the call of the cluster.
+    pub(super) prepare: for<'a> fn(&'a Cluster, &mut Decoder) -> Result<PendingResponse<'a>, Error>,
 }
 
 /// A way in which a command differs from most others.
@@ -72,12 +77,12 @@ pub(super) enum Flag {
 }
 
 impl Endpoint {
-    /// Validates the arguments of a request, and returns what the site has to do.
+    /// Validates the arguments of a request, and returns the future that runs the command on a site.
     ///
     /// # Errors
     /// Returns `Invalid` if an argument is missing or malformed, and `TooLarge` for a key that is too long.
-    pub fn action(&self, arguments: Arguments) -> Result<Action, Error> {
-        (self.decode)(&mut Decoder::new(self.parameters, arguments))
+    pub fn call<'a>(&self, site: &'a Cluster, arguments: Arguments) -> Result<PendingResponse<'a>, Error> {
+        (self.prepare)(site, &mut Decoder::new(self.parameters, arguments))
     }
 
     /// Returns the parameters at one location of the request.
@@ -106,11 +111,6 @@ pub trait AdminRequest {
 
     /// Encodes the fields of the request.
     fn arguments(&self) -> Arguments;
-
-    /// Converts a response to the JSON that a site returns. Naming the command lets the compiler check the type.
-    fn respond(response: Self::Response) -> Value {
-        serde_json::json!(response)
-    }
 }
 
 /// Declares the commands of one family: a request type for each, and the list `ENDPOINTS` for the table.
@@ -122,15 +122,20 @@ pub trait AdminRequest {
 /// RequestType: Method "/path/{field}", Role, Flag, Flag {
 ///     field: Type = PARAMETER,
 /// } -> ResponseType, "What the response means."
-/// => an expression that builds an `Action` or an `AdminCommand` from the fields, and may use `?`;
+/// let parsed = parse(&field)?;
+/// => |site| site.method(parsed).await?;
 /// ```
+///
+/// The optional `let` lines validate the request before anything runs. The last expression builds the response from
+/// the fields and the `Cluster`.
 macro_rules! commands {
     ($(
         $(#[doc = $doc:literal])+
         $name:ident: $method:ident $path:literal, $role:ident $(, $flag:ident)* {
             $($field:ident: $type:ty = $parameter:expr,)*
         } -> $response:ty, $response_description:literal
-        => $action:expr;
+        $(let $parsed:ident = $parse:expr;)*
+        => |$site:ident| $call:expr;
     )+) => {
         pub(super) const ENDPOINTS: &[&$crate::admin::Endpoint] =
             &[$(<$name as $crate::admin::AdminRequest>::ENDPOINT),+];
@@ -142,6 +147,22 @@ macro_rules! commands {
                 #[doc = concat!("The parameter `", stringify!($field), "`.")]
                 pub $field: $type,
             )*}
+
+            impl $name {
+                // Unlike a closure in the constant, a function is not compiled again by each crate that names the command.
+                #[inline(never)]
+                fn prepare<'a>(
+                    $site: &'a $crate::Cluster,
+                    _decoder: &mut $crate::admin::parameter::Decoder,
+                ) -> Result<$crate::admin::PendingResponse<'a>, $crate::Error> {
+                    $(let $field: $type = _decoder.next_field()?;)*
+                    $(let $parsed = $parse;)*
+                    Ok(Box::pin(async move {
+                        let response: $response = $call;
+                        Ok(serde_json::json!(response))
+                    }))
+                }
+            }
 
             impl $crate::admin::AdminRequest for $name {
                 type Response = $response;
@@ -156,10 +177,7 @@ macro_rules! commands {
                     response: <$response as $crate::admin::HasSchema>::SCHEMA,
                     response_description: $response_description,
                     flags: &[$($crate::admin::endpoint::Flag::$flag),*],
-                    decode: |_decoder| {
-                        $(let $field: $type = _decoder.next_field()?;)*
-                        Ok($crate::admin::Action::from($action))
-                    },
+                    prepare: $name::prepare,
                 };
 
                 fn arguments(&self) -> $crate::admin::Arguments {

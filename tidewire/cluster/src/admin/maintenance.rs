@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use tidewire_core::error::Error;
-use tidewire_core::tree::{Prefer, RepairOptions};
+use tidewire_core::tree::{Prefer, RepairOptions, SnapshotReport};
 
+use super::Parameter;
 use super::endpoint::commands;
 use super::parameter::invalid;
 use super::schema::responses;
 use super::trees::TREE;
-use super::{Action, Parameter};
 use crate::collected::Collected;
-use crate::frontend::admin_command::AdminCommand;
 
 commands! {
     /// Compare the tree with a peer's copy
@@ -21,13 +20,24 @@ commands! {
             .example("us-east")
             .if_missing("peer is missing; set it to the id of the site to compare with"),
     } -> TreeComparison, "The keys that differ, and how far each site had replicated."
-    => AdminCommand::Verify { tree, peer };
+    => |site| site.repairs().verify_by_command(&tree, &peer).await?;
 
     /// Write a snapshot of a tree
     WriteSnapshot: Post "/v1/admin/trees/{tree}/snapshot", Admin, TreeScoped, IgnoresBody, ExactPath {
         tree: String = TREE,
     } -> WrittenSnapshot, "The snapshot is durable."
-    => Action::Snapshot { tree };
+    => |site| {
+        let SnapshotReport { snapshot, path, took, .. } = site.snapshot(&tree).await?;
+        WrittenSnapshot {
+            tree,
+            number: snapshot.number,
+            covered: snapshot.covered.to_string(),
+            entries: snapshot.entries,
+            bytes: snapshot.bytes,
+            path: path.display().to_string(),
+            seconds: took.as_secs_f64(),
+        }
+    };
 
     /// Trim the log of a tree
     Collect: Post "/v1/admin/trees/{tree}/gc", Admin, TreeScoped, IgnoresBody, ExactPath {
@@ -37,7 +47,7 @@ commands! {
     } -> Collected,
         "The report of the log collector: how much was trimmed, what retains the rest, the position of each \
          reader, the stable frontier of each origin, and the limits by age and by size."
-    => Action::Collect { tree, dry_run };
+    => |site| Collected::from(&site.gc(&tree, dry_run).await?);
 
     /// Repair the keys that are wrong on this site, using a peer's copy
     RepairTree: Post "/v1/admin/trees/{tree}/repair", Admin, TreeScoped, Slow, IgnoresBody, ExactPath {
@@ -53,11 +63,8 @@ commands! {
         force: bool = Parameter::query("Allows changing more than 1,000 keys."),
     } -> TreeRepair,
         "The keys that differed, each with the outcome of its repair, and the numbers of repaired and remaining keys."
-    => AdminCommand::Repair {
-        tree,
-        peer,
-        options: RepairOptions { dry_run, prefer: prefer.as_deref().map(preferred_site).transpose()?, force },
-    };
+    let prefer = prefer.as_deref().map(preferred_site).transpose()?;
+    => |site| site.repairs().repair_by_command(&tree, &peer, &RepairOptions { dry_run, prefer, force }).await?;
 
     /// Write a backup of the running node
     WriteBackup: Post "/v1/admin/backup", Admin, IgnoresBody, ExactPath {
@@ -68,7 +75,7 @@ commands! {
     } -> BackupProgress,
         "The location of the backup. If the backup takes more than 20 s, done is false and the backup continues. \
          Repeat the request until done is true."
-    => AdminCommand::Backup { name };
+    => |site| site.request_backup(name.as_deref()).await?;
 }
 
 fn preferred_site(name: &str) -> Result<Prefer, Error> {

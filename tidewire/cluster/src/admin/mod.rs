@@ -1,16 +1,14 @@
 //! The declarations of the admin commands, which the HTTP router, the command line and the OpenAPI description share.
 //!
-//! Each command is declared once, in the file of its family, with its method, path, role, parameters and response type.
-//! The declaration generates a request type that implements [`AdminRequest`], and an [`Endpoint`] in the table:
+//! Each command is declared once, in the file of its family, with its method, path, role, parameters, response type and
+//! the call of the cluster. The declaration generates a request type that implements [`AdminRequest`], and an [`Endpoint`]:
 //!
 //! - The command line fills in the request type, and sends its [`arguments`](AdminRequest::arguments).
-//! - The router finds the endpoint with [`Route::find`], decodes the arguments into an [`Action`], and executes it.
-//! - The cluster builds the response type, and returns it with [`AdminRequest::respond`].
+//! - The router finds the endpoint with [`Route::find`], and passes the arguments to [`Endpoint::call`].
 //! - A test of the HTTP API generates the admin part of `openapi.json` from the table, and fails if it is outdated.
 //!
-//! To add a command, declare it and handle its action. This module must not use an HTTP library.
+//! This module must not use an HTTP library.
 
-mod action;
 pub mod dead_letters;
 mod endpoint;
 pub mod maintenance;
@@ -26,8 +24,7 @@ pub mod streams;
 mod table;
 pub mod trees;
 
-pub use action::Action;
-pub use endpoint::{AdminRequest, Endpoint, Method};
+pub use endpoint::{AdminRequest, Endpoint, Method, PendingResponse};
 pub use parameter::{Arguments, JsonText, Location, Parameter, Settings};
 pub use schema::{Field, HasSchema, Schema};
 pub use table::{Route, endpoints};

@@ -1,17 +1,22 @@
 //! The admin commands about the nodes and stores of a site that is kept in a store.
 
+use std::time::Duration;
+
+use tokio::time::timeout;
+
 use super::Parameter;
 use super::endpoint::commands;
 use super::schema::responses;
-use crate::frontend::admin_command::{AdminCommand, NodeAction};
-use crate::status::NodeReport;
+use crate::status::NodeList;
 
+/// How long a command waits for its result. It continues afterwards, and the same request resumes waiting.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 const STORE: Parameter = Parameter::path("The name of a store in the configuration.").example("bucket");
 
 commands! {
     /// List the nodes of a site that is kept in a store
-    ListNodes: Get "/v1/admin/nodes", Admin {} -> NodeReport, "The owner, the epoch and the standbys."
-    => AdminCommand::Nodes(NodeAction::List);
+    ListNodes: Get "/v1/admin/nodes", Admin {} -> NodeList, "The owner, the epoch and the standbys."
+    => |site| site.nodes().await?;
 
     /// Hand the site over to a standby
     HandOverSite: Post "/v1/admin/nodes/handover", Admin {
@@ -19,7 +24,7 @@ commands! {
             Parameter::query("The standby that takes over. The default is the one that is best prepared."),
     } -> StartedHandover,
         "The handover has started. It is complete when /v1/admin/nodes shows a higher epoch than this response."
-    => AdminCommand::Nodes(NodeAction::HandOver { to });
+    => |site| site.start_handover(to.as_deref()).await?;
 
     /// Move the site to this store
     MoveToStore: Post "/v1/admin/stores/{name}/move", Admin {
@@ -28,7 +33,10 @@ commands! {
     } -> StoreMoveProgress,
         "The result of the move. If it takes more than 20 s, done is false and the work continues. Repeat the \
          request until done is true."
-    => AdminCommand::Nodes(NodeAction::MoveStore { to: name, files });
+    => |site| {
+        let moved = timeout(ANSWER_TIMEOUT, site.move_store(&name, files.as_deref())).await.ok().transpose()?;
+        StoreMoveProgress { store: name, done: moved.is_some() }
+    };
 
     /// Delete the site's objects from a store that it has moved away from
     ReclaimStore: Post "/v1/admin/stores/{name}/reclaim", Admin {
@@ -36,7 +44,10 @@ commands! {
     } -> ReclaimProgress,
         "The number of deleted objects. If it takes more than 20 s, done is false and the work continues. Repeat \
          the request until done is true."
-    => AdminCommand::Nodes(NodeAction::ReclaimStore { name });
+    => |site| {
+        let deleted = timeout(ANSWER_TIMEOUT, site.reclaim_store(&name)).await.ok().transpose()?;
+        ReclaimProgress { store: name, done: deleted.is_some(), deleted_objects: deleted.unwrap_or(0) }
+    };
 }
 
 responses! {

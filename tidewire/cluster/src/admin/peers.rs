@@ -5,11 +5,10 @@ use tidewire_core::error::Error;
 use super::endpoint::commands;
 use super::parameter::invalid;
 use super::schema::responses;
-use super::{Action, JsonText, Parameter, Settings};
+use super::{JsonText, Parameter, Settings};
 use crate::config::{Peer, check_empty_lists};
-use crate::frontend::admin_command::{AdminCommand, PeerAction};
-use crate::retirement::{RetireOptions, RetirementSummary, ReturnMode, ReturnSummary};
-use crate::status::{Member, PeerStatus};
+use crate::retirement::{RetireOptions, RetirementReport, ReturnMode, ReturnSummary, SealReport};
+use crate::status::{Member, PeerStatus, Status};
 
 const PEER: Parameter = Parameter::path("The ID of the peer.").example("us-east");
 
@@ -17,7 +16,10 @@ commands! {
     /// List the links and peers
     ListPeers: Get "/v1/admin/peers", Admin {} -> PeerList,
         "The links, and the peers with any state set by command, such as paused or sealed."
-    => Action::ListPeers;
+    => |site| {
+        let Status { peers, members, .. } = site.status();
+        PeerList { peers, members }
+    };
 
     /// Add a peer
     AddPeer: Post "/v1/admin/peers", Admin {
@@ -25,7 +27,8 @@ commands! {
             .schema(r##"{"$ref": "#/components/schemas/Peer"}"##)
             .example(r#"{"id": "us-east", "url": "http://127.0.0.1:7410"}"#),
     } -> ConfiguredPeer, "The peer was added, and the node connects to it. The peer is kept across restarts."
-    => AdminCommand::AddPeer(parse_peer(&peer)?);
+    let peer = parse_peer(&peer)?;
+    => |site| site.add_peer_by_command(peer).await?;
 
     /// Remove a peer
     RemovePeer: Delete "/v1/admin/peers/{id}", Admin {
@@ -35,13 +38,18 @@ commands! {
              next start.",
         ).example("true"),
     } -> AffectedPeer, "The peer was removed, and replication with it has stopped."
-    => AdminCommand::RemovePeer { id, until_restart };
+    => |site| {
+        if !until_restart {
+            site.demand_unlisted(&id)?;
+        }
+        AffectedPeer { freed_bytes: site.remove_peer(&id).await?, ..AffectedPeer::new(id) }
+    };
 
     /// Pause replication with a peer
     PausePeer: Post "/v1/admin/peers/{id}/pause", Admin {
         id: String = PEER,
     } -> AffectedPeer, "The peer's links are paused until you resume them."
-    => AdminCommand::Peer { id, action: PeerAction::Pause };
+    => |site| site.pause_peer(&id).await.map(|()| AffectedPeer::new(id))?;
 
     /// Resume a paused peer, or readmit a sealed or retired one
     ResumePeer: Post "/v1/admin/peers/{id}/resume", Admin {
@@ -49,7 +57,7 @@ commands! {
     } -> AffectedPeer,
         "The peer was resumed. For a sealed or retired site, the response also has a warning, and for a retired \
          one readmitted."
-    => AdminCommand::Peer { id, action: PeerAction::Resume };
+    => |site| site.resume_peer_by_command(id).await?;
 
     /// Bring a site back, and recover its writes on all sites
     ///
@@ -60,20 +68,20 @@ commands! {
         dry_run: bool = Parameter::query("Only report the next steps."),
         repeated: bool = Parameter::query("Fail with 409 if the site is retired, instead of readmitting it."),
     } -> ReturnSummary, "The report. While its state is in_progress, call again with repeated=true."
-    => Action::CompleteReturn {
-        id,
-        mode: match (dry_run, repeated) {
+    => |site| {
+        let mode = match (dry_run, repeated) {
             (true, _) => ReturnMode::DryRun,
             (false, true) => ReturnMode::Continue,
             (false, false) => ReturnMode::Begin,
-        },
+        };
+        site.complete_return(&id, mode).await?
     };
 
     /// Close a peer's links and reconnect
     RestartPeer: Post "/v1/admin/peers/{id}/restart", Admin {
         id: String = PEER,
     } -> AffectedPeer, "The links were restarted."
-    => AdminCommand::Peer { id, action: PeerAction::Restart };
+    => |site| site.restart_peer(&id).await.map(|()| AffectedPeer::new(id))?;
 
     /// Seal a site that is permanently gone
     SealPeer: Post "/v1/admin/peers/{id}/seal", Admin {
@@ -81,7 +89,10 @@ commands! {
     } -> AffectedPeer,
         "The site was sealed. This site retains no log for it, does not wait for it, and accepts none of its \
          writes. The field unfetched lists its writes that could not be fetched from peers first."
-    => AdminCommand::Peer { id, action: PeerAction::Seal };
+    => |site| {
+        let SealReport { freed_bytes, unfetched } = site.seal_peer(&id).await?;
+        AffectedPeer { freed_bytes, unfetched: Some(unfetched), ..AffectedPeer::new(id) }
+    };
 
     /// Retire lost sites on all remaining sites
     ///
@@ -94,10 +105,10 @@ commands! {
         dry_run: bool = Parameter::query("Only report what would happen."),
         accept_loss: bool =
             Parameter::query("Finish even if a remaining site is away or cannot get all writes."),
-    } -> RetirementSummary, "The report. Only the state complete means that the retirement is finished."
-    => AdminCommand::RetirePeers {
-        ids: ids.split(',').map(str::to_owned).collect(),
-        options: RetireOptions { heir, dry_run, accept_loss },
+    } -> RetirementReport, "The report. Only the state complete means that the retirement is finished."
+    => |site| {
+        let ids: Vec<&str> = ids.split(',').collect();
+        site.retire_peers(&ids, &RetireOptions { heir, dry_run, accept_loss }).await?
     };
 
     /// Change the settings of a peer that was added at run time
@@ -107,7 +118,7 @@ commands! {
             "The settings to change, as keys of a [[peers]] section. Null restores the default.",
         ).example(r#"{"rate_limit": "1MiB"}"#),
     } -> ConfiguredPeer, "The new settings are in effect."
-    => AdminCommand::SetPeer { id, settings };
+    => |site| site.set_peer_by_command(&id, settings).await?;
 
     /// Write bundles to a mailbox peer again
     ResendBundles: Post "/v1/admin/peers/{id}/resend", Admin {
@@ -119,14 +130,14 @@ commands! {
             .example("1")
             .if_missing("from must be the number of the first bundle that the peer lacks"),
     } -> ResentBundles, "Resending has started."
-    => AdminCommand::ResendBundles { id, tree, from };
+    => |site| ResentBundles { tree: site.resend_bundles(&id, tree.as_deref(), from).await?, peer: id, from };
 
     /// Request a snapshot from a peer
     ReseedPeer: Post "/v1/admin/peers/{id}/reseed", Admin {
         id: String = PEER,
         tree: Option<String> = Parameter::query("The tree to reseed. The default is all trees."),
     } -> RequestedSeeds, "The snapshot was requested."
-    => AdminCommand::ReseedPeer { id, tree };
+    => |site| RequestedSeeds { trees: site.reseed(&id, tree.as_deref()).await?, peer: id };
 }
 
 fn parse_peer(body: &JsonText) -> Result<Peer, Error> {
@@ -190,5 +201,11 @@ responses! {
         pub peer: String,
         /// The names of the trees.
         pub trees: Vec<String>,
+    }
+}
+
+impl AffectedPeer {
+    pub(crate) fn new(peer: String) -> Self {
+        Self { peer, ..Self::default() }
     }
 }

@@ -1,15 +1,15 @@
 //! The admin command that accepts a problem. The status lists them.
 
+use super::Parameter;
 use super::endpoint::commands;
 use super::schema::responses;
-use super::{Action, Parameter};
 
 commands! {
     /// Accept one possible loss, or acknowledge a notice
     AcceptProblem: Post "/v1/admin/problems/{id}/accept", Admin {
         id: String = Parameter::path("The id of one of the problems in the status.").example("3f9c01b27a"),
     } -> AcceptedProblem, "The problem is no longer reported."
-    => Action::AcceptProblem { id };
+    => |site| AcceptedProblem { accepted: site.accept_problem(&id).await?.description };
 }
 
 responses! {

@@ -3,14 +3,13 @@
 use super::Parameter;
 use super::endpoint::commands;
 use super::schema::responses;
-use crate::frontend::admin_command::AdminCommand;
 use crate::status::ReaderStatus;
 
 commands! {
     /// List the named readers
     ListReaders: Get "/v1/admin/readers", Admin {} -> ReaderList,
         "The named readers, and how much log each one retains."
-    => AdminCommand::ListReaders;
+    => |site| site.retention().reader_list();
 
     /// Remove a named reader
     RemoveReader: Delete "/v1/admin/readers/{name}", Admin {
@@ -18,7 +17,11 @@ commands! {
         tree: Option<String> =
             Parameter::query("Selects the tree, if several trees have a reader with this name."),
     } -> RemovedReader, "The reader was removed, and the log retained for it was released."
-    => AdminCommand::RemoveReader { name, tree };
+    => |site| {
+        let tree = site.retention().tree_or_that_of_reader(tree, &name)?;
+        let freed_bytes = site.remove_reader(&tree, &name).await?;
+        RemovedReader { reader: name, tree, freed_bytes }
+    };
 }
 
 responses! {

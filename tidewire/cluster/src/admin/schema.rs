@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use crate::collected::Collected;
 use crate::config::SinkConfig;
-use crate::retirement::{RetirementSummary, ReturnSummary};
+use crate::retirement::{RetirementReport, ReturnSummary};
 use crate::status::{
-    Member, NodeReport, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
+    Member, NodeList, PeerStatus, ReaderStatus, SinkStatus, SinkTakeover, SourceStatus, TreeMember,
 };
 
 /// The shape of a JSON value.
@@ -87,8 +87,8 @@ schemas! {
     u64, usize => Schema::Plain("integer");
     f64 => Schema::Plain("number");
     String => Schema::Plain("string");
-    Collected, Member, NodeReport, PeerStatus, ReaderStatus, SinkConfig, SinkStatus, TreeMember => Schema::Plain("object");
-    RetirementSummary => Schema::Described("RetirementReport");
+    Collected, Member, NodeList, PeerStatus, ReaderStatus, SinkConfig, SinkStatus, TreeMember => Schema::Plain("object");
+    RetirementReport => Schema::Described("RetirementReport");
     ReturnSummary => Schema::Described("ReturnReport");
     SinkTakeover => Schema::Described("SinkTakeover");
     SourceStatus => Schema::Described("SourceStatus");

@@ -9,9 +9,8 @@ use tidewire_core::tree::{Start, Tree};
 use super::endpoint::commands;
 use super::parameter::invalid;
 use super::schema::responses;
-use super::{Action, Parameter, Settings};
+use super::{Parameter, Settings};
 use crate::config::SinkConfig;
-use crate::frontend::admin_command::{AdminCommand, SinkAction};
 use crate::status::{SinkStatus, SinkTakeover};
 
 pub(super) const SINK: Parameter = Parameter::path("The name of the sink.").example("to-file");
@@ -21,12 +20,15 @@ pub(super) const TREE_OF_SINK: Parameter =
 commands! {
     /// List the sinks
     ListSinks: Get "/v1/admin/sinks", Admin {} -> SinkList, "The sinks, with their state and lag."
-    => Action::ListSinks;
+    => |site| SinkList { sinks: site.status().sinks };
 
     /// List the settings of the sinks that were added by command
     ListSinkSettings: Get "/v1/admin/sink-settings", Admin {} -> AddedSinks,
         "The settings as they were given, with the names of secret files but not their contents."
-    => Action::ListSinkSettings;
+    => |site| AddedSinks {
+        sinks: site.kept_sinks().await?,
+        has_members_file: site.restoration().has_members_file(),
+    };
 
     /// Add a sink
     AddSink: Post "/v1/admin/sinks", Admin {
@@ -34,7 +36,10 @@ commands! {
             "The keys of a [[sinks]] section of the configuration file. The type is http, kafka or postgres.",
         ).example(r#"{"name": "out", "tree": "orders", "type": "kafka", "brokers": "localhost:9092"}"#),
     } -> ConfiguredSink, "The sink was added. It is kept across restarts."
-    => AdminCommand::AddSink(settings);
+    => |site| {
+        let sink = site.keep_sink(settings).await?;
+        site.configured_sink(sink.tree, sink.name).await
+    };
 
     /// Change the settings of a sink that was added by command
     ChangeSink: Post "/v1/admin/sinks/{name}/change", Admin {
@@ -43,42 +48,65 @@ commands! {
         settings: Settings = Parameter::body("The settings to change. A null value restores the default.")
             .example(r#"{"topic": "orders2"}"#),
     } -> ConfiguredSink, "The sink continues with the new settings."
-    => AdminCommand::ChangeSink { name, tree, settings };
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        site.change_sink(&tree, &name, settings).await?;
+        site.configured_sink(tree, name).await
+    };
 
     /// Remove a sink
     RemoveSink: Delete "/v1/admin/sinks/{name}", Admin {
         name: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink was removed, and the log retained for it was released."
-    => AdminCommand::Sink { name, tree, action: SinkAction::Remove };
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        AffectedSink { freed_bytes: site.remove_sink(&tree, &name).await?, sink: name, tree }
+    };
 
     /// Pause a sink
     PauseSink: Post "/v1/admin/sinks/{name}/pause", Admin {
         name: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink is paused until you resume it."
-    => AdminCommand::Sink { name, tree, action: SinkAction::Pause };
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        site.pause_sink(&tree, &name).await?;
+        AffectedSink { sink: name, tree, freed_bytes: 0 }
+    };
 
     /// Resume a paused sink
     ResumeSink: Post "/v1/admin/sinks/{name}/resume", Admin {
         name: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink was resumed."
-    => AdminCommand::Sink { name, tree, action: SinkAction::Resume };
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        site.resume_sink(&tree, &name).await?;
+        AffectedSink { sink: name, tree, freed_bytes: 0 }
+    };
 
     /// Make a sink retry immediately
     RestartSink: Post "/v1/admin/sinks/{name}/restart", Admin {
         name: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink was restarted."
-    => AdminCommand::Sink { name, tree, action: SinkAction::Restart };
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        site.restart_sink(&tree, &name)?;
+        AffectedSink { sink: name, tree, freed_bytes: 0 }
+    };
 
     /// Confirm that a sink's changed destination has the right contents
     AcceptSink: Post "/v1/admin/sinks/{name}/accept", Admin {
         name: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The destination was accepted. The sink resumes from its position."
-    => AdminCommand::Sink { name, tree, action: SinkAction::Accept };
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        site.accept_sink(&tree, &name).await?;
+        AffectedSink { sink: name, tree, freed_bytes: 0 }
+    };
 
     /// Make this site the owner of a sink
     ///
@@ -88,7 +116,7 @@ commands! {
         name: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> SinkTakeover, "This site owns the sink."
-    => AdminCommand::Sink { name, tree, action: SinkAction::Takeover };
+    => |site| site.take_over_sink(&site.tree_or_that_of_sink(tree, &name)?, &name).await?;
 
     /// Send the current state of some keys to a sink again
     ResendToSink: Post "/v1/admin/sinks/{name}/resend", Admin {
@@ -105,14 +133,9 @@ commands! {
     } -> ResentKeys,
         "The keys field is the number of keys sent. The next field is the value of after for the next request, \
          or null at the end."
-    => {
-        let keys = selected_keys(either("key", key, key_base64)?, either("prefix", prefix, prefix_base64)?)?;
-        let keys = match either("after", after, after_base64)? {
-            Some(after) => keys.after(&after),
-            None => keys,
-        };
-        AdminCommand::Resend { name, tree, keys }
-    };
+    let keys = selected_keys(either("key", key, key_base64)?, either("prefix", prefix, prefix_base64)?)?;
+    let keys = keys_after(keys, after, after_base64)?;
+    => |site| site.resend_page(&site.tree_or_that_of_sink(tree, &name)?, &name, keys).await?;
 
     /// Skip the record at which a sink has halted
     SkipSinkRecord: Post "/v1/admin/sinks/{name}/skip", Admin {
@@ -122,7 +145,11 @@ commands! {
             .example("eu-west/3/17")
             .if_missing("dot is missing; set it to the record's identity, as shown in the sink's status"),
     } -> SkippedRecord, "The record was stored as a dead letter, and the sink continues after it."
-    => AdminCommand::Skip { name, tree, dot };
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        site.skip_sink_record(&tree, &name, &dot).await?;
+        SkippedRecord { sink: name, tree, dot }
+    };
 
     /// Reset the position of a sink
     ResetSink: Post "/v1/admin/sinks/{name}/reset", Admin {
@@ -132,7 +159,12 @@ commands! {
             .example("beginning")
             .if_missing("to is missing; set it to beginning, now, or a cursor"),
     } -> AffectedSink, "The position was reset."
-    => AdminCommand::Sink { name, tree, action: SinkAction::Reset(parse_start(&to)?) };
+    let to = parse_start(&to)?;
+    => |site| {
+        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        site.reset_sink(&tree, &name, to).await?;
+        AffectedSink { sink: name, tree, freed_bytes: 0 }
+    };
 }
 
 fn parse_start(text: &str) -> Result<Start, Error> {
@@ -152,6 +184,13 @@ fn selected_keys(key: Option<Vec<u8>>, prefix: Option<Vec<u8>>) -> Result<KeyRan
         (None, Some(prefix)) => Ok(KeyRange::with_prefix(prefix)),
         _ => Err(invalid("specify either a key or a prefix, but not both")),
     }
+}
+
+fn keys_after(keys: KeyRange, after: Option<Vec<u8>>, base64: Option<String>) -> Result<KeyRange, Error> {
+    Ok(match either("after", after, base64)? {
+        Some(after) => keys.after(&after),
+        None => keys,
+    })
 }
 
 /// Returns the bytes that a request gave either as `name` or in base64 as `name_base64`.
@@ -231,5 +270,17 @@ responses! {
         pub tree: String,
         /// The ID of the record.
         pub dot: String,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_resend_continues_after_a_key_whose_plus_sign_arrived_as_a_space() {
+        let prefix = selected_keys(None, Some(vec![0xfb])).expect("a prefix");
+        let keys = keys_after(prefix, None, Some(" +8=".into())).expect("base64");
+        assert_eq!(keys, KeyRange::with_prefix(vec![0xfb]).after(&[0xfb, 0xef]));
     }
 }

@@ -1,10 +1,9 @@
 //! The admin commands about sources.
 
+use super::Parameter;
 use super::endpoint::commands;
 use super::schema::responses;
-use super::{Action, Parameter};
-use crate::frontend::admin_command::{AdminCommand, SourceAction};
-use crate::status::SourceStatus;
+use crate::status::{SourceStatus, SourceTakeover};
 
 const SOURCE: Parameter = Parameter::path("The name of the source.").example("from-shop");
 const TREE_OF_SOURCE: Parameter =
@@ -14,7 +13,7 @@ commands! {
     /// List the sources
     ListSources: Get "/v1/admin/sources", Admin {} -> SourceList,
         "The sources, with their state, lag and position."
-    => Action::ListSources;
+    => |site| SourceList { sources: site.status().sources };
 
     /// Remove a source
     ///
@@ -24,7 +23,11 @@ commands! {
         tree: Option<String> = TREE_OF_SOURCE,
         keep_slot: bool = Parameter::query("If true, leaves the replication slot to another reader, and needs no database."),
     } -> AffectedSource, "The source was removed."
-    => AdminCommand::Source { name: source, tree, action: SourceAction::Remove { keep_slot } };
+    => |site| {
+        let tree = site.tree_or_that_of_source(tree, &source)?;
+        site.remove_source(&tree, &source, keep_slot).await?;
+        AffectedSource { source, tree }
+    };
 
     /// Pause a source
     ///
@@ -33,7 +36,11 @@ commands! {
         source: String = SOURCE,
         tree: Option<String> = TREE_OF_SOURCE,
     } -> AffectedSource, "The source is paused until you resume it."
-    => AdminCommand::Source { name: source, tree, action: SourceAction::Pause };
+    => |site| {
+        let tree = site.tree_or_that_of_source(tree, &source)?;
+        site.pause_source(&tree, &source).await?;
+        AffectedSource { source, tree }
+    };
 
     /// Resume a paused or halted source
     ///
@@ -42,7 +49,11 @@ commands! {
         source: String = SOURCE,
         tree: Option<String> = TREE_OF_SOURCE,
     } -> AffectedSource, "The source was resumed."
-    => AdminCommand::Source { name: source, tree, action: SourceAction::Resume };
+    => |site| {
+        let tree = site.tree_or_that_of_source(tree, &source)?;
+        site.resume_source(&tree, &source).await?;
+        AffectedSource { source, tree }
+    };
 
     /// Discard the position of a source
     ///
@@ -52,7 +63,11 @@ commands! {
         source: String = SOURCE,
         tree: Option<String> = TREE_OF_SOURCE,
     } -> AffectedSource, "The position was discarded."
-    => AdminCommand::Source { name: source, tree, action: SourceAction::Reset };
+    => |site| {
+        let tree = site.tree_or_that_of_source(tree, &source)?;
+        site.reset_source(&tree, &source).await?;
+        AffectedSource { source, tree }
+    };
 
     /// Compare the tables of a source with the tree
     ///
@@ -63,7 +78,11 @@ commands! {
         tree: Option<String> = TREE_OF_SOURCE,
         table: Option<String> = Parameter::query("The table to compare. The default is all tables."),
     } -> AffectedSource, "The comparison was requested."
-    => Action::ResyncSource { source, tree, table };
+    => |site| {
+        let tree = site.tree_or_that_of_source(tree, &source)?;
+        site.resync_source(&tree, &source, table.as_deref()).await?;
+        AffectedSource { source, tree }
+    };
 
     /// Make this site the owner of a source
     ///
@@ -72,7 +91,11 @@ commands! {
         source: String = SOURCE,
         tree: Option<String> = TREE_OF_SOURCE,
     } -> SourceOwner, "This site owns the source."
-    => AdminCommand::Source { name: source, tree, action: SourceAction::Takeover };
+    => |site| {
+        let tree = site.tree_or_that_of_source(tree, &source)?;
+        let SourceTakeover { owner, epoch, from, waiting, .. } = site.take_over_source(&tree, &source).await?;
+        SourceOwner { source, tree, owner, epoch, former_owner: from, waiting }
+    };
 }
 
 responses! {

@@ -89,20 +89,40 @@ impl Route {
 
 #[cfg(test)]
 mod tests {
-    use tidewire_core::error::ErrorKind;
-    use tidewire_core::feed::KeyRange;
+    use std::sync::Arc;
+
+    use tidewire_core::disk::MemDisk;
+    use tidewire_core::error::{Error, ErrorKind};
+    use tidewire_core::meta::MemMeta;
+    use tidewire_core::random::Random;
+    use tidewire_core::transport::MemNetwork;
 
     use super::*;
-    use crate::admin::{Action, AdminRequest, Location};
-    use crate::frontend::admin_command::{AdminCommand, LetterAction};
+    use crate::admin::{AdminRequest, Location};
+    use crate::config::TreeConfig;
+    use crate::{Cluster, ClusterConfig, ClusterId};
 
     fn route(path: &str) -> Option<Route> {
         let segments: Vec<_> = path.split('/').map(|raw| (raw, raw.replace("%65", "e"))).collect();
         Route::find(&segments)
     }
 
-    fn action<R: AdminRequest>(request: &R) -> Result<Action, ErrorKind> {
-        R::ENDPOINT.action(request.arguments()).map_err(|error| error.kind())
+    /// Opens a site in memory whose configuration lists the tree `t` and the peer `eu`.
+    async fn open_site() -> Cluster {
+        let (network, id) = (MemNetwork::new(&Random::from_seed(0)), ClusterId::new("us").expect("a name"));
+        let mut config = ClusterConfig::new("us", "/us");
+        config.trees.push(TreeConfig::new("t"));
+        let builder = Cluster::builder(config)
+            .peer("eu", "mem://eu")
+            .transport(Arc::new(network.endpoint(&id)))
+            .disk(Arc::new(MemDisk::new()))
+            .meta(Arc::new(MemMeta::new()))
+            .simulated(std::time::Duration::from_millis(1));
+        builder.open().await.expect("the site opens")
+    }
+
+    async fn run<R: AdminRequest>(site: &Cluster, request: &R) -> Result<serde_json::Value, Error> {
+        R::ENDPOINT.call(site, request.arguments())?.await
     }
 
     #[test]
@@ -123,23 +143,25 @@ mod tests {
         }
     }
 
-    #[test]
-    fn the_examples_of_every_command_are_a_valid_request() {
+    #[tokio::test(start_paused = true)]
+    async fn the_examples_of_every_command_are_a_valid_request() {
+        let site = open_site().await;
         for endpoint in endpoints() {
             let examples = endpoint.parameters.iter().map(|parameter| parameter.example.map(Vec::from));
-            let action = endpoint.action(examples.collect());
-            assert!(action.is_ok(), "{}: {action:?}", endpoint.name);
+            let error = endpoint.call(&site, examples.collect()).err();
+            assert!(error.is_none(), "{}: {error:?}", endpoint.name);
         }
     }
 
-    #[test]
-    fn a_request_without_a_required_argument_is_invalid() {
+    #[tokio::test(start_paused = true)]
+    async fn a_request_without_a_required_argument_is_invalid() {
+        let site = open_site().await;
         for endpoint in endpoints() {
             for omitted in endpoint.parameters.iter().filter(|parameter| parameter.is_required) {
                 let others = endpoint.parameters.iter().map(|parameter| {
                     parameter.example.filter(|_| parameter.name != omitted.name).map(Vec::from)
                 });
-                let error = endpoint.action(others.collect()).expect_err(endpoint.name);
+                let error = endpoint.call(&site, others.collect()).map(drop).expect_err(endpoint.name);
                 assert_eq!(error.kind(), ErrorKind::Invalid, "{} without {}", endpoint.name, omitted.name);
             }
         }
@@ -168,21 +190,21 @@ mod tests {
         assert_eq!(route("/v1/admin/p%65ers/%65u/seal").expect("a route").argument("id"), Some("eu"));
     }
 
-    #[test]
-    fn the_fields_of_a_request_arrive_in_its_command() {
+    #[tokio::test(start_paused = true)]
+    async fn the_fields_of_a_request_arrive_in_its_command() {
+        let site = open_site().await;
         let [tree, origin, partition, offset] = ["t", "eu", "3", "17"].map(str::to_owned);
         let replay = dead_letters::ReplayDeadLetter { tree, origin, partition, offset };
-        let command =
-            AdminCommand::Letters { tree: "t".into(), action: LetterAction::Replay("eu/3/17".into()) };
-        assert_eq!(action(&replay), Ok(command.into()));
-        for until_restart in [false, true] {
-            let command = AdminCommand::RemovePeer { id: "eu".into(), until_restart };
-            assert_eq!(action(&peers::RemovePeer { id: "eu".into(), until_restart }), Ok(command.into()));
-        }
+        let error = run(&site, &replay).await.expect_err("the tree has no dead letters");
+        assert!(error.to_string().contains("no dead letter eu/3/17"), "{error}");
+        let remove = |until_restart| peers::RemovePeer { id: "eu".into(), until_restart };
+        assert_eq!(run(&site, &remove(false)).await.expect_err("it is listed").kind(), ErrorKind::Conflict);
+        assert_eq!(run(&site, &remove(true)).await.expect("removed")["peer"], "eu");
     }
 
-    #[test]
-    fn a_resend_takes_one_key_or_one_prefix_in_either_encoding() {
+    #[tokio::test(start_paused = true)]
+    async fn a_resend_takes_one_key_or_one_prefix_in_either_encoding() {
+        let site = open_site().await;
         let nothing = sinks::ResendToSink {
             name: "out".into(),
             tree: None,
@@ -196,18 +218,20 @@ mod tests {
         let prefix = sinks::ResendToSink { prefix: Some(vec![0xfb]), ..nothing.clone() };
         // A plus sign that the client did not encode arrives as a space.
         let continued = sinks::ResendToSink { after_base64: Some(" +8=".into()), ..prefix.clone() };
-        let keys = KeyRange::with_prefix(vec![0xfb]).after(&[0xfb, 0xef]);
-        assert_eq!(
-            action(&continued),
-            Ok(AdminCommand::Resend { name: "out".into(), tree: None, keys }.into())
-        );
+        let validate = |request: &sinks::ResendToSink| {
+            sinks::ResendToSink::ENDPOINT
+                .call(&site, request.arguments())
+                .map(drop)
+                .map_err(|error| error.kind())
+        };
+        assert_eq!(validate(&continued), Ok(()));
         for bad in [
             sinks::ResendToSink { key: Some(b"k".to_vec()), ..prefix.clone() },
             sinks::ResendToSink { prefix_base64: Some("YQ==".into()), ..prefix.clone() },
             sinks::ResendToSink { after_base64: Some("*".into()), ..prefix },
             nothing,
         ] {
-            assert_eq!(action(&bad), Err(ErrorKind::Invalid), "{bad:?}");
+            assert_eq!(validate(&bad), Err(ErrorKind::Invalid), "{bad:?}");
         }
     }
 }

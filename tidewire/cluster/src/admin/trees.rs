@@ -1,10 +1,14 @@
 //! The admin commands that list, create, change, move and delete trees.
 
+use tidewire_core::error::Error;
+use tidewire_core::tree::Tree;
+
 use super::endpoint::commands;
+use super::parameter::invalid;
 use super::schema::responses;
-use super::{Action, Parameter, Settings};
-use crate::frontend::admin_command::AdminCommand;
-use crate::status::TreeMember;
+use super::{Parameter, Settings};
+use crate::config::{ConfigError, TreeConfig, tree_of, tree_with};
+use crate::status::{HealthProblem, HomeMove, TreeMember};
 
 pub(super) const TREE: Parameter = Parameter::path("The name of the tree.")
     .schema(r#"{"type": "string", "pattern": "^[a-z0-9][a-z0-9_.-]{0,62}$"}"#)
@@ -15,7 +19,10 @@ const CREATED_TREE: Parameter = Parameter::path("The name of the tree.").example
 commands! {
     /// List the trees
     ListTrees: Get "/v1/admin/trees", Admin {} -> TreeList, "The trees and their settings."
-    => AdminCommand::ListTrees;
+    => |site| {
+        let (deleted, named) = (site.catalog().deleted_trees(), site.catalog().named_trees());
+        TreeList { trees: site.tree_members(), deleted, named }
+    };
 
     /// Create a tree
     CreateTree: Post "/v1/admin/trees", Admin {
@@ -23,7 +30,10 @@ commands! {
             .schema(r#"{"type": "object", "required": ["name"], "properties": {"name": {"type": "string"}}}"#)
             .example(r#"{"name": "archive"}"#),
     } -> CreatedTree, "The tree was created and is open."
-    => AdminCommand::CreateTree(settings);
+    => |site| {
+        let settings = tree_of(settings).map_err(|error| invalid_tree("", &error))?;
+        CreatedTree::of(&site.create_tree(settings).await?)
+    };
 
     /// Create a tree that other sites have, and recover this site's earlier writes to it
     RejoinTree: Post "/v1/admin/trees/{tree}/rejoin", Admin {
@@ -31,7 +41,7 @@ commands! {
         settings: Settings = Parameter::body("The settings of the tree, as keys of a [[trees]] section.")
             .example(r#"{"wal_retention": "7d"}"#),
     } -> CreatedTree, "The tree is open. If this site had it before, the site refuses writes until it has caught up."
-    => Action::RejoinTree { tree, settings };
+    => |site| CreatedTree::of(&site.rejoin_tree(named_settings(&tree, settings)?).await?);
 
     /// Change settings of a tree
     SetTree: Post "/v1/admin/trees/{tree}/set", Admin {
@@ -40,7 +50,11 @@ commands! {
         settings: Settings = Parameter::body("The settings to change, as keys of a [[trees]] section.")
             .example(r#"{"wal_retention": "7d"}"#),
     } -> ChangedTree, "The new settings are in effect."
-    => AdminCommand::SetTree { tree, settings, force };
+    => |site| {
+        let changed = tree_with(&site.catalog().tree_settings(&tree)?, settings);
+        let changed = changed.map_err(|error| invalid_tree(&tree, &error))?;
+        ChangedTree { tree, needs_restart: site.set_tree(changed, force).await? }
+    };
 
     /// Move a tree from this site to another home site
     MoveTree: Post "/v1/admin/trees/{tree}/move", Admin {
@@ -49,17 +63,20 @@ commands! {
             .example("us-east")
             .if_missing("to is missing; set it to the site that the tree moves to"),
     } -> MovedTree, "The tree's home, which accepts writes unless waiting is set."
-    => Action::MoveTree { tree, to };
+    => |site| {
+        let HomeMove { home, changed, waiting, warnings } = site.move_tree(&tree, &to).await?;
+        MovedTree { tree, home, changed, waiting, warnings }
+    };
 
     /// Accept the reported losses of a tree
     AcceptLoss: Post "/v1/admin/trees/{tree}/accept-loss", Admin {
         tree: String = TREE,
     } -> AcceptedLosses, "Health no longer reports these losses."
-    => Action::AcceptLoss { tree: Some(tree) };
+    => |site| AcceptedLosses::of(site.accept_loss(Some(&tree)).await?);
 
     /// Accept the reported losses of all trees and of the metadata
     AcceptAllLosses: Post "/v1/admin/accept-loss", Admin {} -> AcceptedLosses, "Health no longer reports these losses."
-    => Action::AcceptLoss { tree: None };
+    => |site| AcceptedLosses::of(site.accept_loss(None).await?);
 
     /// Delete a tree and all of its data
     DeleteTree: Delete "/v1/admin/trees/{tree}", Admin {
@@ -67,7 +84,24 @@ commands! {
         force: bool =
             Parameter::query("If true, deletes the tree even if a peer, sink or source still needs it."),
     } -> DeletedTree, "The tree was deleted."
-    => AdminCommand::DeleteTree { tree, force };
+    => |site| DeletedTree { freed_bytes: site.delete_tree(&tree, force).await?, tree };
+}
+
+/// Parses the settings of a tree whose name is in the path of the request.
+fn named_settings(tree: &str, mut settings: Settings) -> Result<TreeConfig, Error> {
+    if settings.insert("name".to_owned(), tree.into()).is_some_and(|name| name != tree) {
+        return Err(invalid(format!(
+            "the name in the body contradicts the tree {tree} in the path; omit it"
+        )));
+    }
+    tree_of(settings).map_err(|error| invalid_tree(tree, &error))
+}
+
+/// Returns the error for invalid settings. `tree` is empty if the name is one of them.
+fn invalid_tree(tree: &str, error: &ConfigError) -> Error {
+    let problems: Vec<String> = error.problems().iter().map(ToString::to_string).collect();
+    let name = if tree.is_empty() { String::new() } else { format!(" {tree}") };
+    invalid(format!("tree{name}: {}", problems.join("; ")))
 }
 
 responses! {
@@ -129,5 +163,17 @@ responses! {
         pub tree: String,
         /// The number of bytes of log that were released.
         pub freed_bytes: u64,
+    }
+}
+
+impl CreatedTree {
+    fn of(tree: &Tree) -> Self {
+        Self { tree: tree.identity().tree.to_string(), entries: tree.size().entries }
+    }
+}
+
+impl AcceptedLosses {
+    fn of(problems: Vec<HealthProblem>) -> Self {
+        Self { accepted: problems.into_iter().map(|problem| problem.description).collect() }
     }
 }

@@ -83,7 +83,9 @@ impl Cluster {
         })
     }
 
-    pub(super) fn saga_host(&self) -> Arc<dyn SagaHost> {
+    /// Returns the site as sagas need it.
+    #[doc(hidden)]
+    pub fn saga_host(&self) -> Arc<dyn SagaHost> {
         Arc::new(ClusterSagas(self.clone()))
     }
 }

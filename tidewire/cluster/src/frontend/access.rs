@@ -8,7 +8,7 @@ use std::fmt;
 use tidewire_core::error::{Error, ErrorKind};
 
 use crate::config::Role;
-use crate::status::DetailedStatus;
+use crate::status::Status;
 
 /// A token that grants a role on some or all trees.
 #[derive(Clone, PartialEq, Eq)]
@@ -103,9 +103,9 @@ impl Caller<'_> {
     }
 
     /// Removes everything from a status that could name a tree outside the caller's access.
-    pub fn narrow(&self, detailed: &mut DetailedStatus) {
+    pub fn narrow(&self, status: &mut Status) {
         if self.is_limited() {
-            detailed.restrict_to(&|tree| self.sees(tree));
+            status.restrict_to(&|tree| self.sees(tree));
         }
     }
 }

@@ -2,21 +2,18 @@
 //!
 //! A protocol binds its address and accepts connections with [`listener`]. Each connection holds a slot of
 //! the [`connection_budget`], may be wrapped in [`write_timeout`] and [`tls`], and follows [`drain`] at
-//! shutdown. Requests are checked with [`access`] against the [`accepted_tokens`] and reach the cluster through
-//! [`site`], which also runs each [`admin_command`].
+//! shutdown. Requests are checked with [`access`] against the [`accepted_tokens`] before they reach the cluster.
 //!
 //! `http/server/mod.rs` shows how the parts fit together.
 
 pub mod accepted_tokens;
 pub mod access;
-pub mod admin_command;
 #[doc(hidden)]
 pub mod client_links;
 pub mod connection_budget;
 pub mod drain;
 pub mod latency;
 pub mod listener;
-pub mod site;
 pub mod tls;
 pub mod token_files;
 pub mod write_timeout;

@@ -101,6 +101,7 @@ pub struct TakeoverPhase {
 /// The nodes of a site, as shown by `tidewire nodes list`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default)]
+#[non_exhaustive]
 pub struct NodeList {
     /// The node that the descriptor names as the owner.
     pub owner: Option<NodeOwner>,
@@ -110,16 +111,6 @@ pub struct NodeList {
     pub epoch: u64,
     /// The nodes that have recently announced that they stand by, sorted by name.
     pub standbys: Vec<StandbyStatus>,
-}
-
-/// A [`NodeList`] together with the nodes that are unfit to own the site.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[non_exhaustive]
-pub struct NodeReport {
-    /// The owner and the standbys.
-    #[serde(flatten)]
-    pub nodes: NodeList,
-    /// The reason for each unfit node, by name. It covers the owner only if the report comes from the owner.
-    #[serde(default)]
+    /// The reason for each unfit node, by name. It covers the owner only if the list comes from the owner.
     pub unfit: BTreeMap<String, String>,
 }

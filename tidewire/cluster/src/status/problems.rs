@@ -1,23 +1,77 @@
-//! The status and the readiness of a site together with its problems, and the health that follows from those.
+//! [`Status`] and [`Readiness`], which list the problems of a site, and the health that follows from those problems.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::{
-    BackupStatus, Health, HealthProblem, HealthState, HomeStatus, LatencyStatus, MemoryStatus,
-    ProblemSeverity, SharedSettings, Status, ValueStatus,
+    BackupStatus, Health, HealthProblem, HealthState, HomeStatus, LatencyStatus, ListenStatus, Member,
+    MemoryStatus, NodeStatus, PeerStatus, ProblemSeverity, SharedSettings, ShutdownReport, SinkStatus,
+    SourceStatus, TreeStatus, ValueStatus,
 };
+use crate::retirement::RetirementStatus;
 
-/// A [`Status`] with the problems from which its health is derived, as returned by
-/// [`Cluster::detailed_status`](crate::Cluster::detailed_status) and by `/v1/status`.
+/// The state of a site at one moment, as returned by [`Cluster::status`](crate::Cluster::status) and by `/v1/status`.
+///
+/// # Examples
+///
+/// ```
+/// # extern crate tidewire_cluster as tidewire;
+/// use tidewire::status::HealthState;
+/// use tidewire::{Cluster, ClusterConfig};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// # let mut config = ClusterConfig::new("eu-west", dir.path());
+/// # config.listen.replication = "127.0.0.1:0".parse()?;
+/// let cluster = Cluster::open(config).await?;
+/// cluster.tree("orders").await?.put("order-17", "paid").await?;
+///
+/// let status = cluster.status();
+/// assert_eq!(status.health.state, HealthState::Ok);
+/// assert_eq!(status.trees[0].entries, 1);
+/// # cluster.shutdown().await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[non_exhaustive]
-pub struct DetailedStatus {
-    /// The status. In JSON, its fields are at the top level.
-    #[serde(flatten)]
-    pub status: Status,
-    /// The problems, in the order of the health reasons.
+pub struct Status {
+    /// The site's id.
+    pub cluster: String,
+    /// The version of the program.
+    pub version: String,
+    /// The id of this run, which changes at every start.
+    pub boot: String,
+    /// The number of seconds since the site started.
+    pub uptime_seconds: u64,
+    /// The addresses that the site listens on.
+    pub listen: ListenStatus,
+    /// The site's health, with the reasons for any problems.
+    pub health: Health,
+    /// The node that reports this status, if the site is kept in a store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<NodeStatus>,
+    /// The open trees, sorted by name.
+    pub trees: Vec<TreeStatus>,
+    /// The replication links, with one entry per peer, tree and direction.
+    pub peers: Vec<PeerStatus>,
+    /// The known peers, and whether each is paused or sealed.
+    #[serde(default)]
+    pub members: Vec<Member>,
+    /// The sites that are retired or being retired.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retirements: Vec<RetirementStatus>,
+    /// The sinks, by tree and name.
+    pub sinks: Vec<SinkStatus>,
+    /// The sources, by tree and name.
+    #[serde(default)]
+    pub sources: Vec<SourceStatus>,
+    /// What the last shutdown had to abandon, if anything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_shutdown: Option<ShutdownReport>,
+    /// The problems from which the health is derived, in the order of its reasons.
     #[serde(default)]
     pub problems: Vec<HealthProblem>,
     /// For each tree that cannot merge deadlines yet, the sites that are not known to support that.
@@ -58,30 +112,10 @@ pub struct DetailedStatus {
     pub token_secrets: Option<usize>,
 }
 
-impl DetailedStatus {
-    /// Combines a status with the problems that were found at the same moment.
-    pub fn new(status: Status, problems: Vec<HealthProblem>) -> Self {
-        Self {
-            status,
-            problems,
-            homes: Vec::new(),
-            settings: None,
-            clock_ms: None,
-            joined_peers: Vec::new(),
-            awaited_upgrades: BTreeMap::new(),
-            evicting_sites: BTreeMap::new(),
-            sink_streams: BTreeMap::new(),
-            values: BTreeMap::new(),
-            memory: None,
-            backup: None,
-            latency: BTreeMap::new(),
-            token_secrets: None,
-        }
-    }
-
+impl Status {
     /// Keeps only the chosen trees and their details. Links, sinks, sources and problems stay.
     pub fn retain_trees(&mut self, is_kept: &dyn Fn(&str) -> bool) {
-        self.status.trees.retain(|tree| is_kept(&tree.name));
+        self.trees.retain(|tree| is_kept(&tree.name));
         self.homes.retain(|home| is_kept(&home.tree));
         self.awaited_upgrades.retain(|tree, _| is_kept(tree));
         self.evicting_sites.retain(|tree, _| is_kept(tree));
@@ -97,21 +131,20 @@ impl DetailedStatus {
         self.joined_peers.clear();
         self.latency.clear();
         self.problems.clear();
-        let status = &mut self.status;
-        for tree in &mut status.trees {
+        for tree in &mut self.trees {
             tree.held_parts.retain(|held| sees(&held.partner));
             tree.sagas.retain(|saga| saga.trees.iter().all(|name| sees(name)));
             if let Some(cause) = &mut tree.stuck_batch {
                 "the cause is shown only with a token for all trees".clone_into(cause);
             }
         }
-        status.peers.retain(|peer| sees(&peer.tree));
-        status.sinks.retain(|sink| sees(&sink.tree));
-        status.sources.retain(|source| sees(&source.tree));
-        (status.node, status.last_shutdown) = (None, None);
-        status.members.clear();
-        status.listen.refused.clear();
-        status.health.reasons.clear();
+        self.peers.retain(|peer| sees(&peer.tree));
+        self.sinks.retain(|sink| sees(&sink.tree));
+        self.sources.retain(|source| sees(&source.tree));
+        (self.node, self.last_shutdown) = (None, None);
+        self.members.clear();
+        self.listen.refused.clear();
+        self.health.reasons.clear();
     }
 }
 
@@ -134,21 +167,6 @@ impl Readiness {
         problems.retain(|problem| problem.blocks_readiness);
         let reasons = problems.iter().map(ToString::to_string).collect();
         Self { ready: problems.is_empty(), reasons, problems }
-    }
-
-    /// Returns the reasons as an error if the site is not ready.
-    ///
-    /// # Errors
-    /// Returns one reason for each problem.
-    pub fn into_result(self) -> Result<(), Vec<String>> {
-        if self.ready { Ok(()) } else { Err(self.reasons) }
-    }
-}
-
-/// For a site that describes its problems only as text.
-impl From<Result<(), Vec<String>>> for Readiness {
-    fn from(result: Result<(), Vec<String>>) -> Self {
-        Self { ready: result.is_ok(), reasons: result.err().unwrap_or_default(), problems: Vec::new() }
     }
 }
 
@@ -188,12 +206,10 @@ mod tests {
 
     #[test]
     fn only_the_problems_that_block_readiness_are_its_reasons() {
-        assert_eq!(Readiness::of(problems(&[LINK_STALLED])).into_result(), Ok(()));
+        assert!(Readiness::of(problems(&[LINK_STALLED])).ready);
         let readiness = Readiness::of(problems(&[LOG_FAILING, LINK_STALLED, CLOCK_SKEWED, RESEEDING]));
         assert_eq!(readiness.problems, problems(&[LOG_FAILING, CLOCK_SKEWED, RESEEDING]));
-        assert_eq!(
-            readiness.into_result().expect_err("not ready"),
-            ["log_failing", "clock_skewed", "reseeding"]
-        );
+        assert!(!readiness.ready);
+        assert_eq!(readiness.reasons, ["log_failing", "clock_skewed", "reseeding"]);
     }
 }

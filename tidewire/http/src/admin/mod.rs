@@ -67,7 +67,7 @@ impl Api {
             endpoint.parameters.iter().zip(&arguments).find(|(parameter, _)| parameter.name == "tree");
         let searches_trees = named.is_some_and(|(_, tree)| tree.is_none());
         let named = named.and_then(|(_, tree)| String::from_utf8(tree.clone()?).ok());
-        let action = endpoint.action(arguments)?;
+        let response = endpoint.call(&self.site, arguments)?;
         if self.site.is_isolated() && endpoint.method != admin::Method::Get {
             let message = "this site was started with --isolated, and accepts only admin commands that list or show \
                            something; run the command on the real site";
@@ -77,7 +77,7 @@ impl Api {
             // This error lists the trees that do exist.
             self.tree(tree)?;
         }
-        let response = action.execute(self.site.as_ref()).await.map_err(|error| {
+        let response = response.await.map_err(|error| {
             // Commands do not find a damaged tree, or anything in it.
             match named {
                 _ if error.kind() != ErrorKind::NotFound => error,

@@ -28,7 +28,7 @@ impl Api {
         let key = key.ok_or_else(|| invalid("key is missing; set it to the key to trace"))?;
         Tree::check_key(&key)?;
         self.tree(tree)?;
-        let trace = self.site.trace(tree, &key).await?;
+        let trace = self.site.trace_boxed(tree, &key).await?;
         let (key, key_base64) = text_or_base64(&key);
         Ok(json_answer(&TraceJson { key, key_base64, trace }))
     }

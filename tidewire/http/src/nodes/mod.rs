@@ -25,7 +25,6 @@ use tidewire_cluster::forwarding::{RedisListener, Routes};
 use tidewire_cluster::frontend::accepted_tokens::AcceptedTokens;
 use tidewire_cluster::frontend::drain::Drain;
 use tidewire_cluster::frontend::listener::{bind, bind_error};
-use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::internal::AbandonedClients;
 use tidewire_cluster::site::SiteNode;
 use tidewire_core::error::Error;

@@ -21,11 +21,11 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use tidewire_cluster::Cluster;
 use tidewire_cluster::frontend::accepted_tokens::{AcceptedTokens, OpenRequest};
 use tidewire_cluster::frontend::connection_budget::{ConnectionSlot, connection_limit};
 use tidewire_cluster::frontend::drain::Drain;
 use tidewire_cluster::frontend::listener::{ClientListener, bind, bind_error, check_open_port};
-use tidewire_cluster::frontend::site::Site;
 use tidewire_cluster::frontend::tls::handshake;
 use tidewire_cluster::frontend::write_timeout::WriteTimeout;
 use tidewire_connectors::tls::keep_current;
@@ -72,7 +72,7 @@ impl HttpServer {
     /// # Errors
     /// Returns `Unavailable` if the address cannot be bound yet, for example because it is in use. Returns `Invalid` if
     /// the process may not bind it, the token is empty, or other machines could reach the server without a token.
-    pub async fn start(config: HttpConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
+    pub async fn start(config: HttpConfig, site: Arc<Cluster>, tasks: &Tasks) -> Result<Self, Error> {
         if !config.asks_for_token() && !config.insecure_plaintext {
             check_open_port(PROTOCOL, config.address)?;
         }
@@ -85,7 +85,7 @@ impl HttpServer {
     pub fn start_on(
         (listener, accepted): (TcpListener, Vec<TcpStream>),
         mut config: HttpConfig,
-        site: Arc<dyn Site>,
+        site: Arc<Cluster>,
         tasks: &Tasks,
     ) -> Result<Self, Error> {
         if config.token.as_deref().is_some_and(|token| token.trim().is_empty()) {

@@ -11,8 +11,8 @@ use axum::response::{IntoResponse, Response};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tidewire_cluster::Cluster;
 use tidewire_cluster::config::StreamSettings;
-use tidewire_cluster::frontend::site::Site;
 use tidewire_connectors::http::{ServiceClient, SigningKey};
 use tidewire_core::error::Error;
 use tidewire_core::tasks::Tasks;
@@ -68,7 +68,7 @@ impl WebhookConfig {
 
 /// Returns the URL under which a receiver finds the streams of a tree. The short form is used only while it means that
 /// tree, which can change when a consumer moves or is loaded elsewhere.
-fn stream_root(site: &dyn Site, config: &HttpConfig, tree: &str, has_default_root: bool) -> String {
+fn stream_root(site: &Cluster, config: &HttpConfig, tree: &str, has_default_root: bool) -> String {
     let scheme = if config.certificate.is_some() { "https" } else { "http" };
     let base = config.webhooks.public_url.clone().unwrap_or_else(|| format!("{scheme}://{}", config.address));
     if has_default_root && default_streams_tree(site, config).is_ok_and(|default| default == tree) {
@@ -98,19 +98,19 @@ impl Api {
 }
 
 /// Makes a site send its webhooks. `config.address` must be the bound address.
-pub(crate) fn serve_webhooks(site: &Arc<dyn Site>, config: &HttpConfig, tasks: &Tasks) {
+pub(crate) fn serve_webhooks(site: &Arc<Cluster>, config: &HttpConfig, tasks: &Tasks) {
     let sender = SigningSender {
         site: Arc::downgrade(site),
         config: config.clone(),
         tasks: tasks.clone(),
         clients: Mutex::default(),
     };
-    site.serve_webhooks(config.webhooks.allowed.clone(), Arc::new(sender));
+    site.send_webhooks(config.webhooks.allowed.clone(), Arc::new(sender));
 }
 
 struct SigningSender {
     /// Weak, because the site owns the sender.
-    site: Weak<dyn Site>,
+    site: Weak<Cluster>,
     config: HttpConfig,
     tasks: Tasks,
     clients: Mutex<HashMap<String, Arc<ServiceClient>>>,

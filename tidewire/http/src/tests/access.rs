@@ -113,7 +113,7 @@ async fn a_token_allows_what_its_role_and_its_trees_say() {
     for request in [get, "GET /metrics", "GET /v1/nope"] {
         send("reader", request).refused(401, "unauthorized");
     }
-    *server.parts.site.reasons.lock() = vec!["tree parcels: the disk is full".to_owned()];
+    server.parts.site.report_reload(&["tree parcels: its settings are invalid".to_owned()]);
     for (who, reasons) in [("admin-old", 1), ("reader-old", 1), ("writer-old", 0)] {
         let status = send(who, "GET /v1/status").json();
         assert_eq!(status["health"]["reasons"].as_array().map(Vec::len), Some(reasons), "{who}");
@@ -129,9 +129,11 @@ async fn what_the_cluster_says_about_itself_is_there() {
     assert_eq!(server.get("/healthz").text(), "ok\n");
     let ready = server.get("/readyz");
     assert_eq!((ready.status, &ready.json()["ready"]), (200, &true.into()));
-    *server.parts.site.reasons.lock() = vec!["tree orders: the disk is full".to_owned()];
+    // Like a failing sink, full memory does not count with sinks=false.
+    server.parts.fill_memory();
     let ready = server.get("/readyz");
-    assert_eq!((ready.status, &ready.json()["reasons"][0]), (503, &"tree orders: the disk is full".into()));
+    assert_eq!((ready.status, &ready.json()["problems"][0]["kind"]), (503, &"memory_full".into()));
+    assert_eq!(ready.json()["reasons"][0], server.parts.site.readiness(true).reasons[0]);
     for (query, status) in [("sinks=false", 200), ("a=b&sinks=false", 200), ("sinks=true", 503), ("a", 503)] {
         assert_eq!(server.get(&format!("/readyz?{query}")).status, status, "{query}");
     }
@@ -210,7 +212,7 @@ async fn a_stop_lets_requests_in_flight_end_and_closes_what_is_idle() {
     busy.write_all(b"PUT /v1/trees/orders/keys/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\nab")
         .expect("sent");
     tokio::time::sleep(Duration::from_millis(200)).await;
-    server.parts.tasks.stop();
+    server.parts.begin_stop();
     assert_eq!(idle.read(&mut [0; 1024]).expect("an end"), 0);
     busy.write_all(b"cd").expect("still open");
     assert_eq!(read_answer(busy).status, 200);
@@ -239,7 +241,7 @@ async fn a_stop_leaves_no_request_without_an_answer() {
     let clients: Vec<_> = (0..8).map(|_| server.connect()).collect();
     let clients: Vec<_> = clients.into_iter().map(|stream| std::thread::spawn(move || ask(stream))).collect();
     tokio::time::sleep(Duration::from_millis(100)).await;
-    server.parts.tasks.stop();
+    server.parts.begin_stop();
     // Who comes now learns it from an answer, too.
     assert_eq!(ask(server.connect()), 1);
     // One who comes back at once holds up no stop.

@@ -58,7 +58,6 @@ async fn a_trace_needs_a_key_and_a_token_that_may_read_the_tree() {
     for query in ["", "key=", "key=k&key_base64=aw==", "key_base64=*"] {
         get(&format!("/v1/trees/orders/trace?{query}"), "orders").refused(400, "invalid");
     }
-    // The request is allowed and reaches the site, which in this test cannot trace.
-    assert!(get("/v1/trees/orders/trace?key=k", "orders").refused(404, "not_found").contains("tracing keys"));
+    assert_eq!(get("/v1/trees/orders/trace?key=k", "orders").status, 200);
     server.stop().await;
 }

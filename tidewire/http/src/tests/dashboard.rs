@@ -68,6 +68,7 @@ async fn pages_share_a_status_and_the_history_and_need_the_token() {
         role: Role::Read,
         trees: vec!["orders".to_owned()],
     }];
+    parts.site.report_reload(&["of another tree".to_owned()]);
     let server = parts.serve().await;
     assert_eq!(server.send("GET /", &[BROWSER], b"").status, 200, "the page holds nothing");
     assert_eq!(server.get("/ui/main.js").status, 200);
@@ -76,7 +77,6 @@ async fn pages_share_a_status_and_the_history_and_need_the_token() {
         server.get(call).refused(401, "unauthorized");
         assert_eq!(server.send(&format!("GET {call}"), &token, b"").status, 200, "{call}");
     }
-    server.parts.site.reasons.lock().push("of another tree".to_owned());
     let status = server.send("GET /v1/status?recent=true", &token, b"").json();
     assert_eq!(status["health"]["reasons"], serde_json::json!([]));
     assert_eq!(status["problems"], serde_json::json!([]));

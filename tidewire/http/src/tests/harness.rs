@@ -1,163 +1,46 @@
-//! The test fixture: a server with one tree, and a client that sends raw bytes.
+//! The test fixture: a server for a site with one tree, and a client that sends raw bytes.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
-use parking_lot::Mutex;
-use tidewire_cluster::frontend::site::Site;
-use tidewire_cluster::status::{
-    DetailedStatus, Health, HealthProblem, HealthState, ListenStatus, ProblemSubject, Status, problem_kinds,
-};
-use tidewire_core::clock::{HybridClock, SystemClock};
-use tidewire_core::cursors::{Readers, Registry};
+use tidewire_cluster::config::TreeConfig;
+use tidewire_cluster::{Cluster, ClusterConfig};
 use tidewire_core::disk::MemDisk;
-use tidewire_core::error::Error;
-use tidewire_core::gc::{self, GcReport};
-use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::limits::Limits;
-use tidewire_core::meta::{MemMeta, StoredCeiling};
-use tidewire_core::metrics::Metrics;
-use tidewire_core::random::Random;
+use tidewire_core::limits::{Limits, MemoryBound};
 use tidewire_core::tasks::{Tasks, Threads};
-use tidewire_core::tree::{Consistency, MergeMode, Tree, TreeConfig, TreeMetrics};
-use tidewire_core::wal::file::FileSource;
-use tidewire_core::wal::{CommitRunner, WalMetrics};
-use tokio_util::sync::CancellationToken;
+use tidewire_core::tree::Tree;
 
 use crate::api::Api;
 use crate::{HttpConfig, HttpServer};
 
-/// One cluster with the tree `orders`.
-pub(super) struct TestSite {
-    id: ClusterId,
-    tree: Tree,
-    metrics: Metrics,
-    consumers: Arc<Registry>,
-    /// The tree knows them, and does not keep them.
-    _readers: Arc<Readers>,
-    pub(super) reasons: Mutex<Vec<String>>,
-    stop: CancellationToken,
-}
-
-impl Site for TestSite {
-    fn id(&self) -> &ClusterId {
-        &self.id
-    }
-
-    fn find_tree(&self, name: &str) -> Option<Tree> {
-        (name == "orders").then(|| self.tree.clone())
-    }
-
-    fn trees(&self) -> Vec<Tree> {
-        vec![self.tree.clone()]
-    }
-
-    fn status(&self) -> Status {
-        Status {
-            cluster: self.id.to_string(),
-            version: "1".to_owned(),
-            boot: "2".to_owned(),
-            uptime_seconds: 3,
-            listen: ListenStatus::default(),
-            health: Health { state: HealthState::Ok, reasons: self.reasons.lock().clone() },
-            node: None,
-            trees: Vec::new(),
-            peers: Vec::new(),
-            members: Vec::new(),
-            retirements: Vec::new(),
-            sinks: Vec::new(),
-            sources: Vec::new(),
-            last_shutdown: None,
-        }
-    }
-
-    fn detailed_status(&self) -> DetailedStatus {
-        let problem = |reason| HealthProblem::new(problem_kinds::LOG_FAILING, ProblemSubject::site(), reason);
-        let problems = self.reasons.lock().clone().into_iter().map(problem).collect();
-        DetailedStatus::new(self.status(), problems)
-    }
-
-    fn gc<'a>(&'a self, _tree: &'a str, dry_run: bool) -> BoxFuture<'a, Result<GcReport, Error>> {
-        let options = gc::PassOptions { dry_run, may_snapshot: true, ..gc::PassOptions::default() };
-        Box::pin(async move { gc::collect(&self.tree, &self.consumers, options).await })
-    }
-
-    fn metrics(&self) -> &Metrics {
-        &self.metrics
-    }
-
-    fn readiness(&self) -> Result<(), Vec<String>> {
-        let reasons = self.reasons.lock().clone();
-        if reasons.is_empty() { Ok(()) } else { Err(reasons) }
-    }
-
-    fn readiness_without_sinks(&self) -> Result<(), Vec<String>> {
-        Ok(())
-    }
-
-    fn stop_token(&self) -> CancellationToken {
-        self.stop.clone()
-    }
-}
-
-/// What a server is made of.
+/// What a server is made of: a site in memory with the tree `orders`, and the server's own tasks and settings.
 pub(super) struct Parts {
     pub(super) tree: Tree,
     pub(super) disk: MemDisk,
     pub(super) tasks: Tasks,
-    pub(super) site: Arc<TestSite>,
+    pub(super) site: Arc<Cluster>,
     pub(super) config: HttpConfig,
+    memory: Arc<MemoryBound>,
 }
 
 impl Parts {
     pub(super) async fn new(threads: Threads) -> Self {
-        let (tasks, disk, metrics) = (Tasks::new(threads), MemDisk::new(), Metrics::default());
-        let limits = Limits { max_record_bytes: 64 * 1024, ..Limits::default() };
-        let id = ClusterId::new("eu-west").expect("a name");
-        let ceiling = Arc::new(StoredCeiling::new(Arc::new(MemMeta::new())));
-        let clock = HybridClock::open(Arc::new(SystemClock), ceiling, Duration::from_secs(30)).await;
-        let runner = match threads {
-            Threads::Spawn => CommitRunner::new(tasks.clone()),
-            Threads::Inline => {
-                CommitRunner::simulated(tasks.clone(), Duration::from_millis(1), Random::from_seed(1))
-            }
-        };
-        let (dir, files) = (PathBuf::from("/data/trees/orders"), Arc::new(disk.clone()));
-        let log = FileSource::new(files, &dir, limits.clone(), tasks.clone());
-        let tree = Tree::open(TreeConfig {
-            cluster: id.clone(),
-            name: TreeName::new("orders").expect("a name"),
-            dir,
-            partitions: 4,
-            merge: MergeMode::LastWriterWins,
-            consistency: Consistency::Causal,
-            interest: tidewire_core::record::Interest::all(),
-            limits: limits.clone(),
-            disk: Arc::new(disk.clone()),
-            log: Arc::new(log),
-            clock: Arc::new(clock.expect("a clock")),
-            letters: None,
-            tasks: tasks.clone(),
-            runner,
-            random: Random::from_seed(2),
-            wal_metrics: WalMetrics::new(&metrics),
-            tree_metrics: TreeMetrics::new(&metrics),
-        })
-        .await
-        .expect("a tree");
-        let stop = tasks.stop_token();
-        let (meta, name) = (Arc::new(MemMeta::new()), tree.identity().tree.clone());
-        let consumers = Arc::new(Registry::open(meta.clone(), &name).await.expect("empty"));
-        let readers = Arc::new(Readers::open(meta, &name, consumers.clone()).await.expect("empty"));
-        tree.know_readers(&readers);
-        let reasons = Mutex::default();
-        let site = TestSite { id, tree: tree.clone(), metrics, consumers, _readers: readers, reasons, stop };
+        // The log is trimmed only when a test asks for it.
+        let limits = Limits { max_record_bytes: 64 * 1024, gc_floor: Duration::ZERO, ..Limits::default() };
         let config = HttpConfig::new("127.0.0.1:0".parse().expect("an address"), &limits);
-        Self { tree, disk, tasks, site: Arc::new(site), config }
+        let (disk, memory) = (MemDisk::new(), limits.memory.clone());
+        let mut settings = ClusterConfig::new("eu-west", "/data");
+        settings.trees.push(TreeConfig::new("orders"));
+        let builder = Cluster::builder(settings).in_memory().disk(Arc::new(disk.clone())).limits(limits);
+        let builder = match threads {
+            Threads::Spawn => builder,
+            Threads::Inline => builder.simulated(Duration::from_millis(1)),
+        };
+        let site = Arc::new(builder.open().await.expect("the site opens"));
+        let tree = site.find_tree("orders").expect("it is configured");
+        Self { tree, disk, tasks: Tasks::new(threads), site, config, memory }
     }
 
     /// The API without a socket.
@@ -168,6 +51,24 @@ impl Parts {
     pub(super) async fn serve(self) -> Served {
         let server = HttpServer::start(self.config.clone(), self.site.clone(), &self.tasks).await;
         Served { address: server.expect("it binds").address(), parts: self }
+    }
+
+    /// Makes the site believe that it has reached its memory limit.
+    pub(super) fn fill_memory(&self) {
+        self.memory.resize(&MemoryBound::new(1 << 30, || Some(1 << 30)));
+    }
+
+    /// Tells the server to stop, as the site does at a shutdown.
+    pub(super) fn begin_stop(&self) {
+        self.site.stop_token().cancel();
+    }
+
+    /// Waits until the server has stopped, and then stops the site.
+    pub(super) async fn stop(&self) {
+        self.begin_stop();
+        self.tasks.join().await;
+        self.site.abort().await;
+        assert_eq!([self.tasks.panics(), self.site.tasks().panics()].concat(), [""; 0]);
     }
 }
 
@@ -214,8 +115,7 @@ impl Served {
     }
 
     pub(super) async fn stop(self) {
-        self.parts.tasks.join().await;
-        assert_eq!(self.parts.tasks.panics(), Vec::<String>::new());
+        self.parts.stop().await;
     }
 
     pub(super) fn connect(&self) -> TcpStream {

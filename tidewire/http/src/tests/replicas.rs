@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use tidewire_cluster::frontend::site::Site;
 use tidewire_core::id::ClusterId;
 use tidewire_core::reports::{PeerRole, ReportPolicy};
 

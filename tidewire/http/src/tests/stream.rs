@@ -275,8 +275,9 @@ async fn an_idle_stream_sends_an_empty_line_every_15_seconds() {
         assert_eq!(lines.next().await.expect("goes on").expect("no error"), "\n");
         assert_eq!(began.elapsed().as_secs(), round * 15);
     }
-    parts.tasks.join().await;
+    parts.begin_stop();
     assert!(lines.next().await.is_none());
+    parts.stop().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -297,7 +298,7 @@ async fn streams_over_their_number_are_429_until_one_ends() {
     );
     streams.pop();
     assert!(open().await.is_ok());
-    parts.tasks.join().await;
+    parts.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -4,7 +4,6 @@ use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tidewire_cluster::frontend::site::Site;
 use tidewire_core::tasks::Threads;
 use tidewire_core::tree::{Append, Fork, StreamOptions};
 

@@ -17,9 +17,9 @@ pub(super) use files::FILES;
 use files::{PageFile, is_opened};
 pub(super) use files::{asks_for_page, page};
 use parking_lot::Mutex;
+use tidewire_cluster::Cluster;
 use tidewire_cluster::frontend::access::Caller;
-use tidewire_cluster::frontend::site::Site;
-use tidewire_cluster::status::DetailedStatus;
+use tidewire_cluster::status::Status;
 use tidewire_core::error::Error;
 use tidewire_core::tasks::Tasks;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -61,7 +61,7 @@ pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpC
 /// A status, and its JSON for callers who may see all of it.
 struct Taken {
     at: Instant,
-    status: DetailedStatus,
+    status: Status,
     json: Bytes,
 }
 
@@ -75,7 +75,7 @@ pub(super) struct Ui {
 
 impl Ui {
     /// Starts sampling the status until the site stops.
-    pub(super) fn start(site: &Arc<dyn Site>, tasks: &Tasks) -> Self {
+    pub(super) fn start(site: &Arc<Cluster>, tasks: &Tasks) -> Self {
         let history = Arc::<Mutex<History>>::default();
         tasks.spawn("history of the status", take_figures(site.clone(), history.clone()));
         Self { status: Mutex::default(), history, written: Mutex::default() }
@@ -90,7 +90,7 @@ tidewire_core::metrics! {
     }
 }
 
-async fn take_figures(site: Arc<dyn Site>, history: Arc<Mutex<History>>) {
+async fn take_figures(site: Arc<Cluster>, history: Arc<Mutex<History>>) {
     let stop = site.stop_token();
     let metrics = site.metrics();
     let mut ticks = tokio::time::interval(EVERY);
@@ -126,11 +126,10 @@ impl Api {
         let mut shared = self.ui.status.lock();
         let fresh = shared.take().filter(|taken| taken.at.elapsed() < RECENT);
         let taken = shared.insert(fresh.unwrap_or_else(|| {
-            let mut detailed = self.site.detailed_status();
-            detailed.status.listen.http.get_or_insert_with(|| self.config.address.to_string());
-            let json =
-                serde_json::to_vec(&detailed).expect("plain data with text for keys always serializes");
-            Taken { at: Instant::now(), status: detailed, json: json.into() }
+            let mut status = self.site.status();
+            status.listen.http.get_or_insert_with(|| self.config.address.to_string());
+            let json = serde_json::to_vec(&status).expect("plain data with text for keys always serializes");
+            Taken { at: Instant::now(), status, json: json.into() }
         }));
         if !caller.is_limited() {
             return json_body(taken.json.clone());

@@ -100,10 +100,9 @@ impl Connection {
             self.run_buffered_commands(close).await?;
             self.commit(close).await?;
             if let Some(began) = self.began.take()
-                && let Some(latencies) =
-                    self.executor.session.server.open.get().and_then(|open| open.site.latencies())
+                && let Some(open) = self.executor.session.server.open.get()
             {
-                latencies.redis.record(began);
+                open.site.latencies().redis.record(began);
             }
             if self.executor.session.subscriptions.is_some() {
                 self.deliver_messages().await?;

@@ -41,8 +41,7 @@ pub(crate) struct Departure {
 impl Departure {
     pub(crate) fn new(session: &mut Session, protocol: Protocol) -> Result<Self, CommandError> {
         let client = session.take_client()?;
-        let links = client.server.site()?.client_links();
-        let links = links.ok_or(CommandError::fixed("ERR this server cannot reach the home of the tree"))?;
+        let links = client.server.site()?.clone();
         let greeting = Greeting::of(session, protocol)?;
         let (server, database, tree) = (client.server, client.database, client.tree);
         Ok(Self { server, database, tree, links, greeting, reason: None })

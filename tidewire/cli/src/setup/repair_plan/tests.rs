@@ -72,7 +72,7 @@ fn report(site: ProfileSite, text: &str) -> SiteReport {
         site,
         client: Client::new(&Connection { url: Some(URL.into()), ..Connection::default() })
             .expect("an address"),
-        detailed: serde_json::from_value(json.clone()).expect("a status"),
+        status: serde_json::from_value(json.clone()).expect("a status"),
         json,
         trees: serde_json::from_value(trees.iter().map(tree).collect()).expect("trees"),
         deleted_trees: names("deleted"),

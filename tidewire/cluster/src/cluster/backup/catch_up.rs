@@ -47,7 +47,7 @@ pub(in crate::cluster) struct RestoreState {
 
 /// The part of a site that recovers its own writes from its peers after a restore or a rejoin.
 #[derive(Clone, Copy)]
-pub(in crate::cluster) struct Restoration<'a> {
+pub(crate) struct Restoration<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) state: &'a RestoreState,
     pub(super) meta: &'a Meta,
@@ -55,7 +55,7 @@ pub(in crate::cluster) struct Restoration<'a> {
 }
 
 impl Cluster {
-    pub(in crate::cluster) fn restoration(&self) -> Restoration<'_> {
+    pub(crate) fn restoration(&self) -> Restoration<'_> {
         Restoration { cluster: self, state: &self.0.restored, meta: &self.0.meta, links: &self.0.links }
     }
 }

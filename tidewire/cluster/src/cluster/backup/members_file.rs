@@ -86,7 +86,7 @@ impl Restoration<'_> {
 
     /// Returns whether the site runs from a folder that has the file.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) fn has_members_file(self) -> bool {
+    pub(crate) fn has_members_file(self) -> bool {
         self.cluster.0.rejoin.file.as_ref().is_some_and(|file| file.path.exists())
     }
 

@@ -24,8 +24,7 @@ use super::list::{BackupFile, BackupList};
 use super::reader::{check_file, unless_replaced};
 use super::storage::{BackupDestination, Piece, pieces};
 use super::{DirectoryBackup, StoreBackup};
-use crate::admin::AdminRequest;
-use crate::admin::maintenance::{BackupProgress, WriteBackup};
+use crate::admin::maintenance::BackupProgress;
 use crate::cluster::directory::VERSION_WITH_FEATURES;
 use crate::cluster::handle::Cluster;
 
@@ -50,14 +49,14 @@ impl Cluster {
     #[doc(hidden)]
     #[inline(never)]
     pub fn backup<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Value, Error>> {
-        self.request_backup(Some(name))
+        self.request_backup(Some(name)).map(|progress| Ok(serde_json::json!(progress?))).boxed()
     }
 
     /// Like [`backup`](Self::backup). A backup without a name gets one with the date and time.
-    pub(in crate::cluster) fn request_backup<'a>(
+    pub(crate) fn request_backup<'a>(
         &'a self,
         name: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Value, Error>> {
+    ) -> BoxFuture<'a, Result<BackupProgress, Error>> {
         Box::pin(async move {
             // Requests without a name share one queue, so that a repeated one finds its backup.
             let (queue, is_dated) = (name.unwrap_or_default(), name.is_none());
@@ -96,7 +95,7 @@ impl Cluster {
                     BackupProgress { name: queue.to_owned(), done: false, ..BackupProgress::default() }
                 }
             };
-            Ok(WriteBackup::respond(BackupProgress { resumed, ..progress }))
+            Ok(BackupProgress { resumed, ..progress })
         })
     }
 

@@ -7,7 +7,8 @@ use crate::cluster::handle::Cluster;
 impl Cluster {
     /// Returns the names of those reasons, as listed in `docs/reference/http.md`. Ordinary replication lag is not among them.
     /// Every page of a scan asks, so this looks only at the one tree.
-    pub(in crate::cluster) fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
+    #[doc(hidden)]
+    pub fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
         let (name, links) = (&tree.identity().tree, &self.0.links);
         let (is_restoring, first_catch_up) = (LogView::is_catching_up(tree), self.first_catch_up_gap(tree));
         let is_log_behind = matches!(self.refusal_of_log(tree), Some((GateReason::LogBehind, _)));

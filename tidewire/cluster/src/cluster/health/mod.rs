@@ -34,7 +34,7 @@ use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::problem_starts::ProblemStarts;
 use crate::status::{
-    Cause, DeadStatus, DetailedStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
+    Cause, DeadStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
     ProblemSeverity, ProblemSubject, Readiness, SagaStatus, SharedSettings, SinkStatus, SnapshotStatus,
     SourceStatus, Status, TreeStatus, UnattendedConsumerStatus, causes, problem_kinds,
 };
@@ -54,18 +54,17 @@ pub(super) struct HealthMemory {
 }
 
 impl Cluster {
-    /// Returns the current status of the site, with its trees, peers, sinks, sources and health.
+    /// Returns the current status of the site, with its trees, peers, sinks, sources, health and problems.
     pub fn status(&self) -> Status {
-        self.detailed_status().status
-    }
-
-    /// Returns the [`status`](Self::status) together with the [`problems`](Self::problems) of the same moment.
-    pub fn detailed_status(&self) -> DetailedStatus {
         let (peers, sinks, sources) = (self.links(), self.0.sinks.status(), self.sources());
         let problems = levels::without_consequences(self.problems_of(&peers, &sinks, &sources));
         let problems = RecreatedLogs::of(self, &peers).replace_consequences(problems);
         let redis = self.0.redis.lock().clone();
-        let status = Status {
+        #[cfg(feature = "server")]
+        let (backup, latency) = (self.backup_status(), self.0.latencies.status());
+        #[cfg(not(feature = "server"))]
+        let (backup, latency) = (None, BTreeMap::new());
+        Status {
             cluster: self.id().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             boot: format!("{:016x}", self.boot().get()),
@@ -86,10 +85,8 @@ impl Cluster {
             sinks,
             sources,
             last_shutdown: self.last_shutdown(),
-        };
-        let settings = SharedSettings::of(&self.0.config());
-        DetailedStatus {
-            settings: Some(settings),
+            problems,
+            settings: Some(SharedSettings::of(&self.0.config())),
             clock_ms: Some(self.0.links.wall.now_millis()),
             joined_peers: self.0.links.joined_peers(),
             // An isolated site only stands in for the homes.
@@ -99,11 +96,9 @@ impl Cluster {
             sink_streams: self.sink_streams(),
             values: self.value_statuses(),
             memory: crate::memory::status(&self.0.limits.memory),
-            #[cfg(feature = "server")]
-            backup: self.backup_status(),
-            #[cfg(feature = "server")]
-            latency: self.0.latencies.status(),
-            ..DetailedStatus::new(status, problems)
+            backup,
+            latency,
+            token_secrets: None,
         }
     }
 
@@ -155,24 +150,8 @@ impl Cluster {
     /// Checks that the site is ready: it accepts writes, its sinks are working, and if its data directory is new, it has
     /// caught up with its peers.
     ///
-    /// # Errors
-    /// Returns one reason for each problem.
-    pub fn readiness(&self) -> Result<(), Vec<String>> {
-        self.detailed_readiness(true).into_result()
-    }
-
-    /// Like [`readiness`](Self::readiness), but ignores sinks and the memory limit, at which reads and deletes
-    /// still work.
-    ///
-    /// # Errors
-    /// Returns one reason for each problem.
-    pub fn readiness_without_sinks(&self) -> Result<(), Vec<String>> {
-        self.detailed_readiness(false).into_result()
-    }
-
-    /// Like [`readiness`](Self::readiness), but also returns the problems. Sinks and the memory limit count only if
-    /// `with_sinks` is set.
-    pub fn detailed_readiness(&self, with_sinks: bool) -> Readiness {
+    /// Without `with_sinks`, it ignores the sinks, and also the memory limit, at which reads and deletes still work.
+    pub fn readiness(&self, with_sinks: bool) -> Readiness {
         let of_node = self.0.tenure.iter().flat_map(Tenure::dated_failures).collect();
         let links = self.links();
         let mut problems = self.serving_problems(&links, of_node);

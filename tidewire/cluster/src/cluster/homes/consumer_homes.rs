@@ -168,7 +168,7 @@ impl Cluster {
     /// Makes the consumers follow streams that were moved to `to`, or taken over if it is `None`, and returns the
     /// command's response. `prefix` is as a client wrote it.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn follow_streams(
+    pub(crate) async fn follow_streams(
         &self,
         (tree, prefix, to): (&str, &str, Option<&str>),
         streams: Vec<String>,
@@ -201,7 +201,7 @@ impl Cluster {
 
     /// Moves a consumer to the site `to`, or takes it over if that is `None`.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn change_consumer_home(
+    pub(crate) async fn change_consumer_home(
         &self,
         tree: &str,
         name: &str,

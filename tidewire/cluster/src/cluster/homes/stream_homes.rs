@@ -96,7 +96,7 @@ impl Cluster {
 
     /// Moves streams to the site `to`, or takes them over if it is `None`. `prefix` is as a client wrote it.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn change_homes(
+    pub(crate) async fn change_homes(
         &self,
         tree: &str,
         prefix: &str,
@@ -113,7 +113,7 @@ impl Cluster {
     /// Returns the first rolled-back items of a stream, and their total number. If `append` is set, appends all of them
     /// again.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn left_out_items(
+    pub(crate) async fn left_out_items(
         &self,
         tree: &str,
         path: &str,

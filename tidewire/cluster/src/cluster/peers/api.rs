@@ -94,15 +94,6 @@ impl Cluster {
         self.0.links.connect(&self.0.random).await
     }
 
-    /// Like [`seal_site`](Self::seal_site), but returns only the number of log bytes that were retained for the site
-    /// alone. Writes that could not be fetched are logged.
-    ///
-    /// # Errors
-    /// Fails like [`seal_site`](Self::seal_site).
-    pub async fn seal_peer(&self, id: &str) -> Result<u64, Error> {
-        Ok(self.seal_site(id).await?.freed_bytes)
-    }
-
     /// Returns all configured and added peers, and whether each is paused or sealed.
     pub fn peers(&self) -> Vec<Member> {
         self.0.links.members()

@@ -1,4 +1,4 @@
-//! The admin commands that add a peer and change its settings.
+//! The admin commands about peers that do more than call one method of the library.
 
 use std::collections::BTreeMap;
 
@@ -6,19 +6,20 @@ use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 
-use crate::admin::peers::ConfiguredPeer;
+use crate::admin::peers::{AffectedPeer, ConfiguredPeer};
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, mailbox_of_command, peer_with};
+use crate::status::{Member, PeerSource};
 
 impl Cluster {
-    pub(in crate::cluster) async fn add_peer_by_command(&self, peer: Peer) -> Result<ConfiguredPeer, Error> {
+    pub(crate) async fn add_peer_by_command(&self, peer: Peer) -> Result<ConfiguredPeer, Error> {
         let peer = self.with_permitted_mailbox(peer)?;
         self.check_against_configuration(&peer)?;
         let answer = ConfiguredPeer { peer: peer.id.clone() };
         self.keep_peer(peer).await.map(|()| answer)
     }
 
-    pub(in crate::cluster) async fn set_peer_by_command(
+    pub(crate) async fn set_peer_by_command(
         &self,
         id: &str,
         settings: BTreeMap<String, Value>,
@@ -31,6 +32,36 @@ impl Cluster {
         let peer = if sets_mailbox { self.with_permitted_mailbox(peer)? } else { peer };
         self.check_against_configuration(&peer)?;
         self.set_peer(peer).await.map(|()| ConfiguredPeer { peer: id.to_owned() })
+    }
+
+    pub(crate) async fn resume_peer_by_command(&self, id: String) -> Result<AffectedPeer, Error> {
+        let was_retired = self.retirements().iter().any(|retired| retired.id == id);
+        let was_sealed = self.peers().iter().any(|member| member.sealed && member.id == id);
+        self.resume_peer(&id).await?;
+        // The consumers and streams of a site that is only sealed can have failed over too.
+        let mut warning = (was_retired || was_sealed).then(|| {
+            format!(
+                "{id} may bring commits of sagas that only it had, and another site may have repeated them; \
+                 stream items that only {id} had are listed by `tidewire streams rolled-back`"
+            )
+        });
+        if let Some(late_writes) = self.0.homes.readmission_warning(&id).filter(|_| was_retired) {
+            warning = warning.map(|warning| format!("{warning}; {late_writes}"));
+        }
+        Ok(AffectedPeer { readmitted: was_retired.then_some(true), warning, ..AffectedPeer::new(id) })
+    }
+
+    /// Refuses to remove a peer that the configuration lists, because it would come back at the next start.
+    pub(crate) fn demand_unlisted(&self, id: &str) -> Result<(), Error> {
+        let listed = |member: &Member| member.id == id && member.source == PeerSource::Listed;
+        if !self.peers().iter().any(listed) {
+            return Ok(());
+        }
+        let message = format!(
+            "peer {id} is listed in the configuration and would return at the next start or reload; \
+             delete it from the file and send SIGHUP, or remove it temporarily with until_restart"
+        );
+        Err(Error::new(ErrorKind::Conflict, message))
     }
 
     fn with_permitted_mailbox(&self, peer: Peer) -> Result<Peer, Error> {

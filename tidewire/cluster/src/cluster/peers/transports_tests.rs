@@ -287,11 +287,11 @@ async fn a_failed_listener_is_reported_until_it_listens_again() {
     tokio::time::sleep(Duration::from_secs(20)).await;
     let problem =
         a.problems().into_iter().find(|it| it.is(problem_kinds::LISTENER_FAILING)).expect("reported");
-    assert!(problem.to_string().contains("\"ship\"") && a.readiness().is_err(), "{problem}");
+    assert!(problem.to_string().contains("\"ship\"") && !a.readiness(true).ready, "{problem}");
 
     drop(squatter);
     arrives(&c, &[&a]).await;
-    assert_eq!((a.problems(), a.readiness()), (vec![], Ok(())));
+    assert_eq!((a.problems(), a.readiness(true).ready), (vec![], true));
     stop(&[a, c]).await;
 }
 
@@ -327,7 +327,7 @@ async fn a_site_starts_and_stays_ready_while_the_medium_of_its_transport_is_down
         let late = Late { inner: Proving(sea.own.endpoint(&id)), up_at, hangs };
         let a = sea.builder(plain("a")).transport(Arc::new(late)).open().await.expect("opens");
         assert!(a.problems().iter().any(|problem| problem.is(problem_kinds::TRANSPORT_UNREACHABLE)));
-        assert_eq!((a.readiness(), a.replication_address()), (Ok(()), None));
+        assert_eq!((a.readiness(true).ready, a.replication_address()), (true, None));
 
         let b = sea.open(plain("b")).await;
         a.add_peer(own_way("b")).await.expect("added");

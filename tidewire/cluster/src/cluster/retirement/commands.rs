@@ -20,8 +20,7 @@ use super::progress::Progress;
 use super::table::NoticeRecord;
 use crate::cluster::handle::Cluster;
 use crate::retirement::{
-    RetireOptions, RetiredSiteSummary, RetiredTreeSummary, RetirementReport, RetirementStage,
-    RetirementState, RetirementSummary,
+    RetireOptions, RetiredSite, RetiredTree, RetirementReport, RetirementStage, RetirementState,
 };
 
 /// How often a command checks its progress.
@@ -65,18 +64,6 @@ impl Drop for OpenInquiry<'_> {
 }
 
 impl Cluster {
-    /// Like [`retire_sites`](Self::retire_sites), but the report does not list the sources that move to the heir.
-    ///
-    /// # Errors
-    /// Fails like [`retire_sites`](Self::retire_sites).
-    pub async fn retire_peers(
-        &self,
-        ids: &[&str],
-        options: &RetireOptions,
-    ) -> Result<RetirementReport, Error> {
-        self.retire_sites(ids, options).await.map(RetirementReport::from)
-    }
-
     /// Retires sites that are permanently lost, on all remaining sites.
     ///
     /// The survivors refuse links from the lost sites, exchange their last writes until each has all that any had, and
@@ -96,22 +83,22 @@ impl Cluster {
     ///
     /// Also returns `Unavailable` if the notice cannot be stored or the site is stopping, and `Conflict` if a site is
     /// readmitted during the call.
-    pub async fn retire_sites(
+    pub async fn retire_peers(
         &self,
         ids: &[&str],
         options: &RetireOptions,
-    ) -> Result<RetirementSummary, Error> {
-        self.retirement().retire_sites_boxed(ids, options).await
+    ) -> Result<RetirementReport, Error> {
+        self.retirement().retire_peers_boxed(ids, options).await
     }
 }
 
 impl<'a> RetirementDriver<'a> {
     #[inline(never)]
-    fn retire_sites_boxed(
+    fn retire_peers_boxed(
         self,
         ids: &'a [&'a str],
         options: &'a RetireOptions,
-    ) -> BoxFuture<'a, Result<RetirementSummary, Error>> {
+    ) -> BoxFuture<'a, Result<RetirementReport, Error>> {
         Box::pin(async move {
             let (heirs, started) = (self.choose_heirs(ids, options)?, Instant::now());
             let table = self.state.table();
@@ -147,10 +134,9 @@ impl<'a> RetirementDriver<'a> {
     }
 
     /// Warns of the consumers, sinks and sources that the heir has taken over, but that do not work there.
-    async fn add_inherited_problems(self, report: &mut RetirementSummary) -> Result<(), Error> {
-        let has_work =
-            |tree: &RetiredTreeSummary| tree.consumers.count + tree.sinks.count + tree.sources.count > 0;
-        for RetiredSiteSummary { id, heir, trees } in &report.sites {
+    async fn add_inherited_problems(self, report: &mut RetirementReport) -> Result<(), Error> {
+        let has_work = |tree: &RetiredTree| tree.consumers.count + tree.sinks.count + tree.sources.count > 0;
+        for RetiredSite { id, heir, trees } in &report.sites {
             if report.state == RetirementState::Complete && trees.iter().any(has_work) {
                 let (lost, heir) = (ClusterId::new(id)?, ClusterId::new(heir)?);
                 report.warnings.extend(self.ask_heir(&lost, &heir).await?);
@@ -312,7 +298,7 @@ impl<'a> RetirementDriver<'a> {
     }
 
     /// Returns the report of a dry run.
-    fn plan(self, answers: &[Progress], accept_loss: bool) -> RetirementSummary {
+    fn plan(self, answers: &[Progress], accept_loss: bool) -> RetirementReport {
         let mut report = empty_report(RetirementState::Planned);
         for progress in answers {
             let listed = |tree: &str| {
@@ -328,7 +314,7 @@ impl<'a> RetirementDriver<'a> {
     }
 
     /// Returns the report once the command should stop waiting.
-    fn outcome(self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementSummary>, Error> {
+    fn outcome(self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementReport>, Error> {
         let retirements = self.state;
         let (table, surveys) = (retirements.table(), retirements.state.lock().surveys.clone());
         let mut all = Vec::new();
@@ -376,7 +362,7 @@ impl<'a> RetirementDriver<'a> {
 
     fn add_site(
         self,
-        report: &mut RetirementSummary,
+        report: &mut RetirementReport,
         progress: &Progress,
         listed: impl Fn(&str) -> Option<Estate>,
     ) {
@@ -392,7 +378,7 @@ impl<'a> RetirementDriver<'a> {
             let Estate { streams, consumers, sinks, sources, homes } = estate;
             let writes = level.standings.values().map(|standing| standing.writes).max().unwrap_or(0);
             let last_write_ms = level.standings.values().map(|standing| standing.last_write_ms).max();
-            RetiredTreeSummary {
+            RetiredTree {
                 tree,
                 writes,
                 last_write_ms: last_write_ms.filter(|ms| *ms > 0),
@@ -404,7 +390,7 @@ impl<'a> RetirementDriver<'a> {
             }
         };
         let trees = levels.iter().filter(|level| level.is_involved).map(of_tree).collect();
-        report.sites.push(RetiredSiteSummary { id: lost.to_string(), heir: heir.to_string(), trees });
+        report.sites.push(RetiredSite { id: lost.to_string(), heir: heir.to_string(), trees });
     }
 
     /// Readmits a site on all sites if it is retired here, or if a peer says so. Returns whether it was retired here,
@@ -430,8 +416,8 @@ impl<'a> RetirementDriver<'a> {
     }
 }
 
-fn empty_report(state: RetirementState) -> RetirementSummary {
-    RetirementSummary { state, sites: Vec::new(), obstacles: Vec::new(), warnings: Vec::new() }
+fn empty_report(state: RetirementState) -> RetirementReport {
+    RetirementReport { state, sites: Vec::new(), obstacles: Vec::new(), warnings: Vec::new() }
 }
 
 fn still_linked(lost: &ClusterId, survivor: &ClusterId) -> Error {

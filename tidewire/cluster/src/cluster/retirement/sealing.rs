@@ -70,7 +70,7 @@ impl Source {
 
 impl Cluster {
     /// Seals a site that is gone, on this site only. To do that on all sites and hand over its streams, consumers,
-    /// sinks and sources as well, use [`retire_sites`](Self::retire_sites).
+    /// sinks and sources as well, use [`retire_peers`](Self::retire_peers).
     ///
     /// First, the writes of that site that connected peers have are fetched, even from peers with `forward = false`.
     /// Then, until it is [resumed](Self::resume_peer), no log is retained for it, nothing waits for its writes, and its
@@ -79,14 +79,14 @@ impl Cluster {
     /// # Errors
     /// Returns `NotFound` if the site is unknown, and `Conflict` if it is connected to this site. Returns `Unavailable`
     /// if the seal cannot be stored, or if writes are still arriving after 40 s; call it again in that case.
-    pub async fn seal_site(&self, id: &str) -> Result<SealReport, Error> {
-        self.retirement().seal_site_boxed(id).await
+    pub async fn seal_peer(&self, id: &str) -> Result<SealReport, Error> {
+        self.retirement().seal_peer_boxed(id).await
     }
 }
 
 impl<'a> RetirementDriver<'a> {
     #[inline(never)]
-    fn seal_site_boxed(self, id: &'a str) -> BoxFuture<'a, Result<SealReport, Error>> {
+    fn seal_peer_boxed(self, id: &'a str) -> BoxFuture<'a, Result<SealReport, Error>> {
         Box::pin(async move {
             let lost = ClusterId::new(id)?;
             self.links.check_sealable(&lost)?;

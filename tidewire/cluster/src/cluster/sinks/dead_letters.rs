@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::Value;
 use tidewire_connectors::format::RowRedactor;
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::{Error, ErrorKind};
@@ -16,65 +15,66 @@ use tidewire_core::tree::{ChangeView, Tree};
 
 use super::registry::{kept_key, stored};
 use super::resend::dot_text;
-use crate::admin::AdminRequest;
 use crate::admin::dead_letters::{
-    DropSinkDeadLetter, DroppedDeadLetter, GetSinkDeadLetter, ListSinkDeadLetters, ReplaySinkDeadLetter,
-    ReplayedDeadLetter, SinkDeadLetter, SinkDeadLetterContents, SinkDeadLetters,
+    DroppedDeadLetter, ReplayedDeadLetter, SinkDeadLetter, SinkDeadLetterContents, SinkDeadLetters,
 };
 use crate::cluster::handle::Cluster;
 use crate::config::SinkConfig;
-use crate::frontend::admin_command::LetterAction;
 use crate::record_text::op_name;
 
 impl Cluster {
-    pub(in crate::cluster) async fn carry_out_sink_letters(
+    pub(crate) async fn list_sink_letters(&self, tree: &str, name: &str) -> Result<SinkDeadLetters, Error> {
+        let (letters, names) = (self.dead_letters(tree, name).await?, self.find_tree(tree));
+        let mut redactor = self.sink_redactor(tree, name).await?;
+        let lines = letters.iter().map(|letter| {
+            summary(names.as_ref(), letter, &redactor.dead_letter(&letter.key, &letter.value).0)
+        });
+        Ok(SinkDeadLetters { dead_letters: lines.collect() })
+    }
+
+    pub(crate) async fn show_sink_letter(
         &self,
         tree: &str,
         name: &str,
-        action: LetterAction,
-    ) -> Result<Value, Error> {
-        let letters = self.dead_letters(tree, name).await?;
-        let names = self.find_tree(tree);
-        let find = |dot: &str| {
-            let found = letters.iter().find(|letter| dot_text(names.as_ref(), letter) == dot);
-            found.ok_or_else(|| {
-                let said = format!(
-                    "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}`"
-                );
-                Error::new(ErrorKind::NotFound, said)
-            })
-        };
-        match action {
-            LetterAction::List => {
-                let mut redactor = self.sink_redactor(tree, name).await?;
-                let lines = letters.iter().map(|letter| {
-                    summary(names.as_ref(), letter, &redactor.dead_letter(&letter.key, &letter.value).0)
-                });
-                Ok(ListSinkDeadLetters::respond(SinkDeadLetters { dead_letters: lines.collect() }))
-            }
-            LetterAction::Show(dot) => {
-                let letter = find(&dot)?;
-                let (key, value) =
-                    self.sink_redactor(tree, name).await?.dead_letter(&letter.key, &letter.value);
-                let summary = summary(names.as_ref(), letter, &key);
-                let value_base64 = value.map(|value| STANDARD.encode(value));
-                Ok(GetSinkDeadLetter::respond(SinkDeadLetterContents { summary, value_base64 }))
-            }
-            LetterAction::Replay(dot) => {
-                let keys = self.replay_dead_letter(tree, name, find(&dot)?).await?;
-                Ok(ReplaySinkDeadLetter::respond(ReplayedDeadLetter { dot, replayed: 1, keys: Some(keys) }))
-            }
-            LetterAction::Drop(dot) => {
-                self.drop_dead_letter(tree, name, find(&dot)?).await?;
-                tracing::info!(
-                    tree,
-                    sink = name,
-                    dot,
-                    "dead letter dropped; this record will never be delivered"
-                );
-                Ok(DropSinkDeadLetter::respond(DroppedDeadLetter { dot, dropped: 1 }))
-            }
-        }
+        dot: &str,
+    ) -> Result<SinkDeadLetterContents, Error> {
+        let letter = self.find_sink_letter(tree, name, dot).await?;
+        let (key, value) = self.sink_redactor(tree, name).await?.dead_letter(&letter.key, &letter.value);
+        let summary = summary(self.find_tree(tree).as_ref(), &letter, &key);
+        Ok(SinkDeadLetterContents { summary, value_base64: value.map(|value| STANDARD.encode(value)) })
+    }
+
+    pub(crate) async fn replay_sink_letter(
+        &self,
+        tree: &str,
+        name: &str,
+        dot: String,
+    ) -> Result<ReplayedDeadLetter, Error> {
+        let letter = self.find_sink_letter(tree, name, &dot).await?;
+        let keys = self.replay_dead_letter(tree, name, &letter).await?;
+        Ok(ReplayedDeadLetter { dot, replayed: 1, keys: Some(keys) })
+    }
+
+    pub(crate) async fn drop_sink_letter(
+        &self,
+        tree: &str,
+        name: &str,
+        dot: String,
+    ) -> Result<DroppedDeadLetter, Error> {
+        let letter = self.find_sink_letter(tree, name, &dot).await?;
+        self.drop_dead_letter(tree, name, &letter).await?;
+        tracing::info!(tree, sink = name, dot, "dead letter dropped; this record will never be delivered");
+        Ok(DroppedDeadLetter { dot, dropped: 1 })
+    }
+
+    async fn find_sink_letter(&self, tree: &str, name: &str, dot: &str) -> Result<DeadLetter, Error> {
+        let (letters, names) = (self.dead_letters(tree, name).await?, self.find_tree(tree));
+        letters.into_iter().find(|letter| dot_text(names.as_ref(), letter) == dot).ok_or_else(|| {
+            let message = format!(
+                "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}`"
+            );
+            Error::new(ErrorKind::NotFound, message)
+        })
     }
 
     /// Returns the fields that a sink hides according to its current settings.

@@ -69,7 +69,7 @@ impl Cluster {
     }
 
     /// Returns the settings of the kept sinks, as they were given.
-    pub(in crate::cluster) async fn kept_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
+    pub(crate) async fn kept_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
         let kept = self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await?;
         Ok(kept.iter().filter_map(|(_, settings)| stored(settings)).collect())
     }
@@ -141,10 +141,7 @@ mod orders {
 
     impl Cluster {
         /// Adds a sink and stores it across restarts.
-        pub(in crate::cluster) async fn keep_sink(
-            &self,
-            settings: BTreeMap<String, Value>,
-        ) -> Result<SinkConfig, Error> {
+        pub(crate) async fn keep_sink(&self, settings: BTreeMap<String, Value>) -> Result<SinkConfig, Error> {
             let cluster = self.clone();
             let work = async move { cluster.keep_now(settings).await };
             self.0.tasks.finish("adding a sink", work).await
@@ -175,7 +172,7 @@ mod orders {
         }
 
         /// Returns the response to a command that has added or changed a sink.
-        pub(in crate::cluster) async fn configured_sink(&self, tree: String, sink: String) -> ConfiguredSink {
+        pub(crate) async fn configured_sink(&self, tree: String, sink: String) -> ConfiguredSink {
             // The command has succeeded, even if the other sinks cannot be read now.
             let mut sinks = self.running_sink_configs().await.unwrap_or_default();
             sinks.retain(|known| known.tree == tree);
@@ -183,7 +180,7 @@ mod orders {
         }
 
         /// Changes the settings of a sink that was added at run time.
-        pub(in crate::cluster) async fn change_sink(
+        pub(crate) async fn change_sink(
             &self,
             tree: &str,
             name: &str,

@@ -245,7 +245,7 @@ async fn a_sink_that_has_left_the_configuration_is_reported_once_it_holds_record
     bench.cluster.tree("t").await.expect("it is there").put("k", "v").await.expect("written");
     tokio::time::sleep(Duration::from_secs(120)).await;
     let causes: Vec<_> = bench.cluster.problems().into_iter().filter_map(|problem| problem.cause).collect();
-    assert_eq!((causes, bench.cluster.readiness()), (vec!["sink.removed".to_owned()], Ok(())));
+    assert_eq!((causes, bench.cluster.readiness(true).ready), (vec!["sink.removed".to_owned()], true));
     bench.cluster.remove_sink("t", "listed").await.expect("it is listed");
     assert_eq!((bench.states(), bench.cluster.problems()), Default::default());
     bench.cluster.abort().await;

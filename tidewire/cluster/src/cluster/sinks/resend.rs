@@ -129,17 +129,13 @@ impl Cluster {
 
     /// Returns `tree`, or else the only tree that has a sink called `name`.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) fn tree_or_that_of_sink(
-        &self,
-        tree: Option<String>,
-        name: &str,
-    ) -> Result<String, Error> {
+    pub(crate) fn tree_or_that_of_sink(&self, tree: Option<String>, name: &str) -> Result<String, Error> {
         tree.map_or_else(|| self.tree_of_sink(name), Ok)
     }
 
     /// Resends one page of keys, and returns the key to continue after.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn resend_page(
+    pub(crate) async fn resend_page(
         &self,
         tree: &str,
         name: &str,

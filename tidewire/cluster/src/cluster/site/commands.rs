@@ -1,32 +1,20 @@
 //! The commands that the owner of a site runs: handover, checkpoint, moving to another store and reclaiming one.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-#[cfg(feature = "server")]
-use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::node::check_store;
 use super::report::duplicate_setting;
 use super::tenure::Tenure;
 #[cfg(feature = "server")]
-use crate::admin::AdminRequest;
-#[cfg(feature = "server")]
-use crate::admin::nodes::{
-    HandOverSite, ListNodes, MoveToStore, ReclaimProgress, ReclaimStore, StartedHandover, StoreMoveProgress,
-};
+use crate::admin::nodes::StartedHandover;
 use crate::cluster::Cluster;
-#[cfg(feature = "server")]
-use crate::frontend::admin_command::NodeAction;
-use crate::status::{NodeList, NodeReport, StandbyStatus};
+use crate::status::{NodeList, StandbyStatus};
 
 /// How long a standby may take to announce itself after its start, a handover or a move.
 const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
-/// How long an admin command waits for its result. It continues afterwards, and the same request resumes waiting.
-#[cfg(feature = "server")]
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Cluster {
     fn tenure(&self) -> Result<&Tenure, Error> {
@@ -36,21 +24,12 @@ impl Cluster {
         })
     }
 
-    /// Reads the site's standbys from the store, and returns them with the owner.
+    /// Reads the site's standbys from the store, and returns them with the owner and the unfit nodes.
     ///
     /// # Errors
     /// Returns `Invalid` without `[site]`, and `Unavailable` if the store cannot be read.
     pub async fn nodes(&self) -> Result<NodeList, Error> {
         self.tenure()?.node.list().await
-    }
-
-    /// Like [`nodes`](Self::nodes), but also returns which nodes are unfit to own the site.
-    ///
-    /// # Errors
-    /// Fails like [`nodes`](Self::nodes).
-    pub async fn node_report(&self) -> Result<NodeReport, Error> {
-        let nodes = self.nodes().await?;
-        Ok(NodeReport { nodes, unfit: self.tenure()?.node.0.node.unfit_nodes() })
     }
 
     /// Stops the cluster cleanly, and reserves the site for the standby `to` during one lease.
@@ -68,6 +47,14 @@ impl Cluster {
         self.tenure()?.hand_over(Some(successor)).await
     }
 
+    /// Starts a handover without waiting for it, because the cluster waits for its admin requests before it stops.
+    #[cfg(feature = "server")]
+    pub(crate) async fn start_handover(&self, to: Option<&str>) -> Result<StartedHandover, Error> {
+        let (tenure, (successor, epoch)) = (self.tenure()?, self.find_successor(to).await?);
+        tenure.request_handover(Some(successor.clone()));
+        Ok(StartedHandover { from: tenure.node.0.name.to_string(), to: successor, epoch })
+    }
+
     /// Returns the standby that is to take over, and the current epoch.
     async fn find_successor(&self, wanted: Option<&str>) -> Result<(String, u64), Error> {
         if let Some(object) = self.tenure()?.ownership.audit_status().lost.first() {
@@ -83,8 +70,7 @@ impl Cluster {
             tokio::time::sleep(ANNOUNCEMENT_DELAY).await;
             nodes = self.nodes().await?;
         }
-        let unfit = self.tenure()?.node.0.node.unfit_nodes();
-        Ok((choose_successor(&nodes, &unfit, wanted)?, nodes.epoch))
+        Ok((choose_successor(&nodes, wanted)?, nodes.epoch))
     }
 
     /// Uploads a checkpoint, so that the next takeover has no journal to replay. Nodes also do this by themselves.
@@ -97,27 +83,20 @@ impl Cluster {
 
     /// Moves the site to the store called `to` while it is serving. Writes wait for a few seconds at the end.
     ///
-    /// Every node needs the settings of that store. Checkpoints that have a store of their own stay there. The move continues if the future is dropped.
+    /// The checkpoints move to the store `files` if one is given. Otherwise, those that have a store of their own stay
+    /// there. Every node needs the settings of the new stores. The move continues if the future is dropped.
     ///
     /// # Errors
     /// - `Invalid` without `[site]`, or if there is no such store.
     /// - `Refused` if the store fails its check, and `Conflict` if it already has a site with this id or a standby
     ///   has no settings for it.
     /// - `Busy` if another move is in progress, and `Unavailable` if a store cannot be reached.
-    pub async fn move_store(&self, to: &str) -> Result<(), Error> {
-        self.move_stores(to, None).await
-    }
-
-    /// Like [`move_store`](Self::move_store), but moves the checkpoints to the store `files` if one is given.
-    ///
-    /// # Errors
-    /// Fails like [`move_store`](Self::move_store).
-    pub async fn move_stores(&self, to: &str, files: Option<&str>) -> Result<(), Error> {
-        self.move_stores_boxed(to, files).await
+    pub async fn move_store(&self, to: &str, files: Option<&str>) -> Result<(), Error> {
+        self.move_store_boxed(to, files).await
     }
 
     #[inline(never)]
-    fn move_stores_boxed<'a>(
+    fn move_store_boxed<'a>(
         &'a self,
         to: &'a str,
         files: Option<&'a str>,
@@ -157,43 +136,10 @@ impl Cluster {
         let job = format!("reclaiming store {name}");
         tenure.jobs.run(job, &self.0.tasks, async move { node.reclaim(&name).await }).await
     }
-
-    /// Executes an admin command about nodes or stores.
-    #[cfg(feature = "server")]
-    pub(in crate::cluster) async fn act_on_nodes(&self, action: NodeAction) -> Result<Value, Error> {
-        use tokio::time::timeout;
-        Ok(match action {
-            NodeAction::List => ListNodes::respond(self.node_report().await?),
-            NodeAction::HandOver { to } => {
-                let (tenure, (successor, epoch)) =
-                    (self.tenure()?, self.find_successor(to.as_deref()).await?);
-                // The cluster waits for this request before it stops, so the request must not wait for the cluster.
-                tenure.request_handover(Some(successor.clone()));
-                HandOverSite::respond(StartedHandover {
-                    from: tenure.node.0.name.to_string(),
-                    to: successor,
-                    epoch,
-                })
-            }
-            NodeAction::MoveStore { to, files } => {
-                let moved = timeout(ANSWER_TIMEOUT, self.move_stores(&to, files.as_deref())).await;
-                MoveToStore::respond(StoreMoveProgress { store: to, done: moved.ok().transpose()?.is_some() })
-            }
-            NodeAction::ReclaimStore { name } => {
-                let deleted = timeout(ANSWER_TIMEOUT, self.reclaim_store(&name)).await.ok().transpose()?;
-                let (done, deleted_objects) = (deleted.is_some(), deleted.unwrap_or(0));
-                ReclaimStore::respond(ReclaimProgress { store: name, done, deleted_objects })
-            }
-        })
-    }
 }
 
 /// Returns the name of the standby that is to take over: `wanted`, or else the one that is best prepared.
-fn choose_successor(
-    nodes: &NodeList,
-    unfit: &BTreeMap<String, String>,
-    wanted: Option<&str>,
-) -> Result<String, Error> {
+fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Error> {
     let conflict = |message: String| Error::new(ErrorKind::Conflict, message);
     let chosen = match wanted {
         Some(name) if nodes.owner.as_ref().is_some_and(|owner| owner.name == name) => {
@@ -207,7 +153,7 @@ fn choose_successor(
             let rank = |standby: &&StandbyStatus| {
                 (
                     standby.problem.is_some() || standby.duplicate_setting.is_some(),
-                    unfit.contains_key(&standby.name),
+                    nodes.unfit.contains_key(&standby.name),
                     standby.settings_differ,
                     standby.missing_bytes,
                     standby.age_seconds,
@@ -248,15 +194,15 @@ mod tests {
         let nodes = NodeList {
             owner: Some(NodeOwner { name: "a".to_owned(), url: None }),
             standbys,
+            unfit: [("f".to_owned(), "its clock is behind".to_owned())].into(),
             ..NodeList::default()
         };
-        let unfit = BTreeMap::from([("f".to_owned(), "its clock is behind".to_owned())]);
-        let choose = |wanted| choose_successor(&nodes, &unfit, wanted).map_err(|error| error.kind());
+        let choose = |wanted| choose_successor(&nodes, wanted).map_err(|error| error.kind());
         assert_eq!(choose(None), Ok("e".to_owned()));
         assert_eq!(choose(Some("c")), Ok("c".to_owned()));
         assert_eq!(choose(Some("a")), Err(ErrorKind::Conflict));
         assert_eq!(choose(Some("b")), Err(ErrorKind::Conflict));
         assert_eq!(choose(Some("z")), Err(ErrorKind::NotFound));
-        assert!(choose_successor(&NodeList::default(), &unfit, None).is_err());
+        assert!(choose_successor(&NodeList::default(), None).is_err());
     }
 }

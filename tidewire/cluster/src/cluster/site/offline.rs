@@ -23,7 +23,7 @@ use super::node::{NodeInner, SiteNode, check_store};
 use super::report::node_list;
 use super::settings::configured_trees;
 use crate::cluster::ClusterBuilder;
-use crate::status::{NodeList, NodeReport};
+use crate::status::NodeList;
 
 /// Adjusts the settings of a node that the configuration does not have.
 pub(in crate::cluster) type NodeTuner = Arc<dyn Fn(&mut NodeConfig) + Send + Sync>;
@@ -316,21 +316,13 @@ impl ClusterBuilder {
     /// # Errors
     /// Returns `NotFound` if the store has no such site, and `Unavailable` if it cannot be reached.
     pub async fn list_nodes(self) -> Result<NodeList, Error> {
-        Ok(self.node_report().await?.nodes)
-    }
-
-    /// Like [`list_nodes`](Self::list_nodes), but also returns which standbys are unfit to own the site.
-    ///
-    /// # Errors
-    /// Fails like [`list_nodes`](Self::list_nodes).
-    pub async fn node_report(self) -> Result<NodeReport, Error> {
         let config = self.node_config(None).await?;
         let summary = node::read_cluster(&config.stores, &config.cluster).await?;
         let now = config.wall.now_millis();
         let reader = Node::new(config);
         let notes = reader.standbys().await?;
         let nodes = node_list(summary.owner, summary.epoch, &notes, summary.settings_checksum, now);
-        Ok(NodeReport { nodes, unfit: reader.unfit_standbys() })
+        Ok(NodeList { unfit: reader.unfit_standbys(), ..nodes })
     }
 
     /// Like [`Cluster::reclaim_store`](crate::Cluster::reclaim_store), but needs no running node.

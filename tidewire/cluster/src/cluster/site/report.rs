@@ -155,7 +155,7 @@ impl SiteNode {
         let notes = self.0.node.standbys().await?;
         let view = self.view();
         let owner_version = (view.role == Role::Owner).then(|| env!("CARGO_PKG_VERSION").to_owned());
-        Ok(NodeList { owner_version, ..self.list_of(&view, &notes) })
+        Ok(NodeList { owner_version, unfit: self.0.node.unfit_nodes(), ..self.list_of(&view, &notes) })
     }
 
     fn list_of(&self, view: &NodeView, notes: &[StandbyNote]) -> NodeList {
@@ -308,7 +308,7 @@ pub(super) fn node_list(
     };
     let mut standbys: Vec<StandbyStatus> = others.clone().map(standby).collect();
     standbys.sort_by(|a, b| a.name.cmp(&b.name));
-    NodeList { owner: owner.map(owner_of), owner_version: None, epoch, standbys }
+    NodeList { owner: owner.map(owner_of), epoch, standbys, ..NodeList::default() }
 }
 
 fn owner_of(owner: OwnerAddress) -> NodeOwner {

@@ -121,27 +121,21 @@ impl Cluster {
     /// Stops a source, drops its replication slot, and deletes its position unless another site may have the source too.
     /// The keys that it has written remain. A standby drops no slot, and neither does a source that never had its own.
     ///
+    /// `keep_slot` leaves the replication slot to another reader, and needs no database. The slot then retains the
+    /// database's log until it is read or dropped.
+    ///
     /// This also removes a source that is listed as `removed`. One that the configuration lists starts over at the next
     /// reload.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such source, `Conflict` if this site cannot tell that the slot may be dropped,
     /// and `Unavailable` if the database is unreachable or the position cannot be deleted. The source continues then.
-    pub async fn remove_source(&self, tree: &str, name: &str) -> Result<(), Error> {
-        self.remove_source_and_slot(tree, name, true).await
-    }
-
-    /// Like [`remove_source`](Self::remove_source), but leaves the replication slot to another reader, and needs no
-    /// database. The slot retains the database's log until it is read or dropped.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such source, and `Unavailable` if the position cannot be deleted.
-    pub async fn remove_source_keeping_slot(&self, tree: &str, name: &str) -> Result<(), Error> {
-        self.remove_source_and_slot(tree, name, false).await
+    pub async fn remove_source(&self, tree: &str, name: &str, keep_slot: bool) -> Result<(), Error> {
+        self.remove_source_boxed(tree, name, !keep_slot).await
     }
 
     #[inline(never)]
-    pub(super) fn remove_source_and_slot<'a>(
+    fn remove_source_boxed<'a>(
         &'a self,
         tree: &'a str,
         name: &'a str,
@@ -253,12 +247,15 @@ impl Cluster {
         all
     }
 
-    /// Returns the name of the only tree that has a source called `name`.
+    /// Returns `tree`, or else the only tree that has a source called `name`.
     ///
     /// # Errors
     /// Returns `NotFound` if no tree has one, and `Conflict` if several do.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) fn tree_of_source(&self, name: &str) -> Result<String, Error> {
+    pub(crate) fn tree_or_that_of_source(&self, tree: Option<String>, name: &str) -> Result<String, Error> {
+        if let Some(tree) = tree {
+            return Ok(tree);
+        }
         let keys = self.0.sources.keys();
         let trees: Vec<&str> =
             keys.iter().filter(|(_, source)| source == name).map(|(tree, _)| &**tree).collect();

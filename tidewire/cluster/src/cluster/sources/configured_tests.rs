@@ -17,9 +17,9 @@ use tidewire_source::{Source, SourceContext, SourceError};
 use tokio::time::sleep;
 
 use crate::Cluster;
+use crate::admin::AdminRequest;
+use crate::admin::sources::{PauseSource, RemoveSource, ResetSource, ResumeSource, TakeOverSource};
 use crate::config::{ClusterConfig, SourceConfig, TreeConfig, Types};
-use crate::frontend::admin_command::{AdminCommand, SourceAction};
-use crate::frontend::site::Site;
 use crate::status::{HealthState, SourceStatus};
 
 #[derive(Deserialize)]
@@ -81,9 +81,12 @@ impl TestSite {
         self.cluster.status().health.reasons.join(" | ")
     }
 
-    async fn run(&self, action: SourceAction) -> serde_json::Value {
-        let command = AdminCommand::Source { name: "in".to_owned(), tree: None, action };
-        self.cluster.carry_out(command).await.expect("the command succeeds")
+    async fn run<R: AdminRequest>(&self, request: R) -> serde_json::Value {
+        R::ENDPOINT
+            .call(&self.cluster, request.arguments())
+            .expect("a valid request")
+            .await
+            .expect("the command succeeds")
     }
 
     fn metric(&self, name: &str) -> Option<u64> {
@@ -144,10 +147,10 @@ async fn health_and_metrics_show_a_source_that_halts_or_keeps_failing() {
     site.wait_until("the source halts", |site| site.status().state == "halted").await;
     assert!(site.reasons().starts_with("source in (t) has halted: the slot is gone"), "{}", site.reasons());
     assert_eq!((site.cluster.status().health.state, site.metric("halted")), (HealthState::Degraded, Some(1)));
-    assert_eq!(site.cluster.readiness(), Ok(()));
+    assert_eq!(site.cluster.readiness(true).problems, []);
 
     site.first.set_failure(None);
-    site.run(SourceAction::Resume).await;
+    site.run(ResumeSource { source: "in".into(), tree: None }).await;
     site.wait_until("health recovers", |site| site.reasons().is_empty()).await;
     site.cluster.abort().await;
 }
@@ -170,16 +173,16 @@ async fn a_paused_source_stays_paused_through_a_reload_and_a_reset() {
     let site = TestSite::open(&[source("in", "first")]).await;
     site.first.put("first-1", "v");
     site.wait_for_key("first-1").await;
-    site.run(SourceAction::Pause).await;
+    site.run(PauseSource { source: "in".into(), tree: None }).await;
     assert!(site.reasons().contains("tidewire sources resume in --tree t"), "{}", site.reasons());
 
     site.second.put("second-1", "v");
     site.cluster.reload(config(&[source("in", "second")])).await.expect("the reload succeeds");
-    site.run(SourceAction::Reset).await;
+    site.run(ResetSource { source: "in".into(), tree: None }).await;
     sleep(Duration::from_secs(60)).await;
     assert_eq!((site.status().state.as_str(), site.has("second-1")), ("paused", false));
 
-    site.run(SourceAction::Resume).await;
+    site.run(ResumeSource { source: "in".into(), tree: None }).await;
     site.wait_for_key("second-1").await;
     site.cluster.abort().await;
 }
@@ -194,7 +197,7 @@ async fn a_standby_reports_an_unreachable_owner_and_takes_over_by_command() {
         ("standby", Some(0), false)
     );
 
-    let response = site.run(SourceAction::Takeover).await;
+    let response = site.run(TakeOverSource { source: "in".into(), tree: None }).await;
     assert_eq!((response["owner"].as_str(), response["former_owner"].as_str()), (Some("a"), Some("b")));
     site.wait_for_key("a").await;
     assert_eq!(site.metric("owner"), Some(1));
@@ -208,7 +211,7 @@ async fn a_tree_with_a_source_is_deleted_only_by_force_and_leaves_nothing_behind
     site.cluster.add_source("t", "in", site.first.clone()).await.expect("the source is added");
     site.first.put("a", "v");
     site.wait_for_key("a").await;
-    site.run(SourceAction::Pause).await;
+    site.run(PauseSource { source: "in".into(), tree: None }).await;
     assert_eq!(site.metric("failing"), Some(1));
 
     let error = site.cluster.delete_tree("t", false).await.expect_err("the tree is needed");
@@ -262,7 +265,7 @@ async fn a_paused_source_still_reports_its_divergence() {
             .map(|kind| problems.iter().filter(|problem| problem.kind == kind).count())
     };
     assert_eq!(counts(), [1, 0]);
-    site.run(SourceAction::Pause).await;
+    site.run(PauseSource { source: "in".into(), tree: None }).await;
     assert_eq!(counts(), [1, 1]);
     site.cluster.abort().await;
 }
@@ -301,9 +304,9 @@ async fn a_postgres_position_without_a_section_is_listed_until_its_slot_is_given
     assert_eq!(site.status().state, "removed");
     assert!(site.reasons().contains("sources remove in --tree t --keep-slot"), "{}", site.reasons());
 
-    let error = site.cluster.remove_source("t", "in").await.expect_err("the slot is not known");
+    let error = site.cluster.remove_source("t", "in", false).await.expect_err("the slot is not known");
     assert_eq!(error.kind(), ErrorKind::Conflict, "{error}");
-    site.run(SourceAction::Remove { keep_slot: true }).await;
+    site.run(RemoveSource { source: "in".into(), tree: None, keep_slot: true }).await;
     site.cluster.reload(config(&[])).await.expect("the reload succeeds");
     assert_eq!((site.cluster.sources().len(), site.reasons()), (0, String::new()));
     site.cluster.abort().await;

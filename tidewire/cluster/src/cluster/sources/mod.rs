@@ -1,8 +1,6 @@
 //! [`Sources`]: runs the sources that bring the changes of other systems into each tree.
 
 mod api;
-#[cfg(feature = "server")]
-mod commands;
 mod configured;
 #[cfg(all(test, feature = "server"))]
 mod configured_tests;

@@ -2,50 +2,55 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::Value;
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::RecordView;
 use tidewire_core::tree::{MergedChange, Tree, ValueType, visible_kind};
 
-use crate::admin::AdminRequest;
 use crate::admin::dead_letters::{
-    DeadLetterContents, DeadLetters, DropDeadLetter, DroppedDeadLetter, GetDeadLetter, ListDeadLetters,
-    ReplayDeadLetter, ReplayedDeadLetter, TreeDeadLetter,
+    DeadLetterContents, DeadLetters, DroppedDeadLetter, ReplayedDeadLetter, TreeDeadLetter,
 };
 use crate::cluster::handle::Cluster;
-use crate::frontend::admin_command::LetterAction;
 use crate::record_text::{dot_text, op_name};
 
 impl Cluster {
-    pub(in crate::cluster) async fn carry_out_letters(
+    pub(crate) fn list_tree_letters(&self, tree: &str) -> Result<DeadLetters, Error> {
+        let tree = self.tree_of_letters(tree)?;
+        Ok(DeadLetters {
+            dead_letters: tree.dead_letters().iter().map(|letter| summary(&tree, letter)).collect(),
+        })
+    }
+
+    pub(crate) fn show_tree_letter(&self, tree: &str, dot: &str) -> Result<DeadLetterContents, Error> {
+        let tree = self.tree_of_letters(tree)?;
+        let letter = find(&tree, dot)?;
+        Ok(DeadLetterContents {
+            summary: summary(&tree, &letter),
+            record_base64: STANDARD.encode(&letter.bytes),
+        })
+    }
+
+    pub(crate) async fn replay_tree_letter(
         &self,
         tree: &str,
-        action: LetterAction,
-    ) -> Result<Value, Error> {
-        let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
-        let tree = self.find_tree(tree).ok_or_else(nothing)?;
-        match action {
-            LetterAction::List => {
-                let dead_letters = tree.dead_letters().iter().map(|letter| summary(&tree, letter)).collect();
-                Ok(ListDeadLetters::respond(DeadLetters { dead_letters }))
-            }
-            LetterAction::Show(dot) => {
-                let letter = find(&tree, &dot)?;
-                let (summary, record_base64) = (summary(&tree, &letter), STANDARD.encode(&letter.bytes));
-                Ok(GetDeadLetter::respond(DeadLetterContents { summary, record_base64 }))
-            }
-            LetterAction::Replay(dot) => {
-                let replayed = tree.replay_letter(find(&tree, &dot)?.dot()).await?;
-                Ok(ReplayDeadLetter::respond(ReplayedDeadLetter { dot, replayed, keys: None }))
-            }
-            LetterAction::Drop(dot) => {
-                let letter = find(&tree, &dot)?;
-                tree.drop_letter(letter.dot()).await?;
-                Ok(DropDeadLetter::respond(DroppedDeadLetter { dot, dropped: letter.records() }))
-            }
-        }
+        dot: String,
+    ) -> Result<ReplayedDeadLetter, Error> {
+        let tree = self.tree_of_letters(tree)?;
+        let replayed = tree.replay_letter(find(&tree, &dot)?.dot()).await?;
+        Ok(ReplayedDeadLetter { dot, replayed, keys: None })
+    }
+
+    pub(crate) async fn drop_tree_letter(&self, tree: &str, dot: String) -> Result<DroppedDeadLetter, Error> {
+        let tree = self.tree_of_letters(tree)?;
+        let letter = find(&tree, &dot)?;
+        tree.drop_letter(letter.dot()).await?;
+        Ok(DroppedDeadLetter { dot, dropped: letter.records() })
+    }
+
+    fn tree_of_letters(&self, name: &str) -> Result<Tree, Error> {
+        self.find_tree(name)
+            .ok_or_else(|| Error::new(ErrorKind::NotFound, format!("there is no tree {name}")))
     }
 }
 

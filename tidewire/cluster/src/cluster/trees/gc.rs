@@ -21,14 +21,14 @@ const FULL_MEMORY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The part of a site that collects its logs, and reports the readers and limits that hold them.
 #[derive(Clone, Copy)]
-pub(in crate::cluster) struct LogRetention<'a> {
+pub(crate) struct LogRetention<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) limits: &'a Limits,
     pub(super) links: &'a Links,
 }
 
 impl Cluster {
-    pub(in crate::cluster) fn retention(&self) -> LogRetention<'_> {
+    pub(crate) fn retention(&self) -> LogRetention<'_> {
         LogRetention { cluster: self, limits: &self.0.limits, links: &self.0.links }
     }
 

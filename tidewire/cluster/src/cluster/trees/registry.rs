@@ -114,7 +114,7 @@ pub(super) async fn end_of_deletion(meta: &dyn MetaStore, tree: &str) -> Result<
 
 /// The part of a site that creates, opens, remembers and deletes its trees.
 #[derive(Clone, Copy)]
-pub(in crate::cluster) struct TreeCatalog<'a> {
+pub(crate) struct TreeCatalog<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) tasks: &'a Tasks,
     pub(super) directory: &'a DataDirectory,
@@ -123,7 +123,7 @@ pub(in crate::cluster) struct TreeCatalog<'a> {
 }
 
 impl Cluster {
-    pub(in crate::cluster) fn catalog(&self) -> TreeCatalog<'_> {
+    pub(crate) fn catalog(&self) -> TreeCatalog<'_> {
         TreeCatalog {
             cluster: self,
             tasks: &self.0.tasks,

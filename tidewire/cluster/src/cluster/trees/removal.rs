@@ -145,14 +145,14 @@ impl TreeCatalog<'_> {
     }
 
     /// Returns the trees that were created by command, and that the configuration needs.
-    pub(in crate::cluster) fn named_trees(self) -> Vec<String> {
+    pub(crate) fn named_trees(self) -> Vec<String> {
         let roll = self.cluster.0.tree_roll.lock();
         roll.named.intersection(&roll.kept).cloned().collect()
     }
 
     /// Returns the names of the deleted trees that have not been used again.
     #[cfg(feature = "server")]
-    pub(in crate::cluster) fn deleted_trees(self) -> Vec<String> {
+    pub(crate) fn deleted_trees(self) -> Vec<String> {
         self.cluster.0.tree_roll.lock().deleted.keys().cloned().collect()
     }
 

@@ -21,14 +21,14 @@ use crate::cluster::peers::links::Links;
 
 /// The part of a site that compares its trees with other sites, and repairs or reseeds them.
 #[derive(Clone, Copy)]
-pub(in crate::cluster) struct Repairs<'a> {
+pub(crate) struct Repairs<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) links: &'a Links,
     pub(super) comparisons: &'a Arc<ScheduledComparisons>,
 }
 
 impl Cluster {
-    pub(in crate::cluster) fn repairs(&self) -> Repairs<'_> {
+    pub(crate) fn repairs(&self) -> Repairs<'_> {
         Repairs { cluster: self, links: &self.0.links, comparisons: &self.0.comparisons }
     }
 }

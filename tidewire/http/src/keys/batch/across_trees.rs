@@ -39,7 +39,7 @@ impl Api {
             .map(|(tree, _)| tree.clone())
             .collect();
         let wanted = self.replica_wait_all(&written, headers)?;
-        let committed = match self.site.batch(batches).await {
+        let committed = match self.site.batch_boxed(batches).await {
             Ok(committed) => committed,
             Err(error) => {
                 let bytes = received.bytes.clone();

@@ -84,7 +84,7 @@ async fn a_node_resigns_while_the_store_is_away_and_returns_with_it() {
     rig.faults.set_away(true);
     eventually(3, || cluster.status().health.state != HealthState::Ok).await;
     eventually(5, || reasons(&cluster).contains("has not renewed its lease")).await;
-    assert!(cluster.readiness_without_sinks().is_err() && cluster.check_lease().await.is_err());
+    assert!(!cluster.readiness(false).ready && cluster.check_lease().await.is_err());
     rig.faults.set_away(false);
     eventually(5, || cluster.status().health.state == HealthState::Ok).await;
 

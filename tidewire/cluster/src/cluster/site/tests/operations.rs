@@ -77,7 +77,7 @@ async fn a_site_moves_to_another_store_while_it_is_written() {
     let rig = Rig::new().await;
     let a = rig.open(config("a")).await;
     put(&a, "before").await;
-    assert_eq!(a.move_store("third").await.expect_err("unknown").kind(), ErrorKind::Invalid);
+    assert_eq!(a.move_store("third", None).await.expect_err("unknown").kind(), ErrorKind::Invalid);
     a.reclaim_store("first").await.expect_err("it is in use");
     let write = async {
         for number in 0..30 {
@@ -85,9 +85,9 @@ async fn a_site_moves_to_another_store_while_it_is_written() {
             sleep(Duration::from_millis(100)).await;
         }
     };
-    let (moved, ()) = within(60, async { tokio::join!(a.move_store("second"), write) }).await;
+    let (moved, ()) = within(60, async { tokio::join!(a.move_store("second", None), write) }).await;
     moved.expect("it moves");
-    a.move_store("second").await.expect("it is already there");
+    a.move_store("second", None).await.expect("it is already there");
     assert_eq!(a.status().node.expect("a node").location, "mem://second");
     assert!(a.reclaim_store("first").await.expect("it is reclaimed") > 0);
     assert_eq!(rig.first.names(), ["eu/descriptor"]);

@@ -1,26 +1,20 @@
 //! Admin commands that list and remove named change readers.
 
-use serde_json::Value;
 use tidewire_core::error::{Error, ErrorKind};
 
-use crate::admin::AdminRequest;
-use crate::admin::readers::{ListReaders, ReaderList};
+use crate::admin::readers::ReaderList;
 use crate::cluster::trees::gc::LogRetention;
 
 impl LogRetention<'_> {
     /// Returns every named reader with the amount of log retained for it.
-    pub(in crate::cluster) fn readers_as_json(self) -> Value {
+    pub(crate) fn reader_list(self) -> ReaderList {
         let readers: Vec<_> =
             self.cluster.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
-        ListReaders::respond(ReaderList { readers })
+        ReaderList { readers }
     }
 
     /// Returns `tree`, or else the only tree that has a reader called `name`.
-    pub(in crate::cluster) fn tree_or_that_of_reader(
-        self,
-        tree: Option<String>,
-        name: &str,
-    ) -> Result<String, Error> {
+    pub(crate) fn tree_or_that_of_reader(self, tree: Option<String>, name: &str) -> Result<String, Error> {
         if let Some(tree) = tree {
             return Ok(tree);
         }

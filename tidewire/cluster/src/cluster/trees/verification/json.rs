@@ -17,11 +17,7 @@ use crate::record_text::version_text;
 
 impl Repairs<'_> {
     /// Compares a tree with a peer's copy.
-    pub(in crate::cluster) async fn verify_by_command(
-        self,
-        tree: &str,
-        peer: &str,
-    ) -> Result<TreeComparison, Error> {
+    pub(crate) async fn verify_by_command(self, tree: &str, peer: &str) -> Result<TreeComparison, Error> {
         let there_is_none =
             || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.cluster.id()));
         let open = self.cluster.find_tree(tree).ok_or_else(there_is_none)?;
@@ -39,7 +35,7 @@ impl Repairs<'_> {
     }
 
     /// Repairs a tree with a peer's data.
-    pub(in crate::cluster) async fn repair_by_command(
+    pub(crate) async fn repair_by_command(
         self,
         tree: &str,
         peer: &str,
