@@ -7,6 +7,8 @@ use std::borrow::Cow;
 use std::io::{self, Read};
 use std::path::Path;
 
+use encoding_rs::{Encoding, UTF_8};
+
 const UTF8_MARK: &[u8] = b"\xEF\xBB\xBF";
 /// The maximum size of a file. A configuration with 10,000 trees needs a few MiB, and a bundle of all public CAs less than one.
 const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
@@ -14,7 +16,7 @@ const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
 /// Reads a file as text.
 ///
 /// # Errors
-/// Fails if the file cannot be read, is larger than 64 MiB, or is neither UTF-8 nor UTF-16 with a byte order mark.
+/// Fails like [`read_bytes`], or if the file is neither UTF-8 nor UTF-16 with a byte order mark.
 pub fn read(path: &Path) -> io::Result<String> {
     String::from_utf8(read_bytes(path)?).map_err(|_| {
         io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text; save it with the encoding UTF-8")
@@ -24,15 +26,23 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// Like [`read`], but keeps bytes that are not UTF-8, which the comments of a PEM file may contain.
 ///
 /// # Errors
-/// Fails if the file cannot be read or is too large.
+/// Fails if the file cannot be read, is too large, or has a byte order mark at the start of a later line.
 pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
-    Ok(to_plain_utf8(&read_raw(path)?))
+    to_text(&read_raw(path)?)
+}
+
+/// Reads the secret of a mailbox, which may be text or random bytes.
+///
+/// # Errors
+/// Fails if the file cannot be read or is too large.
+pub fn read_secret(path: &Path) -> io::Result<Vec<u8>> {
+    Ok(to_secret(&read_raw(path)?))
 }
 
 /// Returns the text of a file only if it has to be converted, for libraries that otherwise read the file themselves.
 pub fn read_if_converted(path: &Path) -> Option<String> {
     let raw = read_raw(path).ok()?;
-    let plain = to_plain_utf8(&raw);
+    let plain = to_text(&raw).ok()?;
     (plain != raw).then(|| String::from_utf8_lossy(&plain).into_owned())
 }
 
@@ -50,20 +60,43 @@ fn read_raw(path: &Path) -> io::Result<Vec<u8>> {
     Ok(raw)
 }
 
-fn to_plain_utf8(raw: &[u8]) -> Vec<u8> {
-    let utf8 = match raw {
-        [0xFF, 0xFE, units @ ..] => Cow::Owned(from_utf16(units, u16::from_le_bytes)),
-        [0xFE, 0xFF, units @ ..] => Cow::Owned(from_utf16(units, u16::from_be_bytes)),
-        _ => Cow::Borrowed(raw),
-    };
-    // Any line can start with a mark, because `cat site.crt intermediate.crt` keeps the mark of the second file.
-    let lines = utf8.split_inclusive(|byte| *byte == b'\n');
-    lines.flat_map(|line| line.strip_prefix(UTF8_MARK).unwrap_or(line)).copied().collect()
+/// Converts UTF-16 that has a byte order mark, and returns anything else as it is.
+fn without_utf16(raw: &[u8]) -> Cow<'_, [u8]> {
+    match Encoding::for_bom(raw) {
+        // An odd byte at the end, such as the line feed that `echo >> FILE` adds, is ignored.
+        Some((encoding, mark)) if encoding != UTF_8 => encoding
+            .decode_without_bom_handling(&raw[mark..raw.len() & !1])
+            .0
+            .into_owned()
+            .into_bytes()
+            .into(),
+        _ => raw.into(),
+    }
 }
 
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
-    let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-    String::from_utf16_lossy(&units).into_bytes()
+fn to_text(raw: &[u8]) -> io::Result<Vec<u8>> {
+    let utf8 = without_utf16(raw);
+    let text = utf8.strip_prefix(UTF8_MARK).unwrap_or(&utf8);
+    // The mark is invisible, and parsers of PEM silently skip a certificate that follows one.
+    if let Some(index) = text.split(|byte| *byte == b'\n').position(|line| line.starts_with(UTF8_MARK)) {
+        let message = format!(
+            "line {} starts with a byte order mark, probably because two files were joined; remove it: \
+             sed -i 's/^\\xef\\xbb\\xbf//' FILE",
+            index + 1
+        );
+        return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+    }
+    Ok(text.to_vec())
+}
+
+/// Stored bundles are sealed with the result, so it must never change for any file. That includes random bytes that
+/// happen to contain a byte order mark, and are then converted like text.
+fn to_secret(raw: &[u8]) -> Vec<u8> {
+    let utf8 = without_utf16(raw);
+    let lines = utf8.split_inclusive(|byte| *byte == b'\n');
+    let plain: Vec<u8> =
+        lines.flat_map(|line| line.strip_prefix(UTF8_MARK).unwrap_or(line)).copied().collect();
+    plain.trim_ascii().to_vec()
 }
 
 #[cfg(test)]
@@ -76,12 +109,39 @@ mod tests {
         for raw in [
             text.into(),
             marked.into(),
-            "\u{feff}größe\r\n\u{feff}2\r\n".into(),
             marked.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>(),
             marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         ] {
-            assert_eq!(to_plain_utf8(&raw), text.as_bytes(), "{raw:?}");
+            assert_eq!(to_text(&raw).unwrap(), text.as_bytes(), "{raw:?}");
+            assert_eq!(to_secret(&raw), text.trim().as_bytes(), "{raw:?}");
         }
-        assert_eq!(to_plain_utf8(b"caf\xE9\n"), b"caf\xE9\n");
+        assert_eq!(to_text(b"caf\xE9\n").unwrap(), b"caf\xE9\n");
+    }
+
+    #[test]
+    fn a_mark_at_the_start_of_a_later_line_is_refused_with_advice() {
+        let message = to_text("\u{feff}a\r\n\u{feff}b\r\n".as_bytes()).unwrap_err().to_string();
+        assert!(
+            message.starts_with("line 2 starts with a byte order mark") && message.contains("sed -i"),
+            "{message}"
+        );
+        assert_eq!(to_text("a\u{feff}b".as_bytes()).unwrap(), "a\u{feff}b".as_bytes());
+    }
+
+    #[test]
+    fn a_binary_secret_gives_the_bytes_that_sealed_its_stored_bundles() {
+        for (raw, secret) in [
+            (&b" \x80\xff\0\x01\xfe\n"[..], &b"\x80\xff\0\x01\xfe"[..]),
+            (b"a\0b\0c\0", b"a\0b\0c\0"),
+            (b"\xef\xbb\xbf\xff\n\xef\xbb\xbf\x80\xef\xbb\xbf", b"\xff\n\x80\xef\xbb\xbf"),
+            (b"\xef\xbb\xbf\xef\xbb\xbfa", b"\xef\xbb\xbfa"),
+            (b"\xff\xfe\xff\xfea\0\n\0\xff\xfeb\0", b"a\nb"),
+            (b"\xff\xfe\0\0a\0", b"\0a"),
+            // Halves of surrogate pairs are replaced, and an odd byte at the end is dropped.
+            (b"\xff\xfe\0\xd8a\0\0\xdc\0\xd8z", "\u{fffd}a\u{fffd}\u{fffd}".as_bytes()),
+            (b"\xfe\xff\xd8\x3e\xdd\x80\0a\x01", "🦀a".as_bytes()),
+        ] {
+            assert_eq!(to_secret(raw), secret, "{}", raw.escape_ascii());
+        }
     }
 }

@@ -113,11 +113,8 @@ pub(super) struct TreeInner {
     /// Named change readers. Set by the cluster after the tree opens.
     pub(super) readers: OnceLock<Weak<Readers>>,
     /// Starts the sink of a destination. Set by the cluster after the tree opens.
-    #[cfg(feature = "typed")]
     pub(super) add_sink: OnceLock<super::typed::AddSink>,
-    #[cfg(feature = "typed")]
     pub(super) feeds: Arc<super::typed::FeedRegistry>,
-    #[cfg(feature = "typed")]
     pub(super) update_queues: super::typed::KeyQueues,
     pub(super) letters: Option<Arc<TreeLetters>>,
     pub(super) tasks: Tasks,

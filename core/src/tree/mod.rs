@@ -27,7 +27,6 @@ mod write;
 
 mod read;
 
-#[cfg(feature = "typed")]
 mod typed;
 
 mod commit;
@@ -65,7 +64,6 @@ pub use crate::contract::{Consistency, Feature, TreeFeature, TreeIdentity};
 pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
 pub use commit::batch::Committed;
 pub(crate) use commit::closed::ClosedTree;
-#[cfg(feature = "typed")]
 pub use consumers::ItemHandler;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
@@ -109,9 +107,7 @@ pub use streams::{
     StreamInfo, StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
 #[doc(hidden)]
-#[cfg(feature = "typed")]
 pub use typed::AddSink;
-#[cfg(feature = "typed")]
 pub use typed::{Destination, DestinationSink, Feed, Step, Typed, Update};
 pub use values::ValueUsage;
 pub use write::batch::Batch;

@@ -4,14 +4,12 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use encoding_rs::UTF_8;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use tidewire_cluster::terminal::CommandFailure;
 
 use super::client::{Client, Connection};
-use super::encoding::decoded;
-use super::input;
+use super::encoding::{WIDE_TEXT_ADVICE, open_text};
 use super::replicas::ReplicaArgs;
 
 /// The largest request that a server can be set to accept: twice the highest `log.pending_bytes`.
@@ -54,15 +52,19 @@ fn read_json(file: &Path) -> io::Result<Vec<u8>> {
     let advice = "use `tidewire load` to import a large file";
     let too_large =
         || io::Error::other(format!("it is over the limit of {} GiB; {advice}", MAX_BODY_BYTES >> 30));
-    let (input, length) = input::open(file)?;
-    let (text, encoding) = decoded(input, None)?;
-    // UTF-16 shrinks to half its size at best. The byte order mark is not sent.
-    let unit = if encoding == UTF_8 { 1 } else { 2 };
-    if length.is_some_and(|length| length > MAX_BODY_BYTES * unit + 3) {
+    let (text, length) = open_text(file, None)?;
+    // The byte order mark is not sent.
+    if length.is_some_and(|length| length > MAX_BODY_BYTES + 3) {
         return Err(too_large());
     }
     let (mut text, mut body) = (text.take(MAX_BODY_BYTES + 1), Vec::new());
-    if (&mut text).take(PROBE_BYTES).read_to_end(&mut body)? as u64 == PROBE_BYTES {
+    (&mut text).take(PROBE_BYTES).read_to_end(&mut body)?;
+    if body.contains(&0) {
+        return Err(io::Error::other(format!(
+            "it is not one JSON object, as it has zero bytes; {WIDE_TEXT_ADVICE}"
+        )));
+    }
+    if body.len() as u64 == PROBE_BYTES {
         // A number that is cut short would count as an error.
         let whole = body.iter().rposition(|byte| !b"-+.eE".contains(byte)).unwrap_or(0);
         if let Err(error) = serde_json::from_slice::<IgnoredAny>(&body[..=whole])

@@ -1,7 +1,6 @@
 //! Detects the format of a file that is not JSON lines, so that `load` can suggest a conversion.
 
-/// The mark that some programs write in front of text in UTF-8.
-pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+use super::encoding::WIDE_TEXT_ADVICE;
 
 /// The number of bytes of a line that are examined. Parsed JSON takes many times the memory of its text.
 const EXAMINED_BYTES: usize = 4 * 1024 * 1024;
@@ -15,14 +14,6 @@ const CONTAINERS: &[(&[u8], &str)] = &[
     (b"PK\x03\x04", "the file is a zip archive; extract it first"),
     (b"PAR1", "the file is in Parquet; convert it to JSON lines first"),
 ];
-/// The same for forms of JSON.
-const FORMS: &[(&[u8], &str)] = &[
-    (b"\xff\xfe", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
-    (b"\xfe\xff", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
-    (b"{\0", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16LE -t UTF-8 FILE"),
-    (b"\0{", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16BE -t UTF-8 FILE"),
-    (b"[", "the file is one JSON array; convert it to one entry per line: jq -c '.[]' FILE"),
-];
 
 /// A `jq` command that converts a flat row or a Debezium envelope, with or without a schema, to a line for `load`.
 const UNWRAP: &str = r#"jq -c '(.payload // .) | select(. and (.resolved | not)) | {op: (if (.__op // .op) == "d" then "delete" else "set" end)} + (.after // .before // . | {key, key_base64, value, value_base64})' FILE"#;
@@ -35,19 +26,17 @@ pub(super) fn form_of(first_line: &[u8]) -> Option<String> {
             "the file has multi-line entries; convert it to one entry per line: jq -c . FILE".to_owned(),
         );
     }
-    if matches!(line, [0xFF, 0xFE, first, ..] | [0xFE, 0xFF, _, first, ..] if !b"{[".contains(first)) {
-        return Some(format!("the file is in UTF-16; if it is CSV, {CSV_ADVICE}"));
-    }
-    let known = CONTAINERS
-        .iter()
-        .chain(FORMS)
-        .find(|(start, _)| first_line.starts_with(start) || line.starts_with(start));
-    if let Some((_, said)) = known {
-        return Some((*said).to_owned());
+    if let Some(advice) = container_of(line) {
+        return Some(advice.to_owned());
     }
     if line.contains(&0) {
+        return Some(format!(
+            "the file is not text; load reads JSON lines, optionally compressed with gzip or zstd; {WIDE_TEXT_ADVICE}"
+        ));
+    }
+    if line.starts_with(b"[") {
         return Some(
-            "the file is not text; load reads JSON lines, optionally compressed with gzip or zstd".to_owned(),
+            "the file is one JSON array; convert it to one entry per line: jq -c '.[]' FILE".to_owned(),
         );
     }
     if line.starts_with(b"{") {
@@ -83,11 +72,10 @@ mod tests {
     fn a_file_in_another_form_is_named_and_a_wrong_entry_is_not() {
         for (line, name) in [
             (&b"BZh9"[..], "bzip2"),
-            (b"\xff\xfe{\0\"\0", "UTF-16"),
+            (b"{\0\"\0", "UTF-16"),
             (b" [{\"key\":\"k\"}]", "array"),
             (b"key,value\r\n", "CSV"),
             (b"key\tvalue\n", "--key-column"),
-            (b"\xff\xfei\0d\0", "--key-column"),
             (br#"{"key":"k","value":"v","__deleted":"false","__op":"u"}"#, "format flat"),
             (br#"{"schema":{},"payload":{"before":null,"after":{},"source":{}}}"#, "format debezium"),
             (b"{\r\n", "multi-line"),

@@ -18,12 +18,11 @@ mod replay;
 #[cfg(test)]
 mod replay_tests;
 
-use std::io::{BufRead, Write};
+use std::io::{Read, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use encoding_rs::UTF_8;
 use serde_json::json;
 use tidewire_cluster::terminal::CommandFailure;
 use tidewire_cluster::terminal::on_one_line;
@@ -33,9 +32,9 @@ pub(super) use self::entry::is_collection;
 use self::loading::Loading;
 use self::losses::LossCheck;
 use super::client::{Client, Connection};
-use super::encoding::decoded;
-use super::file_form::{BYTE_ORDER_MARK, form_of};
-use super::input::{can_be_read_twice, open};
+use super::encoding::open_text;
+use super::file_form::form_of;
+use super::input::can_be_read_twice;
 use super::lines::{Lines, NextLine};
 use super::progress::ProgressDisplay;
 use super::replicas::ReplicaArgs;
@@ -101,18 +100,12 @@ fn show_progress(progress: &mut ProgressDisplay, bytes: u64, lines: u64, next: u
 }
 
 fn take_csv(
-    input: impl BufRead,
+    input: impl Read,
     args: &LoadArgs,
     loading: &mut Loading<'_>,
     progress: &mut ProgressDisplay,
 ) -> Result<(), CommandFailure> {
-    let (text, encoding) =
-        decoded(input, args.csv.encoding).map_err(|error| unreadable(&args.file, &error))?;
-    if encoding != UTF_8 {
-        // The length of the file is not that of its text.
-        *progress = start_progress(None);
-    }
-    let opened = CsvEntries::open(text, &args.csv);
+    let opened = CsvEntries::open(input, &args.csv);
     let mut entries = opened.map_err(|problem| CommandFailure::usage(problem).with("nothing was written"))?;
     let mut take_all = || {
         while let Some(entry) =
@@ -134,7 +127,7 @@ fn take_csv(
 }
 
 fn take_json_lines(
-    input: impl BufRead + Send + 'static,
+    input: impl Read + Send + 'static,
     args: &LoadArgs,
     loading: &mut Loading<'_>,
     progress: &mut ProgressDisplay,
@@ -152,9 +145,6 @@ fn take_json_lines(
                 if due.is_none() && lines.bytes == bytes {
                     loading.check_pause()?;
                 }
-            }
-            Ok((1, NextLine::Line(line))) => {
-                loading.take(1, line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line))?
             }
             Ok((number, NextLine::Line(line))) => loading.take(number, line)?,
             Ok((number, NextLine::TooLong(_))) if number < args.from_line => lines.skip_line(),
@@ -177,7 +167,8 @@ fn take_json_lines(
 
 pub fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::writer(&args.connection, args.replicas)?;
-    let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
+    let (input, length) =
+        open_text(&args.file, args.csv.encoding).map_err(|error| unreadable(&args.file, &error))?;
     let mut progress = start_progress(length);
     let mut losses = (!args.allow_loss).then(|| LossCheck::new(args));
     if let Some(check) = losses.take_if(|_| !args.if_newer && can_be_read_twice(&args.file)) {

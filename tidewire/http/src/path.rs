@@ -3,6 +3,8 @@
 //! The path is matched before it is decoded. A key is everything after `keys/`, including slashes and dots, and is
 //! percent-decoded once.
 
+use std::borrow::Cow;
+
 use axum::http::Method;
 use bytes::Bytes;
 use tidewire_cluster::admin::Route;
@@ -220,21 +222,13 @@ fn stream_path(path: &str) -> Result<String, Error> {
 /// # Errors
 /// `Invalid` for a percent sign without two hexadecimal digits.
 pub(super) fn percent_decode(text: &str) -> Result<Vec<u8>, Error> {
-    let mut decoded = Vec::with_capacity(text.len());
-    let mut parts = text.split('%');
-    decoded.extend_from_slice(parts.next().unwrap_or_default().as_bytes());
-    for part in parts {
-        let after = part.as_bytes();
-        let digit = |at: usize| after.get(at).and_then(|byte| char::from(*byte).to_digit(16));
-        let (Some(high), Some(low)) = (digit(0), digit(1)) else {
-            return Err(invalid(
-                "a '%' must be followed by two hexadecimal digits; encode a literal '%' as %25",
-            ));
-        };
-        decoded.push(u8::try_from(high * 16 + low).expect("two hexadecimal digits are one byte"));
-        decoded.extend_from_slice(&after[2..]);
+    let Some((_, escapes)) = text.split_once('%') else { return Ok(text.into()) };
+    let is_escape =
+        |rest: &str| rest.as_bytes().get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+    if !escapes.split('%').all(is_escape) {
+        return Err(invalid("a '%' must be followed by two hexadecimal digits; encode a literal '%' as %25"));
     }
-    Ok(decoded)
+    Ok(Cow::from(percent_encoding::percent_decode_str(text)).into_owned())
 }
 
 #[cfg(test)]

@@ -54,6 +54,23 @@ fn a_batch_may_have_a_byte_order_mark_and_its_values_keep_theirs() {
 }
 
 #[test]
+fn json_lines_may_be_in_utf16_with_a_byte_order_mark() {
+    let mut server = Server::new("a");
+    server.start();
+    let line = |value: &str| format!("{{\"key\":\"k\",\"value\":\"{value}\"}}\r\n");
+    let load = |text: String| server.tidewire(&["load", TREE, &file(&server, utf16(&text))]);
+    let (code, output) = load(format!("\u{feff}{}", line("größe")));
+    assert_eq!((code, server.api().value("k").as_deref()), (Some(0), Some("größe")), "{output}");
+    for (text, expected) in [
+        (line("a"), "iconv -f UTF-16LE"),
+        (format!("\u{feff}{}{}", line("a"), line("b")), "nothing was written"),
+    ] {
+        let (code, output) = load(text);
+        assert!(code == Some(2) && output.contains(expected), "{output}");
+    }
+}
+
+#[test]
 fn a_huge_or_endless_file_is_refused_early() {
     let server = Server::new("a");
     let huge = file(&server, "");

@@ -66,8 +66,7 @@ pub fn check_secret_file(path: &Path) -> Result<(), SinkError> {
 /// Returns the `webhook-id` of a request. The same body in the same delivery always has the same ID.
 pub(super) fn id_of(delivery: &str, body: &[u8]) -> String {
     let hash = digest(&SHA256, &[delivery.as_bytes(), b"\n", body].concat());
-    let half = &hash.as_ref()[..16];
-    half.iter().fold("msg_".to_owned(), |id, byte| id + &format!("{byte:02x}"))
+    format!("msg_{}", hex::encode(&hash.as_ref()[..16]))
 }
 
 #[cfg(test)]

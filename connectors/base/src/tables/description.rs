@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use percent_encoding::percent_decode;
 use serde::{Deserialize, Serialize};
 use tidewire_core::tree::{SourceKeys, Tree};
 
@@ -204,14 +205,13 @@ impl TableDescription {
 }
 
 fn unescape(part: &[u8]) -> Option<String> {
-    let mut pieces = part.split(|byte| *byte == b'%');
-    let mut text = pieces.next()?.to_vec();
-    for piece in pieces {
-        let (digits, rest) = piece.split_at_checked(2)?;
-        text.push(u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?);
-        text.extend_from_slice(rest);
+    // A source escapes every percent sign, so a key with a bare one is not a row's.
+    let is_escape =
+        |rest: &[u8]| rest.get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+    if !part.split(|byte| *byte == b'%').skip(1).all(is_escape) {
+        return None;
     }
-    String::from_utf8(text).ok()
+    percent_decode(part).decode_utf8().ok().map(String::from)
 }
 
 impl ColumnDescription {

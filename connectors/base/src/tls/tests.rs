@@ -165,7 +165,7 @@ fn pem_files_saved_on_windows_are_read() {
     let own = TestCertificate::new("a.test", Some(&middle), unchanged);
     let saved = |pem: &str| format!("\u{feff}{}", pem.replace('\n', "\r\n"));
     let files = TlsFiles {
-        certificate: folder.write("own.crt", saved(&own.pem) + &saved(&middle.pem)),
+        certificate: folder.write("own.crt", saved(&format!("{}{}", own.pem, middle.pem))),
         key: folder.write("own.key", saved(&own.key.serialize_pem())),
         ca: folder
             .write("ca.crt", saved(&root.pem).encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()),

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use percent_encoding::percent_encode_byte;
 use tidewire_connectors_base::internal::{Scalar, ValueKind, raw_json, write_string};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::logging::redacted;
@@ -219,10 +220,9 @@ pub(super) fn table_prefix(key_prefix: &str, schema: &str, name: &str) -> String
 
 /// Appends `text`, percent-encoding `%`, `/`, control characters and the bytes in `reserved`.
 fn write_escaped(key: &mut Vec<u8>, text: &str, reserved: &[u8]) {
-    const HEX: &[u8; 16] = b"0123456789ABCDEF";
     for byte in text.bytes() {
         if matches!(byte, b'%' | b'/') || byte.is_ascii_control() || reserved.contains(&byte) {
-            key.extend_from_slice(&[b'%', HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]);
+            key.extend_from_slice(percent_encode_byte(byte).as_bytes());
         } else {
             key.push(byte);
         }

@@ -1,7 +1,5 @@
 //! [`MergedChange`]: the additional fields of a change to a counter or a collection, and the keys of such changes.
 
-use std::fmt::Write as _;
-
 use bytes::Bytes;
 
 use super::value_type::ValueType;
@@ -108,25 +106,15 @@ pub fn visible_kind(record: &RecordView<'_>) -> Kind {
 
 /// Returns the ID of the list item that is stored under `name`.
 fn item_id(name: &[u8]) -> Bytes {
-    let mut id = String::with_capacity(2 * name.len());
-    for byte in name {
-        // Writing to a string cannot fail.
-        _ = write!(id, "{byte:02x}");
-    }
-    id.into()
+    hex::encode(name).into()
 }
 
 /// Returns the name under which the list item with this ID is stored, or `None` if the ID is malformed.
 pub fn item_name(id: &[u8]) -> Option<[u8; ItemName::BYTES]> {
-    let digit = |digit: u8| match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        _ => None,
-    };
-    let (pairs, []) = id.as_chunks::<2>() else { return None };
-    let name: Option<Vec<u8>> =
-        pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect();
-    name?.try_into().ok()
+    let mut name = [0; ItemName::BYTES];
+    hex::decode_to_slice(id, &mut name).ok()?;
+    // An item has only one ID, which is in lowercase.
+    (!id.iter().any(u8::is_ascii_uppercase)).then_some(name)
 }
 
 #[cfg(test)]

@@ -81,8 +81,14 @@ pub struct BlockProgress {
 
 impl fmt::Display for BlockProgress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:x}:{:x}:{:x}:", self.sink_run, self.source_run, self.number)?;
-        self.position.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        write!(
+            f,
+            "{:x}:{:x}:{:x}:{}",
+            self.sink_run,
+            self.source_run,
+            self.number,
+            hex::encode(&self.position)
+        )
     }
 }
 
@@ -94,9 +100,7 @@ impl FromStr for BlockProgress {
             let mut fields = text.splitn(4, ':');
             let mut next = || u64::from_str_radix(fields.next()?, 16).ok();
             let (sink_run, source_run, number) = (next()?, next()?, next()?);
-            let digits = fields.next()?;
-            let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
-            let position = (0..digits.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+            let position = hex::decode(fields.next()?).ok()?.into();
             Some(Self { sink_run, source_run, number, position })
         };
         parse().ok_or_else(|| Error::new(ErrorKind::Corrupt, "the position of change events cannot be read"))

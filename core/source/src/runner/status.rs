@@ -1,6 +1,5 @@
 //! [`SourceReport`]: the state of a source, and whether it needs attention.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use tidewire_core::health::{HealthProblem, ProblemKind, problem_kinds};
@@ -367,12 +366,11 @@ impl SourceShared {
     fn describe_position(&self, position: &[u8]) -> String {
         self.source.describe_position(position).unwrap_or_else(|| {
             let shown = &position[..position.len().min(SHOWN_POSITION_BYTES)];
-            let mut text = String::new();
-            if shown.iter().all(|byte| byte.is_ascii_graphic() || *byte == b' ') {
-                text.extend(shown.iter().copied().map(char::from));
+            let text = if shown.iter().all(|byte| byte.is_ascii_graphic() || *byte == b' ') {
+                shown.iter().copied().map(char::from).collect()
             } else {
-                shown.iter().for_each(|byte| _ = write!(text, "{byte:02x}"));
-            }
+                hex::encode(shown)
+            };
             if shown.len() < position.len() { text + "..." } else { text }
         })
     }

@@ -1,6 +1,5 @@
 //! [`Handling`]: an in-process task that runs a handler for each item of a consumer.
 
-#[cfg(feature = "typed")]
 mod json_items;
 
 use std::convert::Infallible;
@@ -15,7 +14,6 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-#[cfg(feature = "typed")]
 pub use self::json_items::ItemHandler;
 use super::claims::{Claimed, Delivery, IDLE_POLL, Lease, TASK};
 use super::effects::{Effects, Outcome};

@@ -48,7 +48,6 @@ pub use claims::{Claimed, Delivery, Lease};
 pub use effects::{Effects, Outcome};
 pub use handle::{Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream};
 pub use handler::Handling;
-#[cfg(feature = "typed")]
 pub use handler::ItemHandler;
 pub(super) use homes::find_rival_progress;
 pub(super) use keys::describe_consumer_key;

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::json::{after_space, children, is_json, quoted, unquote};
+use super::json::{children, is_json, quoted};
 
 /// Marks a string that holds its bytes in base64.
 const BINARY_PREFIX: &str = "base64:";
@@ -26,8 +26,8 @@ impl FieldList {
 
     /// Decodes a list. Returns `None` unless `json` is an object of strings.
     pub fn decode(json: &[u8]) -> Option<Self> {
-        let object = after_space(json);
-        if !object.starts_with(b"{") || !is_json(object) {
+        let object = json.trim_ascii_start();
+        if !object.starts_with(b"{") || !is_json(json) {
             return None;
         }
         let fields = children(object).map(|(name, value)| Some((to_bytes(name)?, to_bytes(value)?)));
@@ -54,7 +54,7 @@ impl FieldList {
 /// Returns the bytes that a JSON string stands for, or `None` for any other value.
 fn to_bytes(string: &[u8]) -> Option<Vec<u8>> {
     let text = if string.contains(&b'\\') {
-        String::from_utf16(&unquote(string)?).ok()?.into_bytes()
+        serde_json::from_slice::<String>(string).ok()?.into_bytes()
     } else {
         string.strip_prefix(b"\"")?.strip_suffix(b"\"")?.to_vec()
     };

@@ -1,9 +1,12 @@
 //! Checks and splits JSON, for JSON streams, filters on values and the entries of Redis streams.
-//!
-//! The syntax is checked without `serde_json`. Linking that crate adds `PartialEq` implementations to the integer types,
-//! which breaks type inference in programs that use this crate without it.
 
-/// Quotes a string for JSON.
+use std::fmt;
+
+use serde::de::{Deserializer as _, IgnoredAny, Visitor};
+use serde_json::Deserializer;
+
+/// Quotes a string for JSON. The result is stored and reaches sinks, so its bytes are fixed: every control character
+/// becomes a `\u` escape, whereas `serde_json` writes `\n` and leaves U+007F to U+009F as they are.
 pub(in crate::tree) fn quoted(text: &str) -> String {
     let mut quoted = String::from("\"");
     for letter in text.chars() {
@@ -16,85 +19,19 @@ pub(in crate::tree) fn quoted(text: &str) -> String {
     quoted + "\""
 }
 
-/// Returns whether `bytes` is one JSON value as defined by RFC 8259. Nesting is not limited, so nothing recurses.
+/// Returns whether `bytes` is one JSON value as defined by RFC 8259. Nesting and the size of numbers are not limited,
+/// and an escape may stand for half of a surrogate pair.
 pub(in crate::tree) fn is_json(bytes: &[u8]) -> bool {
-    std::str::from_utf8(bytes).is_ok() && after_value(bytes).is_some_and(|rest| after_space(rest).is_empty())
+    // Parsing a `RawValue` would accept the same, but takes twice as long.
+    str::from_utf8(bytes).is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
 }
 
-/// Returns the input after its first value. Like the functions below, it returns `None` for a syntax error.
-pub(in crate::tree) fn after_value(mut rest: &[u8]) -> Option<&[u8]> {
-    // The closing brackets of the arrays and objects that contain the current value, outermost first.
-    let mut closers = Vec::new();
-    loop {
-        if closers.last() == Some(&b'}') {
-            rest = after_space(after_string(after_space(rest))?).strip_prefix(b":")?;
-        }
-        rest = after_space(rest);
-        rest = match rest.first()? {
-            opener @ (b'[' | b'{') => {
-                let closer = if *opener == b'[' { b']' } else { b'}' };
-                let inside = after_space(&rest[1..]);
-                let Some(after_empty) = inside.strip_prefix(&[closer]) else {
-                    closers.push(closer);
-                    rest = inside;
-                    continue;
-                };
-                after_empty
-            }
-            b'"' => after_string(rest)?,
-            b't' => rest.strip_prefix(b"true")?,
-            b'f' => rest.strip_prefix(b"false")?,
-            b'n' => rest.strip_prefix(b"null")?,
-            _ => after_number(rest)?,
-        };
-        // A value has ended. Close the containers that end with it, until a comma announces another value.
-        loop {
-            let Some(&closer) = closers.last() else { return Some(rest) };
-            let (&next, after) = after_space(rest).split_first()?;
-            rest = after;
-            if next == b',' {
-                break;
-            }
-            if next != closer {
-                return None;
-            }
-            closers.pop();
-        }
-    }
-}
-
-pub(in crate::tree) fn after_space(input: &[u8]) -> &[u8] {
-    &input[input.iter().take_while(|byte| matches!(byte, b' ' | b'\t' | b'\n' | b'\r')).count()..]
-}
-
-pub(in crate::tree) fn after_string(input: &[u8]) -> Option<&[u8]> {
-    let mut rest = input.strip_prefix(b"\"")?;
-    loop {
-        let special = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20))?;
-        rest = match &rest[special..] {
-            [b'"', after @ ..] => return Some(after),
-            [b'\\', b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't', after @ ..] => after,
-            [b'\\', b'u', code @ ..] if code.get(..4)?.iter().all(u8::is_ascii_hexdigit) => &code[4..],
-            _ => return None,
-        };
-    }
-}
-
-fn after_number(input: &[u8]) -> Option<&[u8]> {
-    let unsigned = input.strip_prefix(b"-").unwrap_or(input);
-    let mut rest = unsigned.strip_prefix(b"0").or_else(|| after_digits(unsigned))?;
-    if let [b'.', fraction @ ..] = rest {
-        rest = after_digits(fraction)?;
-    }
-    match rest {
-        [b'e' | b'E', b'+' | b'-', exponent @ ..] | [b'e' | b'E', exponent @ ..] => after_digits(exponent),
-        _ => Some(rest),
-    }
-}
-
-fn after_digits(input: &[u8]) -> Option<&[u8]> {
-    let digits = input.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    (digits > 0).then(|| &input[digits..])
+/// Returns the first value in `text`, and what follows it.
+fn split_value(text: &[u8]) -> Option<(&[u8], &[u8])> {
+    let text = text.trim_ascii_start();
+    let mut values = Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+    values.next()?.ok()?;
+    Some(text.split_at(values.byte_offset()))
 }
 
 /// Iterates over the quoted names and the values in an object or an array. The names of an array's items are empty.
@@ -102,36 +39,68 @@ pub(in crate::tree) fn children(container: &[u8]) -> impl Iterator<Item = (&[u8]
     let (is_object, mut rest) = (container.starts_with(b"{"), container);
     std::iter::from_fn(move || {
         // Each child follows the opening bracket or a comma. In an empty container, no child can be parsed there.
-        let [b'{' | b'[' | b',', after @ ..] = after_space(rest) else { return None };
-        let (mut name, mut value) = (&after[..0], after_space(after));
-        if is_object {
-            let after_name = after_string(value)?;
-            name = &value[..value.len() - after_name.len()];
-            value = after_space(after_space(after_name).strip_prefix(b":")?);
-        }
-        rest = after_value(value)?;
-        Some((name, &value[..value.len() - rest.len()]))
+        let [b'{' | b'[' | b',', after @ ..] = rest.trim_ascii_start() else { return None };
+        let (name, after) = if is_object {
+            let (name, after) = split_value(after)?;
+            (name, after.trim_ascii_start().strip_prefix(b":")?)
+        } else {
+            (&after[..0], after)
+        };
+        let value;
+        (value, rest) = split_value(after)?;
+        Some((name, value))
     })
 }
 
-/// Decodes a string, including its quotes.
-pub(in crate::tree) fn unquote(quoted: &[u8]) -> Option<Vec<u16>> {
-    let mut rest = std::str::from_utf8(quoted).ok()?.strip_prefix('"')?.strip_suffix('"')?;
-    let mut units = Vec::new();
-    while let Some((plain, escape)) = rest.split_once('\\') {
-        units.extend(plain.encode_utf16());
-        let (unit, length) = match *escape.as_bytes().first()? {
-            b'u' => (u16::from_str_radix(escape.get(1..5)?, 16).ok()?, 5),
-            b'b' => (0x08, 1),
-            b't' => (0x09, 1),
-            b'n' => (0x0a, 1),
-            b'f' => (0x0c, 1),
-            b'r' => (0x0d, 1),
-            other => (u16::from(other), 1),
-        };
-        units.push(unit);
-        rest = escape.get(length..)?;
+/// Decodes a string, including its quotes. The result is UTF-8, unless an escape stands for half of a surrogate pair.
+pub(in crate::tree) fn unquote(quoted: &[u8]) -> Option<Vec<u8>> {
+    struct StringBytes;
+
+    impl Visitor<'_> for StringBytes {
+        type Value = Vec<u8>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a string")
+        }
+
+        fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Vec<u8>, E> {
+            Ok(bytes.to_vec())
+        }
     }
-    units.extend(rest.encode_utf16());
-    Some(units)
+
+    Deserializer::from_slice(quoted).deserialize_bytes(StringBytes).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_syntax_of_a_value_is_checked() {
+        let deep = "[".repeat(100_000) + &"]".repeat(100_000);
+        for text in [&deep, "1e999", "-0", "123456789012345678901234567890", r#""\ud800""#, " {\"\":[]}\r\n"]
+        {
+            assert!(is_json(text.as_bytes()), "{text:.40}");
+        }
+        for text in
+            [&b""[..], b"01", b"1.", b"-", b"[1,]", b"{1:2}", b"\"\n\"", br#""\u12""#, b"\"\xff\"", b"\x0c1"]
+        {
+            assert!(!is_json(text), "{}", text.escape_ascii());
+        }
+    }
+
+    #[test]
+    fn children_keep_their_text() {
+        let found: Vec<_> = children(br#"{ "a" : 1.50 , "\u0061":[ true,{} ] }"#).collect();
+        assert_eq!(found, [(&br#""a""#[..], &b"1.50"[..]), (br#""\u0061""#, b"[ true,{} ]")]);
+        assert_eq!([&b"[ ]"[..], b"{}", b"7", b"[null,0]"].map(|text| children(text).count()), [0, 0, 0, 2]);
+    }
+
+    #[test]
+    fn strings_keep_their_stored_form_and_halves_of_pairs() {
+        assert_eq!(quoted("\"\\\n\u{7f}ä"), r#""\"\\\u000a\u007fä""#);
+        assert_eq!(unquote(br#""\ud83e\udd80\n""#), Some("🦀\n".into()));
+        let [high, low] = [br#""\ud83e""#, br#""\udd80""#].map(|half| unquote(half).expect("a string"));
+        assert_ne!(high, low);
+    }
 }

@@ -103,7 +103,7 @@ impl fmt::Display for ReadPosition {
             WhichRows::Unlogged => f.write_str("-unlogged-")?,
             WhichRows::Since(lsn) => write!(f, "-{:x}-", lsn.get())?,
         }
-        after.iter().flatten().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&hex::encode(after.as_deref().unwrap_or_default()))
     }
 }
 
@@ -132,19 +132,12 @@ fn parse(text: &str) -> Option<ReadPosition> {
                 "unlogged" => WhichRows::Unlogged,
                 lsn => WhichRows::Since(Lsn::new(number(lsn)?)),
             };
-            let after = bytes_of(after)?;
+            let after = hex::decode(after).ok()?;
             Some(RowsLeft { which, after: (!after.is_empty()).then(|| after.into()) })
         }
         _ => return None,
     };
     Some(ReadPosition { cursor, seed: SeedNumber::new(number(seed)?), rows })
-}
-
-fn bytes_of(hex: &str) -> Option<Vec<u8>> {
-    let digit = |digit: u8| char::from(digit).to_digit(16);
-    let (pairs, rest) = hex.as_bytes().as_chunks::<2>();
-    let byte = |[high, low]: &[u8; 2]| u8::try_from(digit(*high)? * 16 + digit(*low)?).ok();
-    rest.is_empty().then(|| pairs.iter().map(byte).collect())?
 }
 
 #[cfg(test)]

@@ -331,11 +331,8 @@ impl Tree {
             streams,
             consumers,
             readers: OnceLock::new(),
-            #[cfg(feature = "typed")]
             add_sink: OnceLock::new(),
-            #[cfg(feature = "typed")]
             feeds: Arc::default(),
-            #[cfg(feature = "typed")]
             update_queues: Default::default(),
             letters: config.letters,
             tasks: config.tasks,

@@ -1,7 +1,6 @@
 //! Chooses the name under which an element is stored, and writes the whole name if that is only a digest.
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
 
 use sha2::{Digest as _, Sha256};
 
@@ -21,11 +20,7 @@ pub fn stored_name<'n>(key: &[u8], name: &'n [u8]) -> Cow<'n, [u8]> {
     if name.len() <= DIGEST_BYTES || HiddenKey::encoded_len(key, name) <= MAX_KEY_BYTES {
         return Cow::Borrowed(name);
     }
-    let mut digest = DIGEST_PREFIX.to_owned();
-    for byte in Sha256::digest(name) {
-        // Writing to a string cannot fail.
-        _ = write!(digest, "{byte:02x}");
-    }
+    let digest = DIGEST_PREFIX.to_owned() + &hex::encode(Sha256::digest(name));
     Cow::Owned(digest.into_bytes())
 }
 

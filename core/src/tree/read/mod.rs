@@ -5,7 +5,6 @@ pub(super) mod keys;
 
 mod token_wait;
 
-#[cfg(feature = "typed")]
 pub(super) mod change_pages;
 pub(super) mod changes;
 pub(super) mod conflicts;

@@ -16,7 +16,6 @@ pub(super) mod image;
 mod joined_rows;
 mod merging;
 pub(super) mod prefetch;
-#[cfg(feature = "typed")]
 mod range_effect;
 mod range_scan;
 mod reaping;

@@ -13,7 +13,8 @@ use tidewire_cluster::terminal::CommandFailure;
 
 use super::LINE_BYTES;
 use super::entry::{Line, millis, parse};
-use crate::input::{can_be_read_twice, open};
+use crate::encoding::open_text;
+use crate::input::can_be_read_twice;
 use crate::lines::{Lines, NextLine};
 
 /// The maximum number of collections whose last deadline is kept in memory.
@@ -55,7 +56,7 @@ impl<'a> FinalDeadlines<'a> {
 
     /// Collects the changes of deadlines from `first_line` on. Errors are left to the load, which reads the same lines.
     fn search(&mut self, file: &Path, first_line: u64) {
-        let Ok((input, _)) = open(file) else { return };
+        let Ok((input, _)) = open_text(file, None) else { return };
         let (mut lines, mut is_complete) = (Lines::new(input, first_line, LINE_BYTES), true);
         loop {
             let (number, parsed) = match lines.next(Duration::MAX) {

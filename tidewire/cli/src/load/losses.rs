@@ -3,7 +3,7 @@
 //! A file is checked before anything is written. A pipe can be checked only while it is loaded.
 
 use std::collections::HashMap;
-use std::io::BufRead;
+use std::io::Read;
 use std::time::Duration;
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -12,9 +12,7 @@ use super::csv::CsvEntries;
 use super::entry::{Line, LineKind, parse};
 use super::{LINE_BYTES, LoadArgs};
 use crate::dump_marks::DumpMarks;
-use crate::encoding::decoded;
-use crate::file_form::BYTE_ORDER_MARK;
-use crate::input::open;
+use crate::encoding::open_text;
 use crate::lines::{Lines, NextLine};
 
 pub(super) const NO_END: &str = "the input has the first line of a dump but not its last, so the dump lacks its end; \
@@ -84,17 +82,17 @@ impl<'a> LossCheck<'a> {
 
     /// Checks the whole input file. Lines that cannot be read or parsed are left to the load, which reports them.
     pub(super) fn read_file(self) -> Result<(), String> {
-        let Ok((input, _)) = open(&self.args.file) else { return Ok(()) };
+        let Ok((input, _)) = open_text(&self.args.file, self.args.csv.encoding) else { return Ok(()) };
         if self.args.csv.key_column.is_empty() { self.read_json_lines(input) } else { self.read_csv(input) }
     }
 
-    fn read_json_lines(mut self, input: impl BufRead + Send + 'static) -> Result<(), String> {
+    fn read_json_lines(mut self, input: impl Read + Send + 'static) -> Result<(), String> {
         let (mut lines, mut marks) = (Lines::new(input, 1, LINE_BYTES), DumpMarks::default());
         loop {
             match lines.next(Duration::MAX) {
                 Ok((number, NextLine::Line(text))) => {
                     marks.note(text);
-                    let line = parse(text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)).ok();
+                    let line = parse(text).ok();
                     if let Some(line) =
                         line.filter(|line| number >= self.args.from_line && line.resolved.is_none())
                     {
@@ -110,11 +108,8 @@ impl<'a> LossCheck<'a> {
         }
     }
 
-    fn read_csv(mut self, input: impl BufRead) -> Result<(), String> {
-        let text = decoded(input, self.args.csv.encoding).ok();
-        let Some(mut entries) = text.and_then(|(text, _)| CsvEntries::open(text, &self.args.csv).ok()) else {
-            return Ok(());
-        };
+    fn read_csv(mut self, input: impl Read) -> Result<(), String> {
+        let Ok(mut entries) = CsvEntries::open(input, &self.args.csv) else { return Ok(()) };
         while let Ok(Some(entry)) = entries.next(self.args.from_line) {
             self.check_row(&entry.key, &entry.value)
                 .map_err(|loss| format!("line {}: {loss}", entry.line))?;

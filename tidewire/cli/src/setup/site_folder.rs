@@ -107,7 +107,7 @@ pub(super) fn random_token(file: &Path) -> Result<String, CommandFailure> {
         .secure_random
         .fill(&mut secret)
         .map_err(|_| failed(file, &"the system has no random numbers"))?;
-    Ok(secret.map(|byte| format!("{byte:02x}")).concat())
+    Ok(hex::encode(secret))
 }
 
 pub(super) fn check_empty(folder: &Path) -> Result<(), CommandFailure> {

@@ -154,7 +154,7 @@ impl Types {
         };
         let secret = match self.mailboxes.secrets.get(&peer.id) {
             Some(given) => given.clone(),
-            None => text_file::read_bytes(&file).map_err(|error| invalid(&error))?.trim_ascii().to_vec(),
+            None => text_file::read_secret(&file).map_err(|error| invalid(&error))?,
         };
         Secret::new(&secret).map_err(|error| invalid(&error))?;
         Ok(secret)

@@ -94,7 +94,7 @@ pub(super) fn callback_token(key: &SigningKey, epoch: u64, consumer: (&str, &str
 
 fn token_text(key: &hmac::Key, epoch: u64, consumer: (&str, &str), claimant: Option<&str>) -> String {
     let seal = hmac::sign(key, sealed(epoch, consumer, claimant).as_bytes());
-    seal.as_ref().iter().fold(format!("{epoch}."), |text, byte| format!("{text}{byte:02x}"))
+    format!("{epoch}.{}", hex::encode(seal))
 }
 
 fn sealed(epoch: u64, (tree, consumer): (&str, &str), claimant: Option<&str>) -> String {
@@ -105,11 +105,7 @@ fn sealed(epoch: u64, (tree, consumer): (&str, &str), claimant: Option<&str>) ->
 /// The token in the headers of a request, if it has the form of one.
 pub(super) fn sent(headers: &HeaderMap) -> Option<ClaimToken> {
     let (epoch, seal) = std::str::from_utf8(bearer_token(headers)?).ok()?.split_once('.')?;
-    let digits = seal.as_bytes().chunks(2).map(|pair| {
-        let pair = std::str::from_utf8(pair).ok().filter(|pair| pair.len() == 2)?;
-        u8::from_str_radix(pair, 16).ok()
-    });
-    Some(ClaimToken { epoch: epoch.parse().ok()?, seal: digits.collect::<Option<_>>()? })
+    Some(ClaimToken { epoch: epoch.parse().ok()?, seal: hex::decode(seal).ok()? })
 }
 
 /// Returns the lease's `wake_id` in the public protocol.

@@ -1,6 +1,7 @@
 //! The headers with which a request creates a key stream, and with which responses describe one.
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use tidewire_core::error::Error;
 use tidewire_core::tree::KeySource;
 
@@ -42,12 +43,9 @@ pub(super) fn matches(wanted: Option<&KeySource>, found: Option<&KeySource>) -> 
 
 /// Adds the headers that describe a key stream to a response.
 pub(super) fn describe(source: Option<&KeySource>, headers: &mut HeaderMap) {
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%');
     let Some(source) = source else { return };
-    let escape = |byte: u8| match byte {
-        b'!'..=b'~' if byte != b'%' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    let prefix: String = source.prefix.bytes().map(escape).collect();
+    let prefix = utf8_percent_encode(&source.prefix, ESCAPED).to_string();
     headers.extend(HeaderValue::from_str(&prefix).ok().map(|prefix| (KEY_PREFIX, prefix)));
     headers.extend(source.first_key.map(|first| (FIRST_KEY, HeaderValue::from(first))));
 }

@@ -15,9 +15,7 @@ const MAX_SCRIPTS: usize = 1000;
 const MAX_SOURCE_BYTES: usize = 32 * 1024 * 1024;
 
 pub(super) fn sha1_hex(bytes: &[u8]) -> String {
-    let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, bytes);
-    let digits = hash.as_ref().iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
+    hex::encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, bytes))
 }
 
 pub(super) struct Script {

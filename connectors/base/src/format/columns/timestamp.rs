@@ -3,8 +3,16 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use time::{Date, Month, UtcDateTime};
+
 const MICROS_PER_SECOND: i64 = 1_000_000;
 const SECONDS_PER_DAY: i64 = 86_400;
+/// The Julian day of 1970-01-01.
+const EPOCH_DAY: i32 = UtcDateTime::UNIX_EPOCH.to_julian_day();
+/// The calendar repeats after this many years and days. That extends the range of [`Date`], which ends with the year
+/// 9999, to PostgreSQL's.
+const CYCLE_YEARS: i64 = 400;
+const CYCLE_DAYS: i64 = 146_097;
 /// From the start of the year 1 to the end of the year 9999, in UTC.
 const RANGE: RangeInclusive<i64> = -62_135_596_800_000_000..=253_402_300_799_999_999;
 
@@ -18,9 +26,10 @@ pub(super) fn from_millis(millis: i64) -> Option<i64> {
 pub(super) fn parse(text: &str) -> Option<i64> {
     let mut text = Scanner(text);
     let year = text.number(4, 1..=9_999)?;
-    let month = text.skip(&['-'])?.number(2, 1..=12)?;
-    let day = text.skip(&['-'])?.number(2, 1..=days_in_month(year, month))?;
-    let (mut seconds, mut micros) = ((days_before(year, month) + day - 1) * SECONDS_PER_DAY, 0);
+    let month = Month::try_from(text.skip(&['-'])?.number(2, 1..=12)? as u8).ok()?;
+    let day = text.skip(&['-'])?.number(2, 1..=31)?;
+    let date = Date::from_calendar_date(year as i32, month, day as u8).ok()?;
+    let (mut seconds, mut micros) = (i64::from(date.to_julian_day() - EPOCH_DAY) * SECONDS_PER_DAY, 0);
     if text.skip(&['T', 't', ' ']).is_some() {
         seconds += text.number(2, 0..=23)? * 3_600;
         seconds += text.skip(&[':'])?.number(2, 0..=59)? * 60;
@@ -41,13 +50,9 @@ pub fn rfc3339(micros: i64) -> impl fmt::Display {
         let (seconds, fraction) =
             (micros.div_euclid(MICROS_PER_SECOND), micros.rem_euclid(MICROS_PER_SECOND));
         let (days, time) = (seconds.div_euclid(SECONDS_PER_DAY), seconds.rem_euclid(SECONDS_PER_DAY));
-        // 400 years have 146,097 days, so this estimate is never too low, and at most two years too high.
-        let mut year = 1971 + (days * 400).div_euclid(146_097);
-        while days_before(year, 1) > days {
-            year -= 1;
-        }
-        let month = (1..=12).rev().find(|month| days_before(year, *month) <= days).unwrap_or(1);
-        let day = days - days_before(year, month) + 1;
+        let date = Date::from_julian_day(EPOCH_DAY + days.rem_euclid(CYCLE_DAYS) as i32);
+        let (year, month, day) = date.expect("the date is before the year 2370").to_calendar_date();
+        let (year, month) = (i64::from(year) + days.div_euclid(CYCLE_DAYS) * CYCLE_YEARS, u8::from(month));
         write!(
             f,
             "{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}",
@@ -63,20 +68,12 @@ pub fn rfc3339(micros: i64) -> impl fmt::Display {
     })
 }
 
-fn days_in_month(year: i64, month: i64) -> i64 {
-    match month {
-        2 => 28 + i64::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-/// Returns the number of days from 1970 to the start of a month.
+/// Returns the number of days from 1970 to the start of a month. The year 0 is 1 BC.
 pub(in crate::format) fn days_before(year: i64, month: i64) -> i64 {
-    let leap_days_before =
-        |year: i64| (year - 1).div_euclid(4) - (year - 1).div_euclid(100) + (year - 1).div_euclid(400);
-    let in_year: i64 = (1..month).map(|earlier| days_in_month(year, earlier)).sum();
-    (year - 1970) * 365 + leap_days_before(year) - leap_days_before(1970) + in_year
+    let month = Month::try_from(month as u8).unwrap_or(Month::January);
+    let date = Date::from_calendar_date(year.rem_euclid(CYCLE_YEARS) as i32, month, 1);
+    let day = date.expect("every month has a first day").to_julian_day();
+    i64::from(day - EPOCH_DAY) + year.div_euclid(CYCLE_YEARS) * CYCLE_DAYS
 }
 
 /// The text that remains to be parsed.
@@ -114,5 +111,19 @@ impl Scanner<'_> {
             seconds += self.number(2, 0..=59)? * 60;
         }
         Some(sign * seconds)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_calendar_covers_the_range_of_postgres() {
+        let days = [(-4713, 11), (0, 3), (1970, 1), (10_000, 1), (5_874_897, 12)];
+        let expected = [-2_440_611, -719_468, 0, 2_932_897, 2_145_042_875];
+        assert_eq!(days.map(|(year, month)| days_before(year, month)), expected);
+        assert_eq!(rfc3339(*RANGE.start()).to_string(), "0001-01-01T00:00:00.000Z");
+        assert_eq!(rfc3339(RANGE.end() + 1).to_string(), "10000-01-01T00:00:00.000Z");
     }
 }

@@ -7,7 +7,7 @@ use super::output::{Encoding, Output};
 use super::value_type::ValueType;
 use crate::format::avro_binary::decimal_length;
 use crate::format::row::write_text;
-use crate::format::table::fields::{FieldType, from_hex};
+use crate::format::table::fields::FieldType;
 use crate::format::table::times::{DateTime, MICROS_PER_DAY, as_number, time_of_day};
 use crate::tables::split_quoted;
 
@@ -71,7 +71,7 @@ fn write_common(out: &mut Output<'_>, kind: FieldType, text: &str) -> Option<()>
         FieldType::Int64 => out.integer(text.parse().ok()?),
         FieldType::Float => text.parse().ok().map(|number: f32| out.float(number, &number.to_le_bytes()))?,
         FieldType::Double => text.parse().ok().map(|number: f64| out.float(number, &number.to_le_bytes()))?,
-        FieldType::Bytes => out.bytes(&from_hex(text.strip_prefix(r"\x")?)?),
+        FieldType::Bytes => out.bytes(&hex::decode(text.strip_prefix(r"\x")?).ok()?),
         // Debezium's infinite dates are days in June of the years 5,877,611 and -5,877,611.
         FieldType::Date if text == "infinity" => out.integer(2_146_033_979),
         FieldType::Date if text == "-infinity" => out.integer(-2_147_472_691),

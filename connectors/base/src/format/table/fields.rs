@@ -153,11 +153,5 @@ pub(super) fn quoted(json: &str) -> Option<&str> {
 
 /// Decodes a `bytea`, which is a JSON string such as `"\\x00ff"`.
 pub(super) fn bytes_of(json: &str) -> Option<Vec<u8>> {
-    from_hex(quoted(json)?.strip_prefix(r"\\x")?)
-}
-
-pub(in crate::format) fn from_hex(digits: &str) -> Option<Vec<u8>> {
-    let (pairs, []) = digits.as_bytes().as_chunks::<2>() else { return None };
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? * 16 + digit(*low)?).ok()).collect()
+    hex::decode(quoted(json)?.strip_prefix(r"\\x")?).ok()
 }

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::fmt::Write as _;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -53,8 +52,8 @@ impl Corrections {
     /// Returns one line of text for each entry.
     pub(super) fn lines(&self) -> impl Iterator<Item = String> + '_ {
         self.0.iter().map(|(key, end)| match end {
-            Some(end) => format!("{}-{}", to_hex(key), to_hex(end)),
-            None => to_hex(key),
+            Some(end) => format!("{}-{}", hex::encode(key), hex::encode(end)),
+            None => hex::encode(key),
         })
     }
 
@@ -85,17 +84,8 @@ fn delivered_key(stored: &Bytes) -> Option<Bytes> {
     }
 }
 
-fn to_hex(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for byte in bytes {
-        // Writing to a string cannot fail.
-        _ = write!(text, "{byte:02x}");
-    }
-    text
-}
-
 fn from_hex(text: &str) -> Option<Bytes> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
+    hex::decode(text).ok().map(Bytes::from)
 }
 
 /// Lets a tree tell a sink with an owner about the dead letters that it drops, and about reused offsets.

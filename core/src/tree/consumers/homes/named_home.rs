@@ -60,7 +60,6 @@ impl Consumer {
     }
 
     /// Refuses a source with which each site would create its own consumer.
-    #[cfg(feature = "typed")]
     pub(in crate::tree::consumers) fn check_names_home(&self, source: &Source) -> Result<(), Error> {
         if source.home.is_some() || self.known_sites().len() == 1 || self.exists()? {
             return Ok(());

@@ -161,7 +161,6 @@ impl HeldChanges {
     }
 
     /// Reads all values without blocking.
-    #[cfg(feature = "typed")]
     pub(crate) async fn fetch_all(mut self) -> Result<Vec<Change>, Error> {
         while self.unread.iter().any(Option::is_some) {
             self.fetch_some().await?;

@@ -1,10 +1,10 @@
 //! Finds a field in JSON text and compares it by value. All input must already be known to be valid JSON.
 //!
-//! `serde_json` is optional in this crate, and would round large numbers.
+//! `serde_json::Value` would round large numbers.
 
 use std::collections::BTreeMap;
 
-use crate::tree::formats::json::{after_space, children, unquote};
+use crate::tree::formats::json::{children, unquote};
 
 /// The deepest nesting of a value that is compared. This bounds the recursion.
 pub(super) const MAX_DEPTH: usize = 32;
@@ -20,10 +20,10 @@ pub(super) enum JsonValue {
         digits: Vec<u8>,
         exponent: i64,
     },
-    /// UTF-16, because an escape may stand for half of a surrogate pair.
-    String(Vec<u16>),
+    /// Bytes, because an escape may stand for half of a surrogate pair.
+    String(Vec<u8>),
     Array(Vec<JsonValue>),
-    Object(BTreeMap<Vec<u16>, JsonValue>),
+    Object(BTreeMap<Vec<u8>, JsonValue>),
 }
 
 impl JsonValue {
@@ -79,7 +79,7 @@ impl JsonValue {
 
 /// Returns the text of the value at `path`. If an object has a name twice, the last one counts.
 pub(super) fn find<'a>(text: &'a [u8], path: &[String]) -> Option<&'a [u8]> {
-    let mut found = after_space(text);
+    let mut found = text.trim_ascii_start();
     for name in path {
         (_, found) = match found.first()? {
             b'{' => children(found).filter(|(quoted, _)| is_name(quoted, name)).last()?,
@@ -94,7 +94,7 @@ pub(super) fn find<'a>(text: &'a [u8], path: &[String]) -> Option<&'a [u8]> {
 
 fn is_name(quoted: &[u8], name: &str) -> bool {
     if quoted.contains(&b'\\') {
-        return unquote(quoted).is_some_and(|units| units.into_iter().eq(name.encode_utf16()));
+        return unquote(quoted).is_some_and(|unquoted| unquoted == name.as_bytes());
     }
     quoted[1..quoted.len() - 1] == *name.as_bytes()
 }

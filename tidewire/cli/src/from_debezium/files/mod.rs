@@ -11,7 +11,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use encoding_rs::UTF_8;
 use serde_json::Value;
 
 pub(super) use self::properties::split_unescaped;
@@ -117,11 +117,14 @@ pub(super) fn repeated(bytes: &[u8]) -> BTreeSet<String> {
 }
 
 fn decode(bytes: &[u8]) -> Result<String, String> {
-    // A byte order mark overrides this choice. Java reads properties as Latin-1.
-    let encoding: &Encoding = if str::from_utf8(bytes).is_ok() { UTF_8 } else { WINDOWS_1252 };
-    let (text, _, is_malformed) = encoding.decode(bytes);
+    // A byte order mark overrides the encoding.
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
     if is_malformed || text.contains('\0') {
-        return Err("is not text in UTF-8, or in UTF-16 with a byte order mark".into());
+        return Err(
+            "is not text in UTF-8, or in UTF-16 with a byte order mark; if it is in Latin-1, as older \
+             properties files are, convert it: iconv -f LATIN1 -t UTF-8 FILE"
+                .into(),
+        );
     }
     Ok(text.into_owned())
 }

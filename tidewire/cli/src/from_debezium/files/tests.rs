@@ -8,7 +8,8 @@ fn properties_are_read_as_java_reads_them() {
     let expected = [("a", "12"), ("b", "ä😀\t"), ("d e", "f\\"), ("g", ""), ("=h", "=")];
     let expected = files::Properties::from(expected.map(|(name, value)| (name.into(), value.into())));
     assert_eq!(files::worker(text.as_bytes()), Ok(expected));
-    assert_eq!(files::worker(b"a=\xe4").unwrap()["a"], "ä");
+    assert_eq!(files::worker("a=ä".as_bytes()).unwrap()["a"], "ä");
+    assert!(files::worker(b"a=\xe4").unwrap_err().contains("iconv -f LATIN1"));
 }
 
 #[test]

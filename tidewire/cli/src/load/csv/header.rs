@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use super::CsvArgs;
 use super::rows::{CsvRow, RowReader, count_lines};
-use crate::file_form::{BYTE_ORDER_MARK, container_of};
+use crate::file_form::container_of;
 
 /// The size of the start of a file in which the header has to be.
 pub(super) const SAMPLE_BYTES: u64 = 1024 * 1024;
@@ -74,7 +74,9 @@ pub(super) fn find_header(sample: &[u8], args: &CsvArgs) -> Result<HeaderCandida
 
 /// Returns a header for a file that has none, and the separator of its first row.
 pub(super) fn supply_header(sample: &[u8], args: &CsvArgs) -> Result<(CsvRow, u8), String> {
-    if let Some(problem) = other_format(sample).filter(|_| args.separator.is_none()) {
+    // A cell may contain zero bytes, but two in the first four bytes are UTF-16 or UTF-32, whatever the separator.
+    let is_wide = sample.iter().take(4).filter(|byte| **byte == 0).count() >= 2;
+    if let Some(problem) = other_format(sample).filter(|_| args.separator.is_none() || is_wide) {
         return Err(problem.to_owned());
     }
     let (all, malformed) = candidates(sample, "", args);
@@ -108,7 +110,6 @@ fn candidates(sample: &[u8], key: &str, args: &CsvArgs) -> (Vec<HeaderCandidate>
         let line = next_line;
         next_line += count_lines(text, sample[..end].ends_with(b"\r"));
         end += text.len();
-        let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
         let is_blank = text.iter().all(|byte| byte.is_ascii_whitespace() || separators.contains(byte));
         if is_blank || args.header_line.is_some_and(|wanted| wanted != line) {
             continue;
@@ -153,8 +154,8 @@ fn other_format(sample: &[u8]) -> Option<&'static str> {
     } else if sample.starts_with(b"{") {
         Some("the file looks like JSON, but --key-column is for CSV; remove the option")
     } else {
-        let binary =
-            "the file is not text; if it is UTF-16 without a byte order mark, add --encoding utf-16le";
+        let binary = "the file is not text; if it is UTF-16 without a byte order mark, add --encoding utf-16le or \
+                      utf-16be, and if it is UTF-32, save it as UTF-8";
         container_of(sample).or(sample.contains(&0).then_some(binary))
     }
 }

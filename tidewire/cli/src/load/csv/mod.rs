@@ -34,7 +34,7 @@ pub(super) struct CsvArgs {
     /// The character between cells. Commas, semicolons, tabs and vertical bars are recognized without this option
     #[arg(long, value_name = "CHARACTER", value_parser = parse_separator, requires = "key_column")]
     separator: Option<u8>,
-    /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252
+    /// The encoding of a file that is not UTF-8 and has no byte order mark, such as windows-1252 or utf-16le
     #[arg(long, value_name = "NAME", value_parser = parse_encoding, requires = "key_column")]
     pub(super) encoding: Option<&'static Encoding>,
     /// The line with the names of the columns; by default, the one that names the key column

@@ -19,7 +19,7 @@ fn options(more: &str) -> CsvArgs {
 }
 
 /// Returns each entry as its key, a space and its value.
-fn read(input: impl BufRead, args: &CsvArgs) -> Result<Vec<String>, String> {
+fn read(input: impl BufRead + Send, args: &CsvArgs) -> Result<Vec<String>, String> {
     let (text, _) = decoded(input, args.encoding).map_err(|error| error.to_string())?;
     let (mut entries, mut found) = (CsvEntries::open(text, args)?, Vec::new());
     while let Some(entry) =
@@ -95,7 +95,7 @@ fn rarer_forms_and_the_options_give_the_expected_entry() {
         (b"id,a,,\n1,x\n\x1a", "", PLAIN),
         (b",id,a\n,1,x\n", "", PLAIN),
         (b"\"id\",a\n\n\xef\xbb\xbf\"id\",a\n1,x\n", "", PLAIN),
-        (b"i\0d\0,\0a\0\n\x001\0,\0x\0", "", PLAIN),
+        (b"i\0d\0,\0a\0\n\x001\0,\0x\0", "--encoding utf-16le", PLAIN),
         (b"id:a\n1:x\n", "--separator :", PLAIN),
         (b"sorted by,id\n\nid,a\n1,x\n", "--header-line 3", PLAIN),
         (b"\"Caf\xe9\nid,a\n1,x\n", "", PLAIN),
@@ -144,6 +144,9 @@ fn an_ambiguous_file_is_refused_with_the_line_and_the_cause() {
         (b"sorted by,id\n\nid,a\n", "", "line 1 and line 3"),
         (b"id, a\n1, \"x\"\n", "", "line 2: cell 2 has a space"),
         (b"id,a\n1,caf\xe9\n", "", "line 2: cell 2 is not UTF-8"),
+        (b"i\0d\0,\0a\0", "", "add --encoding utf-16le"),
+        (b"1\0,\0x\0", "--columns id,a --separator ,", "add --encoding utf-16le"),
+        (b"\xff\xfe\0\0i\0\0\0d\0\0\0", "", "UTF-32"),
         (b"id,a\n1,\x81", "--encoding shift_jis", "line 2: it cannot be read: it is not valid Shift_JIS"),
         (b"id;a\n1;1,234\n", "--column-type a=number", "line 2: the column \"a\" must be a number"),
         (b"id,a\n1,-\n", "--column-type a=number", "must be a number"),
