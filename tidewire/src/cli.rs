@@ -25,7 +25,6 @@ use tidewire_cli::delete_where::{DeleteWhereArgs, delete_where};
 use tidewire_cli::dump::DumpArgs;
 use tidewire_cli::file_size_limit::survive_file_size_limit;
 use tidewire_cli::generate::GenerateCommand;
-use tidewire_cli::hyphens::parse_without_newer_options;
 use tidewire_cli::import::{ImportArgs, import};
 use tidewire_cli::letters::DeadLettersCommand;
 use tidewire_cli::load::LoadArgs;
@@ -221,7 +220,7 @@ pub fn main() -> ExitCode {
 pub(crate) fn main_with(types: &Types) -> ExitCode {
     let matches = help::with_groups(CommandLine::command()).try_get_matches();
     let parsed = matches.and_then(|matches| CommandLine::from_arg_matches(&matches));
-    let command = match parsed.or_else(|error| parse_without_newer_options().ok_or(error)) {
+    let command = match parsed {
         Ok(line) => line.command,
         Err(error) if error.kind() == DisplayHelpOnMissingArgumentOrSubcommand => {
             // Prints to stderr. A closed pipe is not an error.

@@ -103,11 +103,13 @@ fn put_sends_a_time_to_live_in_seconds_and_delete_range_both_ends() {
 }
 
 #[test]
-fn newer_options_are_keys_where_a_key_is_missing() {
+fn the_name_of_an_option_is_a_key_only_after_two_hyphens() {
     let answer = ok("Tidewire-Version: 7@eu\r\n", "");
-    let (output, asked) = against(&[&answer], &["put", "t", "--wait", "--replicas"], b"");
+    let (output, asked) = against(&[&answer], &["put", "t", "--", "--wait", "--replicas"], b"");
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     assert!(asked[0].starts_with("PUT /v1/trees/t/keys/--wait "), "{asked:?}");
+    let (output, _) = against(&[], &["put", "t", "--wait", "--replicas"], b"");
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
 }
 
 #[test]
@@ -141,21 +143,6 @@ fn a_refusal_is_one_line_with_the_exit_code_of_its_kind() {
         let (output, _) = against(&[&reply], &["get", "orders", "k"], b"");
         assert_eq!(output.status.code(), Some(code), "{status}");
         assert!(complaint(&output).contains("no key k in orders"));
-    }
-}
-
-#[test]
-fn commands_that_a_server_does_not_know_say_that_it_is_too_old() {
-    for line in ["batch -", "sagas list", "sagas commit s", "delete-where t --prefix p --value v"] {
-        for (message, is_old) in
-            [("nothing has this path; GET / names what there is", true), ("no tree t", false)]
-        {
-            let body = format!(r#"{{"error":{{"kind":"not_found","message":"{message}"}}}}"#);
-            let arguments: Vec<&str> = line.split(' ').collect();
-            let (output, _) = against(&[&answer("404 Not Found", "", &body)], &arguments, b"");
-            assert_eq!(output.status.code(), Some(1), "{line}: {output:?}");
-            assert_eq!(complaint(&output).contains("release 0.3 or later"), is_old, "{line}: {output:?}");
-        }
     }
 }
 

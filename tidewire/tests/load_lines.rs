@@ -194,7 +194,8 @@ fn input_that_ends_within_a_line_or_before_the_first_wanted_one_is_refused() {
 
 #[test]
 fn a_line_that_the_server_refuses_is_named() {
-    let refused = answer("400 Bad Request", "", r#"{"error":{"kind":"invalid","message":"ops[1]: no"}}"#);
+    let refused =
+        answer("400 Bad Request", "", r#"{"error":{"kind":"invalid","message":"ops[1]: no","operation":1}}"#);
     let input = b"\n{\"key\":\"a\",\"value\":\"1\"}\n\n{\"key\":\"b\",\"value\":\"2\"}\n";
     let (output, _) = against(&[&refused], &["load", "t", "-"], input);
     assert_eq!(output.status.code(), Some(2), "{output:?}");

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::command_line::{against, answer, complaint, ok, stdout};
+use super::command_line::{against, complaint, ok, stdout};
 
 #[test]
 fn commands_about_sinks_and_readers_print_json_when_asked() {
@@ -32,16 +32,8 @@ fn a_backup_that_another_caller_requested_is_not_taken_for_ones_own() {
 }
 
 #[test]
-fn a_dump_warns_of_an_old_server_and_fails_if_the_export_is_cut() {
+fn a_dump_fails_if_the_export_is_cut() {
     let keys = ok("", r#"{"entries":[],"next":null,"cursor":"c1-1-0"}"#);
-    let unknown = answer("404 Not Found", "", r#"{"error":{"kind":"not_found","message":"unknown path"}}"#);
-    let (output, _) = against(&[&keys, &unknown, &ok("", r#"{"streams":[{}]}"#)], &["dump", "t", "-"], b"");
-    assert!(output.status.success() && complaint(&output).contains("leaves out the streams"), "{output:?}");
-    let (output, _) = against(&[&keys, &unknown, &unknown, &unknown], &["dump", "t", "-"], b"");
-    assert!(
-        output.status.success() && output.stderr.is_empty(),
-        "a server without streams has nothing to export: {output:?}"
-    );
     let (output, _) = against(&[&keys, &ok("", "{\"op\":\"item\"}\n")], &["dump", "t", "-"], b"");
     assert!(output.status.code() == Some(3) && complaint(&output).contains("ended early"), "{output:?}");
 }

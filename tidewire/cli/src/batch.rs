@@ -30,8 +30,7 @@ pub struct BatchArgs {
 /// Sends a batch. Its results are printed even if too few replicas confirm it, because popped items exist nowhere else.
 pub fn batch(args: &BatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::writer(&args.connection, args.replicas)?;
-    let sent = client.post_write("/v1/batch", &read_body(&args.file)?);
-    let (response, confirmed) = sent.map_err(|failure| failure.or_server_too_old("batch"))?;
+    let (response, confirmed) = client.post_write("/v1/batch", &read_body(&args.file)?)?;
     if args.connection.json {
         writeln!(out, "{response}")?;
     } else {

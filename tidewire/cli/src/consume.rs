@@ -134,7 +134,7 @@ pub fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
     }
 }
 
-/// Returns the request that creates the consumer. Options that are off are left out, for older servers.
+/// Returns the request that creates the consumer.
 fn subscription(args: &ConsumeArgs) -> Value {
     let mut wanted = json!({"type": "pull-wake", "from": args.from, "lease_ttl_ms": LEASE_MILLIS});
     if args.shared {

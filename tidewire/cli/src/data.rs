@@ -14,7 +14,7 @@ use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 use tidewire_core::units::HumanDuration;
 
 use super::client::{Client, Connection, Written};
-use super::hyphens::{any_bytes, check_key_to_delete, check_key_to_put, check_value};
+use super::hyphens::{any_bytes, check_key_to_delete, check_key_to_write, check_value};
 use super::replicas::ReplicaArgs;
 
 #[derive(Debug, Args)]
@@ -82,7 +82,7 @@ pub struct DeleteArgs {
 }
 
 pub fn put(args: PutArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    check_key_to_put(&args.key)?;
+    check_key_to_write(&args.key)?;
     check_value(&args.value)?;
     let client = Client::writer(&args.connection, args.replicas)?;
     let mut value = args.value.into_vec();

@@ -97,12 +97,11 @@ pub fn delete_where(args: &DeleteWhereArgs, out: &mut dyn Write) -> Result<(), C
     })?;
     let (client, path) =
         (Client::writer(&args.connection, args.replicas)?, tree_path(&args.tree, "delete-where"));
-    let sent = if args.dry_run {
-        client.post_json(&path, &body).map(|response| (response, Ok(())))
+    let (response, confirmed) = if args.dry_run {
+        (client.post_json(&path, &body)?, Ok(()))
     } else {
-        client.post_write(&path, &body)
+        client.post_write(&path, &body)?
     };
-    let (response, confirmed) = sent.map_err(|failure| failure.or_server_too_old("delete-where"))?;
     if args.connection.json {
         writeln!(out, "{response}")?;
         return confirmed;

@@ -6,11 +6,9 @@
 
 use std::ffi::{OsStr, OsString};
 
-use clap::Parser;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use tidewire_cluster::terminal::CommandFailure;
 
-use crate::client::Profile;
 use crate::warning::warn;
 
 /// The options whose misspellings are rejected. Do not add any: released versions accept all other arguments as data.
@@ -19,41 +17,12 @@ const OPTIONS: [&str; 7] = ["url", "json", "token-file", "ttl", "if-absent", "if
 const DELETE_WHERE_OPTIONS: [&str; 7] =
     ["--prefix", "--from", "--to", "--value", "--field", "--equals", "--dry-run"];
 
-/// Options that a user may expect `put` to have. Storing one of them would replace the value that was meant.
-const EXPECTED_OPTIONS: [&str; 8] =
-    ["dry-run", "dryrun", "force", "yes", "stdin", "file", "from-file", "value"];
-
-/// The options that release 0.2 did not have, and took for keys and values.
-const NEWER_OPTIONS: [&str; 2] = ["--replicas", "--wait"];
+/// Options that a user may expect `put` or `streams append` to have. Storing one of them would replace the value that was meant.
+const EXPECTED_OPTIONS: [&str; 10] =
+    ["dry-run", "dryrun", "force", "yes", "stdin", "file", "from-file", "value", "replicas", "wait"];
 
 /// The hyphen, and the characters that word processors and web pages put in its place.
 const DASHES: [char; 6] = ['-', '\u{2010}', '\u{2011}', '\u{2013}', '\u{2014}', '\u{2212}'];
-
-/// Parses the process's arguments as earlier releases did. `--at` could be a key or a value up to release 0.3, and
-/// `--replicas` and `--wait` up to release 0.2.
-///
-/// A line that is valid this way lacks a key or value if they are read as options, so no line has both meanings.
-pub fn parse_without_newer_options<P: Parser>() -> Option<P> {
-    let mut line = without_site_option(P::command());
-    if let Ok(matches) = line.clone().try_get_matches() {
-        return P::from_arg_matches(&matches).ok();
-    }
-    for name in ["put", "delete", "delete-range"] {
-        // No argument can contain a zero byte, so these names never match.
-        line = line.mut_subcommand(name, |command| {
-            command
-                .mut_arg("replicas", |option| option.long("replicas\0"))
-                .mut_arg("wait", |option| option.long("wait\0"))
-        });
-    }
-    P::from_arg_matches(&line.try_get_matches().ok()?).ok()
-}
-
-fn without_site_option(command: clap::Command) -> clap::Command {
-    command
-        .mut_args(|option| if option.get_id() == "at" { option.long("at\0") } else { option })
-        .mut_subcommands(without_site_option)
-}
 
 /// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
@@ -95,11 +64,6 @@ pub(super) fn check_key_to_write(key: &OsStr) -> Result<(), CommandFailure> {
     if could_be_option(&text) && is_before_marker(key) { Err(refusal(key)) } else { Ok(()) }
 }
 
-/// Like [`check_key_to_write`], but only warns of the [`NEWER_OPTIONS`].
-pub(super) fn check_key_to_put(key: &OsStr) -> Result<(), CommandFailure> {
-    if NEWER_OPTIONS.iter().any(|option| key == *option) { check_value(key) } else { check_key_to_write(key) }
-}
-
 /// Refuses a value that is most likely an option, and warns of one that could be, unless it comes after `--`.
 pub(super) fn check_value(value: &OsStr) -> Result<(), CommandFailure> {
     let text = value.to_string_lossy();
@@ -108,10 +72,7 @@ pub(super) fn check_value(value: &OsStr) -> Result<(), CommandFailure> {
         return Ok(());
     }
     let bare = name.trim_start_matches(DASHES).to_lowercase().replace('_', "-");
-    // `--at` needs a profile, which scripts for earlier releases do not have.
-    let selects_site = name == "--at" && Profile::is_selected();
-    let is_newer_option = (NEWER_OPTIONS.contains(&name) || selects_site) && text.contains('=');
-    if is_newer_option || EXPECTED_OPTIONS.contains(&bare.as_str()) || meant(name).is_some() {
+    if EXPECTED_OPTIONS.contains(&bare.as_str()) || meant(name).is_some() {
         return Err(refusal(value));
     }
     warn(&format!("{name} is not an option here, so it is taken as data; put -- before it to confirm that"));

@@ -26,7 +26,7 @@ pub mod file_owners;
 pub mod file_size_limit;
 mod from_debezium;
 pub mod generate;
-pub mod hyphens;
+mod hyphens;
 pub mod import;
 mod input;
 mod item_command;

@@ -305,7 +305,6 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
         "id": args.id, "url": args.peer_url, "send": has_address,
         "forward": forward, "receive": !args.send_only,
     });
-    // Older servers do not know these keys.
     if !args.other_urls.is_empty() {
         peer["other_urls"] = json!(args.other_urls);
     }

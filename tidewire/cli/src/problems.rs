@@ -62,8 +62,7 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
     let site = on_one_line(&status.cluster);
     if problems.is_empty() && status.health.state != HealthState::Ok {
         return Err(CommandFailure::usage(format!(
-            "site {site} has problems, but does not list them; use a token for all trees, or `tidewire status` if it \
-             runs an older release"
+            "site {site} has problems, but does not list them; use a token for all trees"
         )));
     }
     if connection.json {

@@ -56,7 +56,7 @@ impl ReplicaArgs {
                 "only {reached} of {wanted} sites confirmed it in time; replication continues, and `tidewire \
                  status` shows which site is behind"
             ),
-            None => "the server did not wait for replicas; upgrade it to use --replicas".to_owned(),
+            None => "the response does not say how many sites have it".to_owned(),
         };
         let version = text("Tidewire-Version").map_or_else(String::new, |version| format!(" as {version}"));
         Err(CommandFailure::negative(format!("the write was stored{version}, but {problem}")))
@@ -81,6 +81,6 @@ mod tests {
             (Ok(()), Ok(()), Ok(()))
         );
         assert!(check(Some(2), Some("1")).expect_err("too few").contains("only 1 of 2 sites"));
-        assert!(check(Some(2), None).expect_err("an older server").contains("upgrade it"));
+        assert!(check(Some(2), None).expect_err("unconfirmed").contains("does not say"));
     }
 }

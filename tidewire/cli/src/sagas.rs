@@ -14,7 +14,6 @@ use super::batch::read_body;
 use super::client::{Client, Connection, segment};
 use super::replicas::ReplicaArgs;
 use super::table::{Table, counted, seconds_for_people};
-use super::warning::warn;
 
 /// The commands about sagas.
 #[derive(Debug, Subcommand)]
@@ -98,10 +97,6 @@ impl SagaJson {
 }
 
 pub fn run(command: &SagasCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    send(command, out).map_err(|failure| failure.or_server_too_old("sagas"))
-}
-
-fn send(command: &SagasCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         SagasCommand::List(connection) => list(connection, out),
         SagasCommand::Show(saga) => show(saga, out),
@@ -130,13 +125,7 @@ fn show(saga: &SagaArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let path = format!("/v1/sagas/{}", segment(&saga.name));
     let mut query: Vec<(&str, &[u8])> = vec![("writes", b"true")];
     query.extend(saga.site.iter().map(|site| ("site", site.as_bytes())));
-    let answer = match client.json(&path, &query) {
-        // An older server refuses the parameter.
-        Err(failure) if !failure.is_servers() => client.json(&path, &query[1..]).inspect(|_| {
-            warn(&format!("the server cannot list the writes, and may need an upgrade: {failure}"));
-        }),
-        answer => answer,
-    }?;
+    let answer = client.json(&path, &query)?;
     print(&client, &saga.connection, &answer, out)?;
     let writes = answer["writes"].as_array().filter(|writes| !writes.is_empty() && !saga.connection.json);
     let Some(writes) = writes else { return Ok(()) };

@@ -73,8 +73,7 @@ fn write_health(status: &Status, is_summary: bool, out: &mut dyn Write) -> std::
     for notice in notices(problems, is_summary) {
         writeln!(out, "note: {}", on_one_line(&notice))?;
     }
-    // Earlier releases give their problems no IDs.
-    if problems.iter().any(|problem| !problem.id.is_empty()) {
+    if !problems.is_empty() {
         writeln!(out, "For IDs and causes, run `tidewire problems`.\n")?;
     }
     Ok(())

@@ -189,10 +189,11 @@ pub fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), CommandF
             let default_type = if keys.is_some() { "application/json" } else { "text/plain" };
             let mut headers = vec![("Content-Type", content_type.as_deref().unwrap_or(default_type))];
             headers.extend(ttl.as_deref().map(|ttl| ("Stream-TTL", ttl)));
-            match keys {
-                Some(prefix) => create_over_keys(path, place, (prefix, *first_key), &headers),
-                None => send("PUT", path, place, &headers),
-            }
+            let prefix = keys.as_ref().map(|prefix| encode(prefix.as_bytes()));
+            let first_key = first_key.map(|first| first.to_string());
+            headers.extend(prefix.as_deref().map(|prefix| ("Tidewire-Key-Prefix", prefix)));
+            headers.extend(first_key.as_deref().map(|first| ("Tidewire-First-Key", first)));
+            send("PUT", path, place, &headers)
         }
         StreamsCommand::Fork { source, path, from, place } => {
             let source = place.path_of(source);
@@ -228,27 +229,6 @@ pub fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), CommandF
             rolled_back(connection, (tree, path), *append, *dismiss, out)
         }
     }
-}
-
-/// Creates a key stream, and checks that the server knows of those.
-fn create_over_keys(
-    path: &str,
-    place: &Place,
-    (prefix, first_key): (&str, Option<u64>),
-    headers: &[(&str, &str)],
-) -> Result<(), CommandFailure> {
-    let (prefix, first_key) = (encode(prefix.as_bytes()), first_key.map(|first| first.to_string()));
-    let mut headers = headers.to_vec();
-    headers.push(("Tidewire-Key-Prefix", &prefix));
-    headers.extend(first_key.as_deref().map(|first| ("Tidewire-First-Key", first)));
-    let client = Client::new(&place.connection)?;
-    let (response, _) = client.exchange(("PUT", &place.path_of(path)), &[], &headers, b"")?;
-    if response.contains_key("tidewire-key-prefix") {
-        return Ok(());
-    }
-    Err(CommandFailure::server(format!(
-        "the server does not support --keys, so {path:?} is an ordinary stream; upgrade the server"
-    )))
 }
 
 /// Changes the home of streams and prints their paths.

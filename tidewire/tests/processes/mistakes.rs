@@ -219,7 +219,8 @@ fn a_command_that_writes_refuses_arguments_that_it_would_misread() {
     for (line, reason) in [
         ("put t k --dry-run", "--dry-run is in the place"),
         ("put t k --from-file=value.json", "--from-file is in the place"),
-        ("put t k --replicas=2", "--replicas is in the place"),
+        ("put t k --replicas=2", "<VALUE>"),
+        ("streams append mail --replicas=2 --tree t", "--replicas is in the place"),
         ("put t --nx k", "--nx is in the place"),
         ("put t --if-absnt -- k", "did you mean"),
         ("increment t --by 5", "--by is in the place"),

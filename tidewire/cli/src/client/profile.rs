@@ -42,11 +42,6 @@ pub(crate) struct ProfileSite {
 }
 
 impl Profile {
-    /// Returns whether the environment names a profile.
-    pub(crate) fn is_selected() -> bool {
-        variable("TIDEWIRE_PROFILE").is_some()
-    }
-
     pub(crate) fn from_environment() -> Result<Option<Self>, CommandFailure> {
         let profile = variable("TIDEWIRE_PROFILE").map(|file| Self::read(file.as_ref())).transpose();
         profile.map_err(|failure| failure.with("correct the profile, or unset TIDEWIRE_PROFILE"))

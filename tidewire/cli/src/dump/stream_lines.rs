@@ -5,7 +5,6 @@ use std::io::{BufRead, Write};
 use serde::Deserialize;
 use serde_json::Value;
 use tidewire_cluster::terminal::CommandFailure;
-use tidewire_cluster::terminal::on_one_line;
 
 use super::Unfit;
 use crate::client::{Client, tree_path};
@@ -21,18 +20,14 @@ struct ExportedLine {
     trimmed_to: Option<u64>,
 }
 
-/// Writes the streams and consumers of a tree. Returns the number of lines, and the cursor at which they were exported
-/// if the server can export them.
+/// Writes the streams and consumers of a tree. Returns the number of lines, and the cursor at which they were exported.
 pub(super) fn write_streams(
     client: &Client,
     tree: &str,
     out: &mut dyn Write,
     unfit: Unfit<'_>,
 ) -> Result<(u64, Option<String>), CommandFailure> {
-    let export = match client.stream(&tree_path(tree, "export"), &[]) {
-        Err(failure) if failure.is_missing() => return warn_of_streams(client, tree).map(|()| (0, None)),
-        export => export?,
-    };
+    let export = client.stream(&tree_path(tree, "export"), &[])?;
     copy_export(client, (export, "streams"), out, unfit)
 }
 
@@ -80,24 +75,4 @@ fn copy_export(
         ));
     }
     Ok((count, cursor))
-}
-
-/// Prints a warning if a server that cannot export streams has any, or has consumers.
-fn warn_of_streams(client: &Client, tree: &str) -> Result<(), CommandFailure> {
-    for (resource, field) in [("streams", "streams"), ("streams/__ds/subscriptions", "subscriptions")] {
-        let listed = match client.json(&tree_path(tree, resource), &[]) {
-            // The server is older than streams.
-            Err(failure) if failure.is_missing() => continue,
-            listed => listed?,
-        };
-        if listed[field].as_array().is_some_and(|all| !all.is_empty()) {
-            warn(&format!(
-                "the dump leaves out the streams and consumers of {}, because this version of the server cannot \
-                 export them; upgrade the server to include them, or add --keys-only to silence this warning",
-                on_one_line(tree)
-            ));
-            break;
-        }
-    }
-    Ok(())
 }

@@ -350,18 +350,12 @@ impl<'a> Loading<'a> {
             self.write(&ops[..half], &numbers[..half], has_keys)?;
             return self.write(&ops[half..], &numbers[half..], has_keys);
         }
-        let refused = refused_operation(&failure).or(failure.is_too_large().then_some(0));
+        let refused = failure.operation().or(failure.is_too_large().then_some(0));
         let advice = match refused.and_then(|at| numbers.get(at)) {
             Some(line) if has_keys => {
                 format!("line {line} was rejected, so its batch was not written; fix it and ")
             }
             Some(line) => format!("line {line} was rejected; "),
-            None if self.args.if_newer && lacks_if_newer(&failure) => {
-                "the server is too old for --if-newer, so upgrade it and ".to_owned()
-            }
-            None if !has_keys && failure.is_missing() => {
-                "if the server is too old to load streams, upgrade it or add --keys-only; ".to_owned()
-            }
             None => String::new(),
         };
         Err(failure.with(&format!("{advice}{}", self.how_to_resume(*first))))
@@ -389,21 +383,6 @@ fn patiently<T>(mut write: impl FnMut() -> Result<T, CommandFailure>) -> Result<
     write()
 }
 
-/// Recognizes the responses of releases whose import takes no parameter, or that have no import.
-fn lacks_if_newer(failure: &CommandFailure) -> bool {
-    let message = failure.to_string();
-    message.contains("\"if_newer\"") || message.contains("nothing has this path")
-}
-
-/// Returns the index of the operation that the server rejected.
-fn refused_operation(failure: &CommandFailure) -> Option<usize> {
-    failure.operation().or_else(|| {
-        // Releases up to 0.2 name it only in the message, as `ops[N]`.
-        let message = failure.to_string();
-        message.split_once("ops[")?.1.split_once(']')?.0.parse().ok()
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -421,13 +400,5 @@ mod tests {
         let mut streams = LoadBatch::default();
         streams.add(1, None, op());
         assert!(streams.takes(None, 10) && !streams.takes(Some(b"a"), 10));
-    }
-
-    #[test]
-    fn the_refused_operation_is_found_in_the_answer() {
-        let failure = |message: &str| CommandFailure::status(400, message);
-        assert_eq!(refused_operation(&failure("ops[17]: no").in_operation(Some(3))), Some(3));
-        assert_eq!(refused_operation(&failure("http://h: ops[17]: a key has at least one byte")), Some(17));
-        assert_eq!(refused_operation(&failure("the disk is full")), None);
     }
 }

@@ -62,7 +62,7 @@ pub(crate) fn create(
                 "it must get its peer {peer} back first; run `tidewire doctor`"
             )))
         } else if is_known && report.trees.iter().all(|tree| tree.name != *name) {
-            rejoin_or_create(report, &tree)
+            rejoin(report, &tree)
         } else {
             create_or_adopt(report, &tree)
         };
@@ -85,18 +85,8 @@ pub(crate) fn create(
 
 /// Creates a tree that continues the log which the site had before, if it had one.
 pub(super) fn rejoin(report: &SiteReport, tree: &TreeConfig) -> SiteResult {
-    match report.client.call(&RejoinTree { tree: tree.name.clone(), settings: settings_of(tree) }) {
-        Err(failure) if failure.is_missing() => {
-            Err(failure
-                .with("upgrade the site, or run `tidewire trees create --all` if it never had the tree"))
-        }
-        result => result.map(|_| "created".to_owned()),
-    }
-}
-
-pub(super) fn rejoin_or_create(report: &SiteReport, tree: &TreeConfig) -> SiteResult {
-    rejoin(report, tree)
-        .or_else(|failure| if failure.is_missing() { create_or_adopt(report, tree) } else { Err(failure) })
+    report.client.call(&RejoinTree { tree: tree.name.clone(), settings: settings_of(tree) })?;
+    Ok("created".to_owned())
 }
 
 pub(super) fn create_or_adopt(report: &SiteReport, tree: &TreeConfig) -> SiteResult {

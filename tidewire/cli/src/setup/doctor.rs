@@ -119,7 +119,7 @@ fn fix(
             return Ok((plan.files, survey));
         }
         for step in steps {
-            let Err(failure) = step.run(false) else {
+            let Err(failure) = step.run() else {
                 changes.push(format!("added {step}"));
                 continue;
             };

@@ -95,7 +95,7 @@ impl SinkChange {
                 sinks.iter().filter(|sink| sink.name == name && tree.is_none_or(|tree| sink.tree == tree));
             found.next().filter(|_| found.next().is_none()).cloned()
         };
-        let before = if site.is_some() { added_sinks(&client)? } else { None }.unwrap_or_default();
+        let before = if site.is_some() { added_sinks(&client)?.sinks } else { Vec::new() };
         let result = command(&mut output);
         let is_repeated = result.as_ref().is_err_and(|failure| {
             self == Self::Add && failure.is_conflict() || self == Self::Remove && failure.is_missing()
@@ -103,20 +103,20 @@ impl SinkChange {
         let mut is_changed = false;
         if let Some(site) = site.filter(|_| result.is_ok() || is_repeated) {
             MemberFiles::record(|files| {
-                let has_folder = files.sites.get(&site).is_some_and(|site| site.has_folder);
-                let Some(after) = added_sinks(&client)?.filter(|_| has_folder) else { return Ok(()) };
+                if !files.sites.get(&site).is_some_and(|site| site.has_folder) {
+                    return Ok(());
+                }
+                let after = added_sinks(&client)?;
                 let members = files.members_mut(&site);
                 let (current, recorded) = (find(&after.sinks), find(&members.sinks));
                 // A refused `sinks add` does not confirm that the site has the right settings.
                 let is_unconfirmed = is_repeated && self == Self::Add && recorded.is_some();
-                let sink = find(&before.sinks).or_else(|| current.clone()).or(recorded);
+                let sink = find(&before).or_else(|| current.clone()).or(recorded);
                 let Some(sink) = sink.filter(|_| !is_unconfirmed) else { return Ok(()) };
                 set_sink(members, &sink, current.as_ref());
                 files.save().map(|()| is_changed = true)
             });
-        } else if result.is_ok()
-            && added_sinks(&client).ok().flatten().is_some_and(|site| site.has_members_file)
-        {
+        } else if result.is_ok() && added_sinks(&client).is_ok_and(|site| site.has_members_file) {
             warn(
                 "no members.toml was updated, so a recovery could undo this; run `tidewire doctor --fix` with the profile",
             );

@@ -6,7 +6,7 @@ use tidewire_cluster::admin::peers::AddPeer;
 use tidewire_cluster::internal::Members;
 use tidewire_cluster::terminal::CommandFailure;
 
-use super::all_trees::{rejoin, rejoin_or_create};
+use super::all_trees::rejoin;
 use super::member_files::{EntryList, MemberFiles, members_file};
 use super::refusal;
 use super::repair_plan::{RepairPlan, RepairStep};
@@ -18,13 +18,11 @@ use crate::client::{Connection, Profile, wait};
 const ATTEMPTS: u32 = 20;
 
 impl RepairStep<'_> {
-    /// An older server cannot rejoin a tree. It creates a new log instead if `may_create` is set.
-    pub(super) fn run(self, may_create: bool) -> Result<(), CommandFailure> {
+    pub(super) fn run(self) -> Result<(), CommandFailure> {
         let attempt = || match self {
             Self::AddPeer(report, peer) => {
                 report.client.call(&AddPeer { peer: JsonText(json!(peer).to_string().into()) }).map(drop)
             }
-            Self::AddTree(report, tree) if may_create => rejoin_or_create(report, tree).map(drop),
             Self::AddTree(report, tree) => rejoin(report, tree).map(drop),
         };
         let mut result = attempt();
@@ -107,7 +105,7 @@ pub(crate) fn reconnect(
         if is_due && dry_run {
             steps.push(format!("add {step}"));
         } else if is_due {
-            step.run(true)?;
+            step.run()?;
             steps.push(format!("added {step}"));
         }
     }

@@ -39,11 +39,11 @@ pub(super) struct SiteReport {
     pub(super) json: serde_json::Value,
     pub(super) status: Status,
     pub(super) trees: Vec<TreeMember>,
-    /// The trees that were deleted on this site. Older servers do not report them.
+    /// The trees that were deleted on this site.
     pub(super) deleted_trees: Vec<String>,
     /// The trees that were created by command, and that the site's configuration needs.
     pub(super) named_trees: Vec<String>,
-    /// The sinks that were added by command. Older servers do not report them.
+    /// The sinks that were added by command.
     pub(super) added_sinks: Vec<SinkConfig>,
     /// How far the site's clock is ahead of this machine's. The range is as wide as the request took.
     pub(super) clock_offset_ms: Option<RangeInclusive<i64>>,
@@ -234,7 +234,7 @@ impl SiteReport {
     ) -> Result<Self, CommandFailure> {
         let client = Client::with_access(&connection.to_site(profile, site), ReplicaArgs::default())?;
         let (list, added) = if depth == SurveyDepth::Trees {
-            (client.call(&ListTrees {})?.parse()?, added_sinks(&client)?.unwrap_or_default())
+            (client.call(&ListTrees {})?.parse()?, added_sinks(&client)?)
         } else {
             (TreeList::default(), AddedSinks::default())
         };
@@ -337,12 +337,9 @@ pub(super) fn added_peers(members: &[Member]) -> impl Iterator<Item = &Peer> {
         .filter_map(|member| member.peer.as_ref())
 }
 
-/// Asks for the sinks that were added by command. Returns `None` if the server is too old to say.
-pub(super) fn added_sinks(client: &Client) -> Result<Option<AddedSinks>, CommandFailure> {
-    match client.call(&ListSinkSettings {}) {
-        Err(failure) if failure.is_missing() => Ok(None),
-        reply => reply?.parse().map(Some),
-    }
+/// Asks for the sinks that were added by command.
+pub(super) fn added_sinks(client: &Client) -> Result<AddedSinks, CommandFailure> {
+    client.call(&ListSinkSettings {})?.parse()
 }
 
 /// Returns the trees that were created by command.

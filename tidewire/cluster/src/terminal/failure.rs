@@ -106,19 +106,6 @@ impl CommandFailure {
         self
     }
 
-    /// Explains the response of a server that is too old to know the path that `command` uses.
-    #[must_use]
-    pub fn or_server_too_old(self, command: &str) -> Self {
-        // This is how releases up to 0.2 word an unknown path. An unknown tree or saga has the same status.
-        if self.missing && self.message.ends_with("nothing has this path; GET / names what there is") {
-            self.with(&format!(
-                "nothing was changed, because {command} needs a server of release 0.3 or later"
-            ))
-        } else {
-            self
-        }
-    }
-
     /// Prints the failure and turns it into the process's exit code.
     pub fn into_exit_code(self) -> ExitCode {
         self.report();

@@ -120,12 +120,9 @@ fn a_token_of_the_profile_goes_only_to_its_own_address() {
     operator.fails("tidewire status --at a --url $TIDEWIRE_URL", 2, "remove one");
     operator.fails("TIDEWIRE_PROFILE= tidewire status --all", 2, "needs a profile");
 
-    // Earlier releases took `--at` for a value.
-    operator.run("tidewire put t k --at");
-    assert_eq!(operator.run("tidewire get t k"), "--at");
-    operator.run("TIDEWIRE_PROFILE= tidewire put t k --at=noon");
-    // With a profile, the value has probably been forgotten.
-    operator.fails("tidewire put t k --at=a", 2, "nothing was changed");
+    operator.run("tidewire put t k -- --at=noon");
+    // Without `--`, the value has been forgotten.
+    operator.fails("tidewire put t k --at=a", 2, "<VALUE>");
     assert_eq!(operator.run("tidewire get t k"), "--at=noon");
 }
 
