@@ -10,7 +10,7 @@ use std::time::Duration;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, TreeName};
 use tidewire_core::transport::wire::{self, frame::Body};
-use tidewire_core::tree::{Imported, LateRows, ResumePoint, Staging, TreeFeature};
+use tidewire_core::tree::{Feature, Imported, LateRows, ResumePoint, Staging};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::apply::applier::Applier;
@@ -148,7 +148,7 @@ impl Running {
         let mut staging = staged.map_err(|error| refused(&error))?;
         staging.dropped(front.dropped).map_err(|error| refused(&error))?;
         if front.cross_tree {
-            applier.target().adopt_feature(TreeFeature::CrossTree).await.map_err(|error| refused(&error))?;
+            applier.target().adopt_feature(Feature::CrossTree).await.map_err(|error| refused(&error))?;
         }
         let resumed_bytes = staging.bytes();
         let seeding = Seeding::begin(&applier, &peer, resumed_bytes);

@@ -60,7 +60,7 @@ pub use crate::contract::{
     SeedPartners, SeedReader, SeedWish, Staging, Standing, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
-pub use crate::contract::{Consistency, Feature, TreeFeature, TreeIdentity};
+pub use crate::contract::{Consistency, Feature, TreeIdentity};
 pub use crate::contract::{PartialSeed, ResumePoint, SeedPin};
 pub use commit::batch::Committed;
 pub(crate) use commit::closed::ClosedTree;

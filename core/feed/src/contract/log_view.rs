@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use super::{Feature, Progress, SeedReader, TreeFeature, TreeIdentity, Writers};
+use super::{Feature, Progress, SeedReader, TreeIdentity, Writers};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
@@ -70,25 +70,13 @@ pub trait LogView: Send + Sync + 'static {
     fn meet(&self, _peer: &ClusterId, _knows_streams: bool) {}
 
     /// Records which features a peer supports.
-    fn note_peer_features(&self, _peer: &ClusterId, _supported: &[TreeFeature]) {}
+    fn note_peer_support(&self, _peer: &ClusterId, _supported: &[Feature]) {}
 
     /// Returns whether the tree uses a feature, so that it must not be sent to a peer that does not support it.
     ///
     /// This becomes true before the first such record or row can be read, and then stays true.
-    fn uses_feature(&self, _feature: TreeFeature) -> bool {
+    fn has_feature(&self, _feature: Feature) -> bool {
         false
-    }
-
-    /// Like [`note_peer_features`](Self::note_peer_features), for all features of this version.
-    fn note_peer_support(&self, peer: &ClusterId, supported: &[Feature]) {
-        let older: Vec<_> =
-            TreeFeature::all().filter(|each| supported.contains(&each.to_feature())).collect();
-        self.note_peer_features(peer, &older);
-    }
-
-    /// Like [`uses_feature`](Self::uses_feature), for all features of this version.
-    fn has_feature(&self, feature: Feature) -> bool {
-        TreeFeature::all().any(|each| each.to_feature() == feature && self.uses_feature(each))
     }
 
     /// Returns whether the tree has streams that it may have created without asking its peers. It must then not be sent to

@@ -20,7 +20,7 @@ mod target;
 mod value_type;
 
 pub use change::{BatchPart, Change, ChangeView};
-pub use feature::{Feature, FeatureSet, TreeFeature};
+pub use feature::{Feature, FeatureSet};
 pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogView, Standing};
 pub use merged::{ELEMENT_SEPARATOR, MergedChange};

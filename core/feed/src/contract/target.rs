@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 
-use super::{PartialSeed, SeedWish, Staging, TreeFeature, TreeIdentity};
+use super::{Feature, PartialSeed, SeedWish, Staging, TreeIdentity};
 use crate::causal::{VersionVector, Watermarks};
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
@@ -207,7 +207,7 @@ pub trait ApplyTarget: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails if the feature cannot be stored.
-    async fn adopt_feature(&self, _feature: TreeFeature) -> Result<(), Error> {
+    async fn adopt_feature(&self, _feature: Feature) -> Result<(), Error> {
         Ok(())
     }
 

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use super::late_removals::LateRemovals;
 use crate::causal::{OriginMarks, VersionVector, Watermarks};
 use crate::contract::{
-    Applied, ApplyTarget, Applying, Feature, Located, LogView, Parking, Progress, Standing, TreeFeature,
-    TreeIdentity, Writers,
+    Applied, ApplyTarget, Applying, Feature, Located, LogView, Parking, Progress, Standing, TreeIdentity,
+    Writers,
 };
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
@@ -153,8 +153,8 @@ impl ApplyTarget for Tree {
         Self::seed_wish(self)
     }
 
-    async fn adopt_feature(&self, feature: TreeFeature) -> Result<(), Error> {
-        self.upgrades().adopt_feature(feature.to_feature()).await
+    async fn adopt_feature(&self, feature: Feature) -> Result<(), Error> {
+        self.upgrades().adopt_feature(feature).await
     }
 
     fn import_progress(&self) -> u64 {
@@ -204,16 +204,8 @@ impl LogView for Tree {
         Self::meet(self, peer, knows_streams);
     }
 
-    fn note_peer_features(&self, peer: &ClusterId, supported: &[TreeFeature]) {
-        self.note_peer_support(peer, &supported.iter().map(|each| each.to_feature()).collect::<Vec<_>>());
-    }
-
     fn note_peer_support(&self, peer: &ClusterId, supported: &[Feature]) {
         self.0.features.note_peer(peer, supported);
-    }
-
-    fn uses_feature(&self, feature: TreeFeature) -> bool {
-        self.has_feature(feature.to_feature())
     }
 
     fn has_feature(&self, feature: Feature) -> bool {

@@ -15,7 +15,7 @@ use tidewire_core::disk::{Disk, OpenMode};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::keys;
-use tidewire_core::tree::TreeFeature;
+use tidewire_core::tree::Feature;
 
 use crate::cluster::handle::{Cluster, Inner};
 use crate::status::causes::trees as causes;
@@ -67,9 +67,7 @@ impl TreeDamage<'_> {
             return Err(cause);
         }
         let features = self.cluster.0.meta.store().get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
-        if String::from_utf8_lossy(&features)
-            .split_whitespace()
-            .any(|name| name == TreeFeature::CrossTree.name())
+        if String::from_utf8_lossy(&features).split_whitespace().any(|name| name == Feature::CrossTree.name())
         {
             self.cluster.0.tree_roll.lock().damaged_with_sagas.insert(tree.to_string());
         }
