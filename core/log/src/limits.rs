@@ -38,9 +38,11 @@ pub const MAX_BATCH_TREES: usize = 16;
 pub const MAX_INTEREST_PREFIXES: usize = 64;
 /// The maximum total size of those key prefixes in bytes. They are sent in every hello message and its reply.
 pub const MAX_INTEREST_BYTES: usize = 8 * 1024;
-/// The maximum number of attachments to a site's report.
+/// The maximum number of attachments to this site's report. Release 0.6 rejects a report with more.
 pub const MAX_ATTACHMENTS: usize = 16;
-/// The maximum total size of those attachments in bytes. A report must fit in one frame.
+/// The maximum number of attachments to the report of another site. It leaves room for those of later releases.
+pub const MAX_RECEIVED_ATTACHMENTS: usize = 64;
+/// The maximum total size of the attachments to a report, in bytes. A report must fit in one frame.
 pub const MAX_ATTACHMENT_BYTES: usize = 256 * 1024;
 /// The maximum size of a sink's state in bytes. The state is stored with the position whenever it changes.
 pub const MAX_SINK_STATE_BYTES: usize = 1024 * 1024;

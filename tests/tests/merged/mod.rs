@@ -3,9 +3,9 @@
 mod bulk_removals;
 mod compact_counters;
 mod consumers;
+mod deadline_feature;
 mod deadline_history;
 mod deadline_races;
-mod deadline_upgrades;
 mod deadlines;
 mod discards;
 mod early_expiry;
@@ -49,7 +49,7 @@ async fn three_sites(seed: u64) -> World {
     started(World::with_limits(seed, 3, &forgetful())).await
 }
 
-/// Writes a first merged value. After that, a site accepts more even if it restarts while it is cut off.
+/// Writes a first merged value, so that every site has the features `merge` and `deadlines`.
 async fn enable_merged_values(world: &mut World) {
     write(world, 0, "unrelated", Edit::Increment(1)).await;
     world.recover().await;

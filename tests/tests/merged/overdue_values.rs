@@ -241,35 +241,6 @@ fn a_full_copy_keeps_a_value_whose_first_extension_is_in_the_backlog_of_its_home
     });
 }
 
-#[test]
-fn a_tree_that_does_not_merge_deadlines_converges_after_two_hours() {
-    virtual_time(async {
-        // Site b keeps the feature off, because it also sends the tree to a site that never reports.
-        let mut world = World::with_limits(0, 3, &Limits { gc_floor: 30 * SECOND, ..limits() });
-        let absent = world.sites[2].id().clone();
-        world.sites[0].forget(&absent);
-        world.sites[1].oldest_release = Some("0.3");
-        use_memory(&mut world, 0, 95);
-        allow_freeing(&mut world);
-        world.start(0).await;
-        world.start(1).await;
-        sleep(10 * SECOND).await;
-        write(&world, 0, "unrelated", Edit::Increment(1)).await;
-        create(&world.tree(0), "string", "string").await;
-        sleep(5 * SECOND).await;
-        world.isolate(1);
-        extend(&world.tree(1), "string", DAY).await;
-        sleep(OVERDUE).await;
-        world.network.heal_all();
-        sleep(OVERDUE).await;
-        assert!(world.tree(0).get("string").is_none() && world.tree(1).get("string").is_some());
-        sleep(Duration::from_hours(2)).await;
-        world.cluster(0).gc("t", false).await.expect("it runs");
-        sleep(5 * SECOND).await;
-        assert_eq!((world.tree(1).get("string"), world.tree(0).features()), (None, vec!["merge"]));
-    });
-}
-
 /// Cuts one site off while values expire. Returns the keys whose outcome is certain, and whether each must exist.
 async fn random_outage(world: &mut World, round: usize) -> Vec<(String, bool)> {
     let keys: Vec<_> = (0..20).map(|number| format!("{round}/{number}")).collect();

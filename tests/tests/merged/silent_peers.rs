@@ -95,8 +95,6 @@ fn features_and_streams_work_at_once_and_the_silent_peer_does_not_count_as_joine
             sleep(10 * SECOND).await;
             assert!(!world.cluster(0).has_problem(DEADLINE_NOT_MERGED));
             assert!(tree.upgrades().follow_peer_support().peek().get(world.sites[2].id()).is_none());
-            // No handshake tells 0.4 from 0.5, so only the setting can vouch for that.
-            assert_eq!(tree.upgrades().do_all_sites_have_release_0_5(), oldest_release.is_some());
             world.start(2).await;
             world.demand_convergence(90 * SECOND).await;
         });
@@ -182,21 +180,6 @@ fn a_peer_that_is_known_to_be_older_blocks_every_new_tree_until_it_is_upgraded()
             added.increment("n", 1).await.expect("counted");
         });
     }
-}
-
-#[test]
-fn a_new_tree_does_not_merge_deadlines_while_a_peer_reports_an_obstacle_also_after_a_restart() {
-    virtual_time(async {
-        let mut world = with_silent_peer(None).await;
-        restart_as_upgraded(&mut world, 1).await;
-        sleep(40 * SECOND).await;
-        assert_eq!(world.tree(0).sites_awaiting_upgrade(), ["c"]);
-        world.sites[1].crash().await;
-        world.kill_and_start(0).await;
-        world.tree(0).put("k", "v").await.expect("written");
-        world.tree(0).expire("k", 600 * SECOND).await.expect("written");
-        assert!(world.tree(0).features().is_empty());
-    });
 }
 
 #[test]

@@ -238,13 +238,6 @@ fn print_tree_notes(status: &Status, out: &mut dyn Write) -> std::io::Result<()>
             writeln!(out, "{}", on_one_line(&line))?;
         }
     }
-    for (tree, sites) in &status.awaited_upgrades {
-        let line = format!(
-            "tree {tree} merges deadlines once these sites are upgraded and connected: {}",
-            sites.join(", ")
-        );
-        writeln!(out, "{}", on_one_line(&line))?;
-    }
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Every attachment of a site's report. The module that sends one describes its content.
 //!
-//! Release 0.3 rejects a report with more than 16 attachments, and all 16 are taken. A new shared fact must therefore
+//! Release 0.6 rejects a report with more than 16 attachments, and all 16 are taken. A new shared fact must therefore
 //! become a field of an existing protobuf attachment.
 
 /// One kind of attachment.
@@ -23,7 +23,7 @@ macro_rules! attachments {
 }
 
 attachments! {
-    DEADLINES = "deadlines", 4 KiB;
+    DEADLINES = "deadlines", 1 KiB;
     EVICTION = "eviction", 1 KiB;
     EXPECT_EVERY = "expect_every", 1 KiB;
     HOME = "home", 4 KiB;
@@ -47,8 +47,8 @@ mod tests {
     use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS};
 
     #[test]
-    fn release_0_3_accepts_all_attachments_in_one_report() {
-        assert_eq!((MAX_ATTACHMENTS, MAX_ATTACHMENT_BYTES), (16, 256 << 10), "the limits of release 0.3");
+    fn release_0_6_accepts_all_attachments_in_one_report() {
+        assert_eq!((MAX_ATTACHMENTS, MAX_ATTACHMENT_BYTES), (16, 256 << 10), "the limits of release 0.6");
         assert!(ALL.len() <= MAX_ATTACHMENTS, "add a field to an existing attachment instead");
         assert!(ALL.iter().map(|attachment| attachment.budget).sum::<usize>() <= MAX_ATTACHMENT_BYTES);
         assert!(ALL.is_sorted_by(|a, b| a.name < b.name), "names are sorted and distinct");

@@ -292,3 +292,27 @@ async fn writes_of_a_site_that_the_peer_does_not_hear_are_reported_at_once() {
     board.publish(progress, Hlc::new(11));
     assert_eq!(sent(&mut link), ["a"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_received_report_may_have_more_attachments_than_a_sent_one() {
+    use crate::limits::{MAX_ATTACHMENTS, MAX_RECEIVED_ATTACHMENTS};
+
+    let board = board(&[("b", FULL)]);
+    board.publish(local(5, 5), Hlc::new(10));
+    for number in 0..=MAX_ATTACHMENTS {
+        _ = board.attach_bytes(&format!("own-{number}"), Bytes::from_static(b"x"));
+    }
+    board.publish(local(6, 6), Hlc::new(11));
+    assert_eq!(board.own_report().expect("a report").attachments.len(), MAX_ATTACHMENTS);
+
+    let mut link = ReportLink::new(board.clone(), id("b"), SessionNumber::new(3), true);
+    for (count, is_valid) in [(MAX_RECEIVED_ATTACHMENTS, true), (MAX_RECEIVED_ATTACHMENTS + 1, false)] {
+        let attachment = |number| wire::ReportAttachment {
+            name: format!("later-{number}"),
+            data: Bytes::from_static(b"x"),
+        };
+        let attachments = (0..count).map(attachment).collect();
+        let reports = vec![wire::SiteReport { site: "b".to_owned(), attachments, ..Default::default() }];
+        assert_eq!(link.receive(&Frame::new(3, Body::Reports(wire::Reports { reports }))).is_ok(), is_valid);
+    }
+}

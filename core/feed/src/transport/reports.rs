@@ -12,7 +12,7 @@ use super::wire::{self, Frame, frame::Body};
 use crate::error::LinkError;
 use crate::id::{ClusterId, Hlc, SessionNumber};
 use crate::latest::Follower;
-use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, MAX_KNOWN_CLUSTERS, MAX_NAME_BYTES};
+use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_KNOWN_CLUSTERS, MAX_NAME_BYTES, MAX_RECEIVED_ATTACHMENTS};
 use crate::record::Interest;
 use crate::reports::{Freshness, FreshnessLink, ProgressNeeds, Pulse, ReportBoard, SiteCopy, SiteReport};
 use crate::small_map::SmallMap;
@@ -342,7 +342,7 @@ fn decode_report(sent: &wire::SiteReport) -> Result<SiteReport, LinkError> {
     let site = ClusterId::new(&sent.site).map_err(|_| violation("a report has an invalid site name"))?;
     let size: usize = sent.attachments.iter().map(|attachment| attachment.data.len()).sum();
     let has_long_name = sent.attachments.iter().any(|attachment| attachment.name.len() > MAX_NAME_BYTES);
-    if sent.attachments.len() > MAX_ATTACHMENTS || size > MAX_ATTACHMENT_BYTES || has_long_name {
+    if sent.attachments.len() > MAX_RECEIVED_ATTACHMENTS || size > MAX_ATTACHMENT_BYTES || has_long_name {
         return Err(violation(format!("the attachments in the report of {site} exceed their limits")));
     }
     // Copy all bytes, because a slice would keep the whole frame in memory.

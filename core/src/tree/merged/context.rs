@@ -34,10 +34,8 @@ pub(in crate::tree) struct MergeContext {
     pub(super) draws: AtomicU64,
     /// Counts the values that transactions and views have read from disk while writers had to wait.
     pub(super) blocking_reads: Counter,
-    /// Whether every site supports the feature `deadlines`, so that the next write that needs it turns it on.
-    pub(in crate::tree) may_merge_deadlines: AtomicBool,
-    /// The sites that are not known to support that feature.
-    pub(in crate::tree) older_sites: Mutex<Vec<String>>,
+    /// Whether the site has declared peers for the tree. A tree without any does not turn on the feature `deadlines`.
+    pub(super) has_peers: AtomicBool,
     pub(in crate::tree) watchers: KeyWatchers,
     pub(in crate::tree) instances: InstanceFloors,
     /// The time at which the tree was opened, or a site was last sealed.
@@ -68,8 +66,7 @@ impl MergeContext {
             seeds,
             blocking_reads,
             draws: AtomicU64::new(0),
-            may_merge_deadlines: AtomicBool::new(false),
-            older_sites: Mutex::default(),
+            has_peers: AtomicBool::new(false),
             watchers: KeyWatchers::default(),
             instances: InstanceFloors::new(opened),
             last_seal: Mutex::new(opened),

@@ -5,7 +5,7 @@
 //! - The deadline of a plain value names its version. Writing the value again would undo a concurrent put or delete.
 //! - Removing such a deadline would bring an expired value back, so that value is *discarded* with it.
 //!
-//! All four need the tree feature `deadlines`. Without it, a transaction writes what version 0.3 does.
+//! All four need the tree feature `deadlines`. A tree with one writer has no such races, and does not turn it on.
 
 use std::sync::atomic::Ordering;
 
@@ -28,7 +28,7 @@ impl Transaction<'_> {
     /// Returns whether a tree with these features uses `deadlines`, or will from the first write that needs it.
     pub(super) fn may_merge_deadlines(&self, features: FeatureSet) -> bool {
         features.contains(Feature::Deadlines)
-            || self.context.may_merge_deadlines.load(Ordering::Acquire) && !self.is_single_writer()
+            || self.context.has_peers.load(Ordering::Acquire) && !self.is_single_writer()
     }
 
     pub(super) fn merges_deadlines(&self) -> bool {

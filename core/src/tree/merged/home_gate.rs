@@ -141,6 +141,12 @@ impl Tree {
         }
     }
 
+    /// Declares whether the tree is known to have peers. While a site starts, it may be neither that nor alone.
+    #[doc(hidden)]
+    pub fn declare_has_peers(&self, has_peers: bool) {
+        self.0.merging.has_peers.store(has_peers, Ordering::Release);
+    }
+
     /// Declares whether the tree has no peers that write to it.
     #[doc(hidden)]
     pub fn declare_only_writer(&self, is_only_writer: bool) {

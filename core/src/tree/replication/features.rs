@@ -304,14 +304,13 @@ impl Upgrades<'_> {
         let merge = Feature::Merge;
         let answer = |peer: &ClusterId| self.features.peers.lock().get(peer).map(|all| all.contains(&merge));
         !self.tree.has_feature(merge)
-            && !self.is_agreed(merge)
             && self.check_peer_support(merge.name(), merge.description(), answer).is_err()
     }
 
     /// Gains a feature for a local write, provided that every peer that receives the tree supports it.
     pub(crate) async fn enable_feature(self, feature: Feature) -> Result<(), Error> {
         self.tree.check_writable()?;
-        if self.is_agreed(feature) {
+        if feature == Feature::Deadlines {
             return self.adopt_feature(feature).await;
         }
         let (features, used) = (self.features, feature.description());

@@ -103,14 +103,13 @@ crate::health::causes! {
         remedy: "keep any backup that has them, and append the unprocessed items again, to a stream with a longer time to live or \
             none",
     }
-    /// A deadline was set on a very long key, or before the tree had `docs/operate/upgrades.md#merged-deadlines`. An old
+    /// A deadline was set on a very long key, or while an earlier release was waiting for other sites to be upgraded. An old
     /// value can return, unless you write value and deadline together, and a counter or collection can lose its deadline.
     UNMERGED_DEADLINE = "deadline.not_merged", DEADLINE_NOT_MERGED {
         ends: OnAccept,
         message: "tree {tree}: deadlines could not be merged, so a concurrent write on another site may have been undone or may \
             have lost its deadline, in keys such as {example}",
-        remedy: "check the expiring keys that several sites write; deadlines merge for keys under 4,080 bytes, once all sites are \
-            upgraded and have connected",
+        remedy: "check the expiring keys that several sites write; deadlines merge for keys under 4,080 bytes",
     }
     /// Metadata that guards against a loss is unreadable.
     DAMAGED_RECORD = "metadata.damaged_entry", METADATA_LOST {

@@ -74,9 +74,6 @@ pub struct Status {
     /// The problems from which the health is derived, in the order of its reasons.
     #[serde(default)]
     pub problems: Vec<HealthProblem>,
-    /// For each tree that cannot merge deadlines yet, the sites that are not known to support that.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub awaited_upgrades: BTreeMap<String, Vec<String>>,
     /// For each tree that is a cache, the sites that evict its keys, with their budgets in bytes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub evicting_sites: BTreeMap<String, BTreeMap<String, u64>>,
@@ -117,7 +114,6 @@ impl Status {
     pub fn retain_trees(&mut self, is_kept: &dyn Fn(&str) -> bool) {
         self.trees.retain(|tree| is_kept(&tree.name));
         self.homes.retain(|home| is_kept(&home.tree));
-        self.awaited_upgrades.retain(|tree, _| is_kept(tree));
         self.evicting_sites.retain(|tree, _| is_kept(tree));
         self.sink_streams.retain(|tree, _| is_kept(tree));
         self.values.retain(|tree, _| is_kept(tree));

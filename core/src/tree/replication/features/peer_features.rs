@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::contract::Feature;
 use crate::id::ClusterId;
-use crate::latest::{Follower, Latest};
+use crate::latest::Latest;
 use crate::small_map::SmallMap;
 
 /// The features of each peer that has ever answered. All trees of a site share one.
@@ -51,9 +51,5 @@ impl PeerFeatures {
             // Streams are older than all features.
             None => supported.is_empty(),
         })
-    }
-
-    pub(in crate::tree) fn follow(&self) -> Follower<SmallMap<ClusterId, BTreeSet<Feature>>> {
-        self.0.follow()
     }
 }

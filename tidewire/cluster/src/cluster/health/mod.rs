@@ -91,7 +91,6 @@ impl Cluster {
             joined_peers: self.0.links.joined_peers(),
             // An isolated site only stands in for the homes.
             homes: if self.0.is_isolated { Default::default() } else { self.0.homes.statuses(self) },
-            awaited_upgrades: self.catalog().awaited_upgrades(),
             evicting_sites: self.eviction().evicting_sites(),
             sink_streams: self.sink_streams(),
             values: self.value_statuses(),

@@ -95,6 +95,7 @@ impl LinksState {
         for (name, enrolled) in &self.trees {
             let policy = reports::policy(&self.roll, name, self.complete);
             let has_peers = policy.peers.values().any(|role| role.writes || role.is_sent_to);
+            enrolled.tree.declare_has_peers(has_peers);
             enrolled.tree.declare_alone(self.complete && !has_peers);
             let has_writers = policy.peers.values().any(|role| role.writes);
             enrolled.tree.declare_only_writer(self.complete && !has_writers);

@@ -1,7 +1,6 @@
 //! Stores the features of trees: first the layout version of the data directory, then `features/<tree>` in the metadata.
 //! Also tells a tree what it may assume about peers that have not answered.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -40,16 +39,6 @@ impl Inner {
 }
 
 impl TreeCatalog<'_> {
-    /// Returns the trees that cannot merge deadlines yet, with the sites that they are waiting for.
-    pub(in crate::cluster) fn awaited_upgrades(self) -> BTreeMap<String, Vec<String>> {
-        let all = self
-            .cluster
-            .trees()
-            .into_iter()
-            .map(|tree| (tree.identity().tree.to_string(), tree.sites_awaiting_upgrade()));
-        all.filter(|(_, sites)| !sites.is_empty()).collect()
-    }
-
     /// Records which of `trees` this release creates, in one transaction. Call it before their logs are created, so that no
     /// crash makes a tree look like that of an earlier release.
     pub(super) async fn mark_new_trees(self, trees: &[TreeConfig]) -> Result<(), Error> {
@@ -122,11 +111,6 @@ impl TreeCatalog<'_> {
         if let Some(tenure) = &self.cluster.0.tenure {
             tree.upgrades().declare_node_features(tenure.follow_common_features());
         }
-        let of_nodes = self.cluster.0.tenure.as_ref().map(|tenure| tenure.follow_common_features());
-        let (follower, stop) = (tree.clone(), tree.tasks().stop_token());
-        tree.tasks().spawn(format!("upgrade of {name}"), async move {
-            stop.run_until_cancelled(follower.upgrades().follow_deadline_support(of_nodes)).await;
-        });
-        Ok(())
+        tree.upgrades().announce_deadline_support()
     }
 }

@@ -195,11 +195,10 @@ impl CopySearch {
                 self.unreported.insert(site.clone(), since);
                 is_heard = since.elapsed() >= REPORT_DELAY;
             }
-            // A site that is not sent the tree may never hear from this one, and release 0.3 confirms nothing.
+            // A site that is not sent the tree may never hear from this one.
             let is_unaware = self.needs_confirmation
                 && sites.receivers.contains(&site.tag())
-                && report.as_ref().is_some_and(|report| board.is_interest_unconfirmed(report))
-                && tree.upgrades().is_site_upgraded(&site) == Some(true);
+                && report.as_ref().is_some_and(|report| board.is_interest_unconfirmed(report));
             match copy {
                 None if is_heard => sites.silent.extend(peers.get(&site).map(|role| (site.tag(), *role))),
                 Some(copy) if is_heard && is_reachable && !is_unaware && !copy.incomplete => {

@@ -97,11 +97,6 @@ causes! {
             still retained for it",
         remedy: "run `tidewire peers remove {peer}`, and add it again",
     }
-    /// A peer runs an older release that lacks several checks for losses. See `docs/operate/upgrades.md`.
-    OLDER_RELEASE = "peer.older_release", LOSS_CHECK_UNAVAILABLE {
-        message: "site {peer} runs release 0.3 or earlier, which lacks several checks for lost data",
-        remedy: "upgrade all its nodes",
-    }
     /// The names of the sites behind relays cannot be stored.
     NAMES_NOT_STORED = "peer.names_not_stored", SITE_NAMES_NOT_STORED {
         message: "tree {tree}: cannot store the names of the sites behind relays, so a restart may forget them: {error}",

@@ -76,7 +76,6 @@ function details(status, history, tree, redraw) {
       tree.log.saturation ? fact('Write buffer', `${tree.log.saturation.percent}% full`) : null,
       tree.interest?.length ? fact('Stores only keys starting with', tree.interest.join(', ')) : null,
       tree.features?.length ? fact('Features that peers must support', tree.features.join(', ')) : null,
-      Object.hasOwn(status.awaited_upgrades ?? {}, tree.name) ? fact('Merged deadlines wait for', status.awaited_upgrades[tree.name].join(', ')) : null,
       tree.stuck_batch ? fact('A batch across trees is stuck', tree.stuck_batch) : null,
       tree.partially_seeded ? fact('Partially seeded', `May show parts of batches from ${Object.keys(tree.partially_seeded).join(', ')} before the other trees do`) : null,
       fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${withTimes(why)}` : ''}` : '0'),
