@@ -106,7 +106,7 @@ impl Shipper {
         self.board().note_handshake(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
         self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
         log.note_peer_support(&peer, &welcomed.features);
-        if let Err(too_old) = handshake::check_release(log.as_ref(), &peer, &welcomed) {
+        if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, &welcomed.features) {
             return Err(close_with(link, &welcomed, too_old).await);
         }
         if let Err(too_wide) = check_readable(&self.config, &me, &welcomed.interest) {

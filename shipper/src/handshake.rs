@@ -285,18 +285,6 @@ pub(crate) fn check_features(
     Feature::all().find(is_missing).map_or(Ok(()), |missing| Err(too_old(log, peer, missing.description())))
 }
 
-/// Checks that the peer supports the tree's features, and the streams that were created before it first answered.
-pub(crate) fn check_release(
-    log: &dyn LogView,
-    peer: &ClusterId,
-    welcomed: &PeerWelcome,
-) -> Result<(), ShipError> {
-    if !welcomed.knows_streams && log.assumes_stream_support() {
-        return Err(too_old(log, peer, "streams"));
-    }
-    check_features(log, peer, &welcomed.features)
-}
-
 fn too_old(log: &dyn LogView, peer: &ClusterId, used: &str) -> ShipError {
     let detail = format!(
         "tree {} uses {used}, which the version of Tidewire on {peer} does not support; upgrade {peer}. Until then, it \

@@ -209,14 +209,13 @@ def the_check_knows_homes_and_rights(binary: str) -> None:
             assert all(part in problem for part in ("SETNX", "`home`", "`local_conditions")), problem
 
 
-def collections_wait_for_a_peer_that_may_be_older(binary: str) -> None:
-    for settings, refusal in ("", 0), ('[compatibility]\noldest_release = "0.4"\n', 1):
-        peer = ("b", servers.free_port())
-        with servers.redis() as source, servers.site(binary, peer=peer, settings=settings) as target, Connection(source) as redis:
-            for command, status in ("SET", 0), ("SADD", refusal):
-                redis(command, command, 1)
-                for options in ["--check"], []:
-                    run_import(binary, source, target, *options, status=status)
+def collections_need_no_answer_from_a_peer(binary: str) -> None:
+    peer = ("b", servers.free_port())
+    with servers.redis() as source, servers.site(binary, peer=peer) as target, Connection(source) as redis:
+        for command in "SET", "SADD":
+            redis(command, command, 1)
+            for options in ["--check"], []:
+                run_import(binary, source, target, *options)
 
 
 def the_check_knows_the_size_limits(binary: str) -> None:
@@ -264,7 +263,7 @@ def run(options):
     for test in (exact_copy, problems, addresses, streams, away_from_the_home, reading_rights_are_enough,
                  disabled_commands_are_not_needed, a_shifting_list_is_not_copied, a_nameless_certificate_needs_its_ca,
                  the_check_knows_homes_and_rights, the_check_knows_the_size_limits, values_on_disk_need_little_memory,
-                 collections_wait_for_a_peer_that_may_be_older, only_the_application_raises_alarms):
+                 collections_need_no_answer_from_a_peer, only_the_application_raises_alarms):
         if options.match in test.__name__ and not servers.is_redis(options.binary):
             test(options.binary)
             print(f"{test.__name__}: passed")

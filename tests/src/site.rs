@@ -64,8 +64,6 @@ pub struct Site {
     pub lists_peers: bool,
     /// Its `members.toml`, from the next start.
     pub members_file: Option<MembersFile>,
-    /// Its setting `compatibility.oldest_release`, from the next start.
-    pub oldest_release: Option<&'static str>,
     /// Whether it compares its trees daily and after a recovery. Most runs compare the sites themselves instead.
     pub compares_by_default: bool,
     /// The length to which its writers pad their values with spaces.
@@ -100,7 +98,6 @@ impl Site {
             rejoins: false,
             lists_peers: false,
             members_file: None,
-            oldest_release: None,
             compares_by_default: false,
             value_width: 0,
             cluster: None,
@@ -267,7 +264,6 @@ impl Site {
 
     fn config(&self) -> ClusterConfig {
         let mut config = ClusterConfig::new(self.id.as_str(), format!("/data/{}", self.id));
-        config.compatibility.oldest_release = self.oldest_release.map(str::to_owned);
         config.trees = vec![self.settings.clone()];
         config.trees.extend(self.other_trees.iter().cloned());
         for tree in config.trees.iter_mut().filter(|_| !self.compares_by_default) {

@@ -89,7 +89,6 @@ pub use read::keys::Page;
 pub use read::named_changes::{NamedChanges, NamedStart};
 pub use read::token::Token;
 #[doc(hidden)]
-pub use replication::features::PeerFeatures;
 #[cfg(any(test, feature = "test-util"))]
 pub use replication::mem_target::MemTarget;
 pub use replication::members::Members;

@@ -142,22 +142,16 @@ async fn a_waiting_handler_reports_a_different_source() -> Result<(), BoxError> 
 
 #[tokio::test(start_paused = true)]
 async fn the_home_can_start_before_its_peer() -> Result<(), BoxError> {
-    for oldest_release in [None, Some("0.4".to_owned())] {
-        let (mut config, waits) = (ClusterConfig::new("eu", "unused"), oldest_release.is_some());
-        config.compatibility.oldest_release = oldest_release;
-        let site = Cluster::builder(config).in_memory().simulated(Duration::from_millis(2)).open().await?;
-        site.tree("shop").await?;
-        site.add_peer(Peer::new("us", "mem://us")).await?;
-        bill(&site, paid()).await?;
-        sleep(120 * SECOND).await;
-        assert_eq!(problems(&site).contains("its handler cannot start"), waits);
-        if waits {
-            site.remove_peer("us").await?;
-        }
-        pay(&site, 1).await?;
-        sleep(10 * SECOND).await;
-        assert_eq!(revenue(&site).await?, 1);
-    }
+    let config = ClusterConfig::new("eu", "unused");
+    let site = Cluster::builder(config).in_memory().simulated(Duration::from_millis(2)).open().await?;
+    site.tree("shop").await?;
+    site.add_peer(Peer::new("us", "mem://us")).await?;
+    bill(&site, paid()).await?;
+    sleep(120 * SECOND).await;
+    assert!(!problems(&site).contains("its handler cannot start"));
+    pay(&site, 1).await?;
+    sleep(10 * SECOND).await;
+    assert_eq!(revenue(&site).await?, 1);
     Ok(())
 }
 

@@ -263,14 +263,11 @@ async fn a_first_use_waits_for_a_peer_that_was_added_long_after_the_start() -> T
 
 #[tokio::test(start_paused = true)]
 async fn a_timeout_is_recognizable_and_a_sink_retries_it() -> TestResult {
-    let mut config = ClusterConfig::new("a", "unused");
-    // With an older release, the first stream waits for the peer.
-    config.compatibility.oldest_release = Some("0.4".to_owned());
+    let config = ClusterConfig::new("a", "unused");
     let builder = Cluster::builder(config).in_memory().simulated(Duration::from_millis(2));
     let site = builder.peer("b", "mem://b").open().await?;
     let (tree, token) = (site.tree("t").await?, foreign_token().await?);
     for error in [
-        tree.stream("s").append("x").await.unwrap_err(),
         tree.wait_for(&token, SECOND).await.unwrap_err(),
         tree.wait_stable(&token, SECOND).await.unwrap_err(),
     ] {

@@ -364,11 +364,10 @@ fn a_third_site_waits_for_a_mailbox_peer_as_long_as_its_neighbour_does() {
 }
 
 #[test]
-fn a_site_remembers_what_a_connected_peer_supports_until_it_is_removed() {
+fn a_site_remembers_that_a_peer_has_answered_until_it_is_removed() {
     for is_removed in [false, true] {
         virtual_time(async {
             let mut world = World::new(1, 2);
-            world.sites[0].oldest_release = Some("0.2");
             world.start_all().await;
             sleep(2 * SECOND).await;
             world.sites[1].stop().await;
@@ -377,8 +376,7 @@ fn a_site_remembers_what_a_connected_peer_supports_until_it_is_removed() {
                 sleep(SECOND).await;
             }
             world.kill_and_start(0).await;
-            let counted = world.tree(0).increment("n", 1).await;
-            assert_eq!(counted.is_err(), is_removed, "{counted:?}");
+            assert_eq!(world.cluster(0).detailed_status().joined_peers.is_empty(), is_removed);
         });
     }
 }

@@ -198,7 +198,6 @@ impl Run {
         let options = ConsumerOptions { lease_millis: 2_000, ..ConsumerOptions::new(source) };
         self.world.tree(0).consumer(CONSUMER).create(options).await.expect("created");
         self.create_failing_consumer().await;
-        // The first batch across trees needs an answer from every peer.
         self.write_pair(0);
         sleep(2 * SECOND).await;
         self.world.watch_stalls();

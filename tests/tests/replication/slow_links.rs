@@ -72,8 +72,7 @@ fn writes_arrive_and_health_stays_ok() {
     for round_trip in ROUND_TRIPS {
         virtual_time(async {
             let [(a, here), (b, there)] = sites(round_trip, round_trip).await;
-            // The first counter waits until the peer has said that it supports counters.
-            here.increment("counter", 1).await.expect("the peer answers in time");
+            here.increment("counter", 1).await.expect("counted");
             assert!(arrives(&here, &there, "first", round_trip * 5).await);
             assert!(arrives(&there, &here, "reply", round_trip * 5).await);
             sleep(round_trip * 4).await;

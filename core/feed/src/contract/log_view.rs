@@ -79,13 +79,6 @@ pub trait LogView: Send + Sync + 'static {
         false
     }
 
-    /// Returns whether the tree has streams that it may have created without asking its peers. It must then not be sent to
-    /// a peer that does not support them.
-    #[doc(hidden)]
-    fn assumes_stream_support(&self) -> bool {
-        false
-    }
-
     /// Returns what this site knows about the other copies of the tree, or `None` if it keeps no reports.
     #[doc(hidden)]
     fn report_board(&self) -> Option<Arc<ReportBoard>> {

@@ -83,8 +83,7 @@ key_families! {
     /// is accepted. `cross-tree` is stored before the first record with flag 8, plan of a saga, or seed of a tree with that
     /// feature. A tree with an unknown feature is not opened.
     FEATURES = "features/{tree}", Tree, AfterLog, Refuse;
-    /// Empty. Stored before release 0.6 or a later one creates the tree's log. The first use of a feature then
-    /// [does not wait](../operate/upgrades.md#new-features-and-older-releases) for silent peers.
+    /// Empty. Written by release 0.6 for each tree that it created. Later releases ignore it.
     CREATED = "created/{tree}", Tree, AfterLog, Opaque;
     /// Empty. Present while the tree is in its first catch-up and knows that it lacks data, so that it stays closed
     /// after a restart without its peers.
@@ -142,9 +141,9 @@ key_families! {
     HELD_LOG = "held_log/{tree}/{origin}", Never, AfterLog, Reset;
     /// Empty. Present for each site that counts for the tree's stable frontier only because its report has arrived.
     REPORTING_SITE = "site/{tree}/{site}", Tree, AfterLog, Opaque;
-    /// The features that the peer supported when it last answered, separated by spaces, or `no-features`.
-    /// `deadlines-reported` means that its last report allowed the feature `deadlines`,
-    /// and `deadlines-awaited` that it did not, or that it sends no reports.
+    /// The features that the peer supported when it last answered, separated by spaces. Any name marks a peer that has joined.
+    /// `eviction` and `eviction-from-sinks` mean that it had no objection to those. Earlier releases also stored `streams`,
+    /// `no-features`, `deadlines-reported` and `deadlines-awaited`.
     PEER_SUPPORT = "site/{tree}/{peer}/supports", Tree, AfterLog, Reset;
     /// The owners of sinks that have shut down cleanly, as the protobuf message `CleanStops` in
     /// `core/feed/src/reports/clean_stops.rs`.

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::latest::Latest;
-use tidewire_core::tree::Feature;
 use tokio::time::Instant;
 
 use super::config::{NodeConfig, SiteStores};
@@ -31,8 +30,6 @@ pub(super) struct NodeContext {
     pub(super) skipped_check: AtomicBool,
     pub(super) fitness: Mutex<Fitness>,
     pub(super) distances: Mutex<Distances>,
-    /// On the owner, the features of trees that all known nodes support. Empty until the standbys could report.
-    pub(super) common_features: Latest<Vec<Feature>>,
     /// Whether an operator has confirmed the clock. That applies to one ownership only.
     pub(super) accepts_clock: AtomicBool,
     /// Applies to all stores of the node.
@@ -61,7 +58,6 @@ impl NodeContext {
             view: Latest::new(NodeView { store, files_store, ..NodeView::default() }),
             found_damage: AtomicBool::new(false),
             lost_objects: AtomicU64::new(0),
-            common_features: Latest::new(Vec::new()),
             keeps_note: AtomicBool::new(false),
             skipped_check: AtomicBool::new(false),
             fitness: Mutex::new(Fitness {

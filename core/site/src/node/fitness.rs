@@ -7,7 +7,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tidewire_core::clock::HybridClock;
 use tidewire_core::id::Hlc;
-use tidewire_core::tree::Feature;
 use tokio::time::{Instant, sleep};
 
 use super::context::NodeContext;
@@ -54,8 +53,6 @@ pub(super) struct Fitness {
     pub(super) own: Standing,
     /// On the owner, the standing in each recent note.
     pub(super) standbys: BTreeMap<String, Standing>,
-    /// On the owner, the features of trees that every note names, including the notes of nodes that have crashed.
-    pub(super) noted_features: Vec<Feature>,
     /// On a standby, the site's time minus that of the local clock in milliseconds, or zero if they agree.
     pub(super) clock_correction: i64,
     /// On the owner, the site's time and the steady clock at the last judgement, in milliseconds.

@@ -10,7 +10,6 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Follower;
 use tidewire_core::logging::{RetryLog, log_at};
-use tidewire_core::tree::Feature;
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout};
 
@@ -191,12 +190,6 @@ impl Node {
         if let Some(tenure) = self.tenure() {
             tenure.owner.change_fitness(|fields| fields.configured_trees = trees);
         }
-    }
-
-    /// Follows the features of trees that all known nodes support. Only the owner knows them.
-    #[doc(hidden)]
-    pub fn follow_common_features(&self) -> Follower<Vec<Feature>> {
-        self.0.context.common_features.follow()
     }
 
     /// Returns the nodes that are unfit to own the site, with their reasons. Only the owner knows about the others.

@@ -39,7 +39,7 @@ struct StoredNote {
     /// stays valid until it is deleted.
     #[serde(default)]
     refuses: bool,
-    /// The features of trees that the node supports. Version 0.3 names none.
+    /// The features of trees that the node supports. An owner with release 0.6 uses only those that all nodes name.
     #[serde(default)]
     features: Vec<String>,
     #[serde(flatten)]
@@ -168,8 +168,7 @@ pub(super) async fn refresh_standbys(
 ) -> Result<Vec<StandbyNote>, Error> {
     let owner = descriptor.owner.as_ref().map(|owner| place.node_name(&owner.node));
     let (mut standbys, mut standings) = (Vec::new(), BTreeMap::new());
-    let mut common: Vec<Feature> = Feature::all().collect();
-    for (name, StoredNote { note, refuses, features, standing }) in read_notes(place).await? {
+    for (name, StoredNote { note, refuses, standing, .. }) in read_notes(place).await? {
         // The owner's own note is out of date, unless it comes from a second process with that name.
         if Some(&name) == owner.as_ref() && !note.has_namesake {
             continue;
@@ -178,7 +177,6 @@ pub(super) async fn refresh_standbys(
             let _best_effort = place.store().delete(&name).await;
             continue;
         }
-        common.retain(|feature| features.iter().any(|name| name == feature.name()));
         if refuses || is_recent(context, &note) {
             // A node that has exited no longer knows what time it is.
             let clock_agrees = standing.clock_agrees && !refuses;
@@ -186,7 +184,6 @@ pub(super) async fn refresh_standbys(
             standbys.push(note);
         }
     }
-    context.fitness.lock().noted_features = common;
     context.fitness.lock().standbys = standings;
     context.update(|view| view.standbys.clone_from(&standbys));
     Ok(standbys)

@@ -68,7 +68,6 @@ async fn complete(
     let owner = claim.seal().await?;
     phases.seal = sealing.elapsed();
     owner.set_settings(context.settings_checksum());
-    context.common_features.set(Vec::new());
     context.distances.lock().become_owner(is_chosen);
     let trees = context.fitness.lock().become_owner();
     // This node's file may be outdated, so only a reload removes trees.

@@ -115,11 +115,6 @@ impl Tenure {
             if last_place.replace(place.location()) != Some(place.location()) {
                 early_pauses = EARLY_PAUSES.iter();
             }
-            if early_pauses.len() == 0 {
-                // By now the former owner, which may run an older version, has had time to stand by.
-                let noted = self.context.fitness.lock().noted_features.clone();
-                self.context.common_features.set(noted);
-            }
             let interval = note_interval(&self.context, &place);
             let pause = early_pauses.next().map_or(interval, |early| interval.min(*early));
             let (_has_moved, ()) =

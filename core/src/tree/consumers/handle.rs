@@ -247,7 +247,6 @@ impl Consumer {
                 let message = format!("consumer {:?} must be created on its home {home}", self.name);
                 return Err(Error::new(ErrorKind::Invalid, message));
             }
-            CreationChecks::of(&self.tree).check_first_stream()?;
             let passed = if options.source.is_from_now {
                 Token::new(self.tree.seen_now()).to_string()
             } else {

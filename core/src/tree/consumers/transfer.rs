@@ -144,7 +144,6 @@ impl Consumer {
                     );
                 }
             };
-            CreationChecks::of(&self.tree).check_first_stream()?;
             if self.write_if(vec![(self.key(), seen)], values.clone()).await? {
                 break;
             }

@@ -212,10 +212,6 @@ impl LogView for Tree {
         Self::has_feature(self, feature)
     }
 
-    fn assumes_stream_support(&self) -> bool {
-        self.0.features.assumes_support() && !CreationChecks::of(self).is_first()
-    }
-
     fn hear_clock(&self, peer: &ClusterId, millis: u64) {
         self.0.clock.hear(peer, millis);
     }

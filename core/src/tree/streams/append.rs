@@ -131,8 +131,7 @@ impl Stream {
     ///
     /// # Errors
     /// Fails like [`Tree::put`](crate::tree::Tree::put), and also returns:
-    /// - `Conflict` if the stream is closed, or if it would be the tree's first stream and a peer has not confirmed
-    ///   that it supports streams.
+    /// - `Conflict` if the stream is closed.
     /// - `Invalid` if the stream's content type is `application/json` and the item is not one JSON value.
     /// - `Unavailable` if the stream's home is another site and is unreachable. The message names that site. If the
     ///   home's response was lost, the error has the detail [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown).
@@ -312,15 +311,10 @@ impl Stream {
                     Place::In(now.epoch)
                 }
                 _ if !may_begin => return Ok(Prepared::Begins),
-                last => {
-                    if last.is_none() {
-                        CreationChecks::of(&self.tree).check_first_stream()?;
-                    }
-                    Place::Begins(
-                        self.tree.0.streams.new_epoch(&self.tree.0.clock).await?,
-                        last.map(|now| now.epoch),
-                    )
-                }
+                last => Place::Begins(
+                    self.tree.0.streams.new_epoch(&self.tree.0.clock).await?,
+                    last.map(|now| now.epoch),
+                ),
             };
             if matches!(&wanted.creates, Creates::Only(options) if can_expire(options)) {
                 streams.expiring.lock().insert(self.path.clone());

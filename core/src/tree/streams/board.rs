@@ -434,9 +434,4 @@ impl Streams {
     pub(in crate::tree) fn has_met_older_peer(&self) -> bool {
         self.met.lock().values().any(|knows_streams| !knows_streams)
     }
-
-    /// Returns whether a peer supports streams, or `None` if it has not connected in this run.
-    pub(super) fn answer_of(&self, peer: &ClusterId) -> Option<bool> {
-        self.met.lock().get(peer).copied()
-    }
 }

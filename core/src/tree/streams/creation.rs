@@ -6,65 +6,33 @@ use super::board::Streams;
 use super::handle::Stream;
 use super::keys::{Part, of_part};
 use super::position::StreamEpoch;
-use crate::contract::stream_keys::{STREAMS, is_stream_data};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, TreeName, Version};
 use crate::tree::handle::Tree;
-use crate::tree::read::keys::KeyReader;
 
 /// How long the creation of a stream or consumer waits for a new site to catch up, and how often it checks.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
 const CATCH_UP_POLL: Duration = Duration::from_millis(50);
 
-/// Checks that the peers of a tree can store a new stream or consumer, and do not already have it.
+/// Checks that the peers of a tree do not already have a stream or consumer that this site is about to create.
 pub(in crate::tree) struct CreationChecks<'t> {
     tree: &'t TreeName,
-    keys: KeyReader<'t>,
     streams: &'t Streams,
     handle: &'t Tree,
 }
 
-/// The name under which a peer's support for streams is remembered.
-pub(super) const STREAMS_FEATURE: &str = "streams";
-
 impl<'t> CreationChecks<'t> {
     pub(in crate::tree) fn of(tree: &'t Tree) -> Self {
-        Self { tree: &tree.0.identity.tree, keys: tree.key_reader(), streams: &tree.0.streams, handle: tree }
+        Self { tree: &tree.0.identity.tree, streams: &tree.0.streams, handle: tree }
     }
 
-    /// Returns whether the tree has no stream or consumer keys yet.
-    pub(in crate::tree) fn is_first(&self) -> bool {
-        // The keys of consumers sort before those of merged values, and the keys of streams after them.
-        let starts_with_data =
-            |prefix: &[u8]| self.keys.first_key(prefix, None).is_some_and(|key| is_stream_data(&key));
-        !starts_with_data(&STREAMS) && !starts_with_data(&super::keys::of_prefix(""))
-    }
-
-    /// Before a tree's first stream or consumer, checks that every peer supports streams, and so hides their keys.
-    pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
-        if !self.is_first() {
-            return Ok(());
-        }
-        self.handle
-            .upgrades()
-            .check_peer_support(STREAMS_FEATURE, "streams", |peer| self.streams.answer_of(peer))
-    }
-
-    /// Waits until new peers have answered, and a new site has caught up. Until then, a stream or consumer that is
-    /// missing here may well exist, and a second one with its name would compete with it. Returns whether it waited, in
-    /// which case the caller looks again.
+    /// Waits until a new site has caught up. Until then, a stream or consumer that is missing here may well exist, and a
+    /// second one with its name would compete with it. Returns whether it waited, in which case the caller looks again.
     pub(in crate::tree) async fn wait_before_creating(&self) -> Result<bool, Error> {
-        let mut has_waited = false;
-        while self.handle.upgrades().awaits_peer(STREAMS_FEATURE, |peer| self.streams.answer_of(peer))?
-            && self.is_first()
-        {
-            has_waited = true;
-            tokio::time::sleep(CATCH_UP_POLL).await;
-        }
+        self.handle.check_open_for_writes()?;
         if !self.streams.is_incomplete() {
-            return Ok(has_waited);
+            return Ok(false);
         }
-        self.check_first_stream()?;
         let catches_up = async {
             while self.streams.is_incomplete() {
                 self.handle.check_open_for_writes()?;

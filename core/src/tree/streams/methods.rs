@@ -79,7 +79,6 @@ impl Tree {
     /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.
     pub(in crate::tree) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
         self.0.streams.meet(peer, knows_streams);
-        self.0.features.note_support(peer, super::creation::STREAMS_FEATURE, knows_streams);
         self.confirm_instances();
     }
 }
@@ -97,7 +96,6 @@ impl StreamAdmin<'_> {
         for asked in receivers.iter().chain([&self.tree.0.identity.cluster]) {
             others.remove(&asked.tag());
         }
-        self.tree.0.features.note_receivers(&receivers);
         self.streams.set_receivers(receivers, !others.is_empty());
         self.tree.confirm_instances();
     }

@@ -200,18 +200,6 @@ async fn what_cannot_be_an_item_is_refused_before_it_is_written() {
     let stream = tree.stream("x".repeat(keys::MAX_PATH_BYTES));
     assert_eq!(kind(stream.append_all(Vec::new()).await), ErrorKind::Invalid);
     assert_eq!(kind(stream.append(vec![0; site.limits.max_record_bytes]).await), ErrorKind::TooLarge);
-    tree.stream_admin()
-        .declare_receivers(["b", "c"].map(|name| ClusterId::new(name).expect("a name")).into());
-    let append = tree.stream("s").append("x").await.expect_err("b was not heard");
-    assert!(
-        append.kind() == ErrorKind::Conflict && append.to_string().contains("b has not confirmed"),
-        "{append}"
-    );
-    for name in ["b", "c"] {
-        tree.meet(&ClusterId::new(name).expect("a name"), name == "b");
-    }
-    let append = tree.stream("s").append("x").await.expect_err("c is older");
-    assert!(append.to_string().contains("c does not support streams"), "{append}");
     site.interest = Interest::new(["eu/"]).expect("fine");
     let tree = site.open(Arc::new(disk)).await.expect("opens");
     assert_eq!(kind(tree.stream("s").append("x").await), ErrorKind::Invalid, "only some keys are held here");

@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::path::Path;
 use std::time::Duration;
 
-use tidewire_cluster::ErrorKind;
 use tidewire_cluster::status::{HealthState, PeerState, problem_kinds};
 use tidewire_core::disk::read_whole;
 use tidewire_core::id::ClusterId;
@@ -15,7 +14,7 @@ use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Answers as the site `b` would if it ran release 0.2, and fails if it is sent any data.
+/// Answers as the site `b` would if it lacked `merge`, and fails if it is sent any data.
 async fn play_older_peer(listener: &mut dyn Listener, wants_seed: &Cell<bool>, sessions: &Cell<u64>) {
     loop {
         let mut link = listener.accept().await.expect("a link");
@@ -33,7 +32,7 @@ async fn play_older_peer(listener: &mut dyn Listener, wants_seed: &Cell<bool>, s
             credit_bytes: 1 << 20,
             forwarded: hello.forwarded.iter().map(tag).collect(),
             snapshot: wants_seed.get().then(|| wire::SnapshotRequest { now: true, ..Default::default() }),
-            capabilities: vec![wire::STREAMS.to_owned()],
+            capabilities: [wire::STREAMS, wire::RECEIPTS].map(str::to_owned).into(),
             ..wire::Welcome::default()
         };
         let _closed = link.sender.send(Frame::new(sessions.get(), Body::Welcome(welcome))).await;
@@ -54,15 +53,12 @@ fn assert_refused_by_name(world: &World) {
     assert!(status.peers.iter().any(|link| link.id == "b" && link.state == PeerState::Refused), "{status:?}");
     assert_eq!(status.health.state, HealthState::Degraded);
     world.cluster(0).demand_problem(problem_kinds::LINK_REFUSED, &["upgrade b"]);
-    assert_eq!((&status.trees[0].features[..], &*layout(world, 0)), (&["merge".to_owned()][..], "2\n"));
+    assert_eq!(status.trees[0].features, ["merge", "deadlines"]);
+    assert_eq!(layout(world, 0), "2\n");
 }
 
 #[test]
-fn an_older_peer_is_refused_by_name() {
-    [None, Some("0.2")].into_iter().for_each(check_refusal_by_name);
-}
-
-fn check_refusal_by_name(oldest_release: Option<&'static str>) {
+fn a_peer_without_the_feature_is_refused_by_name() {
     virtual_time(async {
         // The site a relays between b and c.
         let mut world = World::new(1, 3);
@@ -70,13 +66,8 @@ fn check_refusal_by_name(oldest_release: Option<&'static str>) {
         world.sites[0].link(&b, true, true);
         world.sites[1].forget(&c);
         world.sites[2].forget(&b);
-        world.sites.iter_mut().for_each(|site| site.oldest_release = oldest_release);
         world.start(0).await;
         world.start(2).await;
-        if oldest_release.is_some() {
-            let unknown = world.tree(0).increment("n", 1).await.expect_err("b has not answered");
-            assert!(unknown.to_string().contains("b has not confirmed"), "{unknown}");
-        }
 
         let endpoint = world.network.endpoint(&b);
         let mut listener = endpoint.listen().await.expect("it listens");
@@ -86,18 +77,13 @@ fn check_refusal_by_name(oldest_release: Option<&'static str>) {
                 sleep(SECOND).await;
             }
             sleep(SECOND).await;
-            let refused = world.tree(0).increment("n", 1).await.expect_err("b is too old");
-            assert!(
-                refused.kind() == ErrorKind::Conflict && refused.to_string().contains("upgrade b"),
-                "{refused}"
-            );
             assert!(world.tree(0).features().is_empty() && layout(&world, 0) == "1\n");
 
             // The tree gains the feature from c, in the middle of a session with b.
-            world.tree(2).increment("n", 1).await.expect("c sends only to a");
+            world.tree(2).increment("n", 1).await.expect("counted");
             sleep(2 * SECOND).await;
             assert_refused_by_name(&world);
-            world.tree(0).increment("n", 1).await.expect("only the first use depends on the peers");
+            world.tree(0).increment("n", 1).await.expect("a refused peer does not hold up writes");
 
             wants_seed.set(true);
             world.sites[0].crash().await;

@@ -4,7 +4,6 @@ use std::cell::Cell;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use tidewire_cluster::ErrorKind;
 use tidewire_cluster::status::{HealthState, PeerState, problem_kinds};
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
@@ -30,7 +29,7 @@ async fn answer_as_older_peer(mut link: Link, session: u64, wants_seed: bool) {
         credit_bytes: 1 << 20,
         forwarded: hello.forwarded.iter().map(tag).collect(),
         snapshot: wants_seed.then(|| wire::SnapshotRequest { now: true, ..Default::default() }),
-        capabilities: [wire::STREAMS, wire::MERGE].map(str::to_owned).into(),
+        capabilities: [wire::STREAMS, wire::RECEIPTS, wire::MERGE].map(str::to_owned).into(),
         ..wire::Welcome::default()
     };
     let _closed = link.sender.send(Frame::new(session, Body::Welcome(welcome))).await;
@@ -68,7 +67,7 @@ fn assert_refused_by_name(world: &World) {
 }
 
 #[test]
-fn an_older_peer_is_refused_by_name() {
+fn a_peer_without_the_feature_is_refused_by_name() {
     virtual_time(async {
         // The site a relays between b and c.
         let mut world = World::new(1, 3);
@@ -77,30 +76,21 @@ fn an_older_peer_is_refused_by_name() {
         world.sites[0].link(&b, true, true);
         world.sites[1].forget(&c);
         world.sites[2].forget(&b);
-        world.sites.iter_mut().for_each(|site| site.oldest_release = Some("0.2"));
         world.start(0).await;
         world.start(2).await;
-        let unknown = write_both(&world, 0).await.expect_err("b has not answered");
-        assert!(unknown.to_string().contains("b has not confirmed"), "{unknown}");
 
         let endpoint = world.network.endpoint(&b);
         let mut listener = endpoint.listen().await.expect("it listens");
         let wants_seed = Cell::new(false);
         let steps = async {
             sleep(35 * SECOND).await;
-            let refused = write_both(&world, 0).await.expect_err("b is too old");
-            assert!(
-                refused.kind() == ErrorKind::Conflict && refused.to_string().contains("upgrade b"),
-                "{refused}"
-            );
-            assert!(world.tree(0).get("k").is_none());
             assert_features(&world, 0, &[]);
 
             // The trees gain the feature from c, in the middle of their sessions with b.
-            write_both(&world, 2).await.expect("c sends only to a");
+            write_both(&world, 2).await.expect("written");
             sleep(2 * SECOND).await;
             assert_refused_by_name(&world);
-            write_both(&world, 0).await.expect("only the first use depends on the peers");
+            write_both(&world, 0).await.expect("a refused peer does not hold up writes");
 
             wants_seed.set(true);
             world.sites[0].crash().await;

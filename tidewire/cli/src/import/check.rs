@@ -191,12 +191,6 @@ impl ImportCheck {
         servers: &mut Servers,
         keys: &'k [SourceKey],
     ) -> Result<Vec<(&'k SourceKey, KeyState)>, CommandFailure> {
-        let has_collections = keys.iter().any(|key| key.key_type != KeyType::String);
-        if has_collections && servers.target_number("tidewire_merge_awaits_peer").is_some() {
-            self.refusal = Some(
-                "collections need every peer to have connected once, with a release that has them".into(),
-            );
-        }
         let (site, mut states) = (&mut servers.target, Vec::new());
         site.send(cmd("PUBSUB").arg("NUMPAT"));
         site.send(cmd("WATCH").arg("probe"));

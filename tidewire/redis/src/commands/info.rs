@@ -68,9 +68,6 @@ fn server(session: &Session) -> Vec<String> {
         format!("uptime_in_days:{}", uptime / 86_400),
     ];
     lines.extend(session.server.site().ok().map(|site| format!("tidewire_site:{}", site.id())));
-    let tree = session.server.find_tree(session.database).ok();
-    let awaits_peer = tree.is_some_and(|tree| tree.upgrades().merge_awaits_peer());
-    lines.push(format!("tidewire_merge_awaits_peer:{}", u8::from(awaits_peer)));
     lines
 }
 

@@ -104,7 +104,7 @@ fn plan(apis: &[Api; 2], site: &str, marker: &str, random: &Random) -> Option<Ma
 /// Posts a request, and returns the status, or `None` if it is not known whether the request took effect.
 fn post(api: &Api, path: &str, body: &str) -> Option<u16> {
     let (status, answer) = api.send("POST", path, &[], body).ok()?;
-    // A first use is a conflict until the peers have connected, and a restore may have lost a saga.
+    // A restore may have lost a saga.
     assert!([200, 404, 409, 412, 429, 503, 504].contains(&status), "{path}: {status} {answer}");
     (status != 504).then_some(status)
 }

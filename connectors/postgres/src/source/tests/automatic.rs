@@ -67,28 +67,6 @@ async fn needs_stores_other_migrations_are_followed_by_default() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_a_renamed_column_is_reported_while_a_site_may_be_older() {
-    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
-    let mut rig = database.start().await;
-    rig.tree().reports().add_origin(&ClusterId::new("silent").unwrap());
-    database.run("ALTER TABLE items ADD extra int DEFAULT 7").await;
-    database.wait_until_equal(&rig, &["items"]).await;
-    wait_until_settled(&rig).await;
-    rig.stop().await;
-    // Not even the comparison that the new file requests may send the column.
-    database.run("ALTER TABLE items RENAME n TO m").await;
-    database.run("VACUUM FULL items").await;
-    rig.start(database.source()).await;
-    wait_for_report(&rig, "items").await;
-    rig.wait_until("the source streams", |rig| rig.report().state == SourceState::Running).await;
-    wait_for_contents(&rig, &[("items/1", r#"{"id":1,"n":0,"extra":7}"#)]).await;
-    rig.tree().upgrades().presume_release_0_5();
-    database.wait_until_equal(&rig, &["items"]).await;
-    database.finish(rig).await;
-}
-
-#[tokio::test]
-#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_changes_arrive_while_a_snapshot_waits_for_a_transaction() {
     // The open transaction would hold up the other tests of a shared server.
     let server = TestServer::start();

@@ -180,21 +180,6 @@ async fn needs_stores_a_large_row_is_named_and_can_be_corrected_or_skipped() {
 
 #[tokio::test]
 #[ignore = "needs stores: scripts/test services"]
-async fn needs_stores_positions_keep_format_1_until_all_nodes_are_upgraded() {
-    let database = Database::new(&format!("{ITEMS} {PUBLISH_ALL} INSERT INTO items VALUES (1, 0)")).await;
-    let (mut rig, common) = (SourceRig::new().await, Latest::new(Vec::new()));
-    rig.tree().upgrades().declare_node_features(common.follow());
-    rig.start(database.source()).await;
-    rig.wait_until("the position lists the table", |rig| stored_position(rig).tables.len() == 1).await;
-    assert_eq!(is_consistent(&rig.position().unwrap()), None);
-    common.set(Feature::all().collect());
-    wait_until_settled(&rig).await;
-    assert_eq!((rig.position().unwrap().len(), rig.history().await.len()), (22, 1));
-    database.finish(rig).await;
-}
-
-#[tokio::test]
-#[ignore = "needs stores: scripts/test services"]
 async fn needs_stores_a_copy_that_will_not_fit_is_reported_although_its_rows_are_compressed() {
     let database = Database::new(&format!(
         "CREATE TABLE docs (id int PRIMARY KEY, body text); {PUBLISH_ALL}

@@ -2,9 +2,8 @@
 
 use super::{Node, assert_same, exchange, three_nodes};
 use crate::error::{Error, ErrorKind};
-use crate::latest::Latest;
 use crate::tree::replication::seed::tests::seed;
-use crate::tree::{EntryId, Feature, TreeHome, ValueType, loss_causes};
+use crate::tree::{EntryId, TreeHome, ValueType, loss_causes};
 
 async fn add(node: &Node, millis: u64) -> Result<(), Error> {
     add_value(node, millis, b"v").await
@@ -113,16 +112,6 @@ async fn a_stream_keeps_its_last_id_while_it_is_deleted_in_steps() {
     });
     let (count, last) = deleted.await.expect("deleted").value;
     assert!(count < 800 && last == 800, "{count} entries up to {last}");
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_first_stream_needs_the_support_of_every_node_of_its_site() {
-    let ([a, ..], of_nodes) = (three_nodes().await, Latest::new(vec![Feature::Merge]));
-    a.tree.set_home(TreeHome::Here);
-    a.tree.upgrades().declare_node_features(of_nodes.follow());
-    assert_eq!(add(&a, 1).await.expect_err("an older standby").kind(), ErrorKind::Conflict);
-    of_nodes.set(Feature::all().collect());
-    add(&a, 1).await.expect("added");
 }
 
 #[tokio::test(start_paused = true)]

@@ -178,7 +178,6 @@ impl Stream {
 
     /// Writes the epochs of `image` with this site as their home, followed by a new epoch for later appends.
     async fn create_from(&self, mut image: StreamImage) -> Result<(), Error> {
-        CreationChecks::of(&self.tree).check_first_stream()?;
         let (tree, home) = (&self.tree.0, self.tree.identity().cluster.as_str());
         let winner = image.chain().beginning().map(|beginning| beginning.epoch);
         for (epoch, record) in &mut image.records {

@@ -47,7 +47,6 @@ impl Cluster {
     /// - `Corrupt` if a tree is damaged.
     /// - `Invalid` if the batch writes nothing, names a tree twice, or appends to a stream.
     /// - `TooLarge` if it names more than 16 trees.
-    /// - `Conflict` if a peer that receives one of the trees does not support batches across trees.
     /// - The error of [`Tree::commit`](crate::Tree::commit) if one tree rejects its part, for example because a
     ///   condition fails or the tree accepts no writes. Its source is a [`FailedPart`](crate::FailedPart).
     /// - `Unavailable` with the detail `OutcomeUnknown` if a disk fails. The batch may still take effect, as a whole.

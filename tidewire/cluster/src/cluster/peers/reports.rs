@@ -1,8 +1,8 @@
 //! Connects each tree's reports to the peer settings, and stores the names of the sites that are learned from reports.
 //!
 //! Reports themselves are not stored. Without the names, a restarted site would forget a site behind a relay, and would
-//! consider writes stable that this site lacks. The features that each peer supports are stored with them, so that the
-//! first use of one does not need the peer to be running. So are the clean stops of sites that own sinks.
+//! consider writes stable that this site lacks. The features that each peer supports are stored with them, as the mark
+//! that it has answered. So are the clean stops of sites that own sinks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,7 +46,7 @@ impl Links {
         joined.into_iter().collect()
     }
 
-    /// Forgets what a removed peer supports, because another version may take its name.
+    /// Forgets that a removed peer has answered, because another site may take its name.
     pub(super) fn forget_support(&self, peer: &ClusterId) {
         for enrolled in self.enrolled() {
             enrolled.tree.upgrades().set_peer_support(peer, BTreeSet::new());

@@ -11,10 +11,9 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_core::clock::HybridClock;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::latest::{Follower, Latest};
+use tidewire_core::latest::Latest;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::opaque::Opaque;
-use tidewire_core::tree::Feature;
 use tidewire_site::node::Ownership;
 
 use super::jobs::StoreJobs;
@@ -118,11 +117,6 @@ impl Tenure {
     /// Returns the node's metrics, which the cluster shows with its own.
     pub(in crate::cluster) fn node_metrics(&self) -> &tidewire_core::metrics::Metrics {
         self.node.metrics()
-    }
-
-    /// Follows the features of trees that all known nodes of the site support.
-    pub(in crate::cluster) fn follow_common_features(&self) -> Follower<Vec<Feature>> {
-        self.node.0.node.follow_common_features()
     }
 
     /// Whether the node took over with other shared settings than the site had, and has not been reloaded since.

@@ -1,7 +1,5 @@
 //! Stores the features of trees: first the layout version of the data directory, then `features/<tree>` in the metadata.
-//! Also tells a tree what it may assume about peers that have not answered.
 
-use std::io;
 use std::sync::Arc;
 
 use futures::FutureExt;
@@ -12,7 +10,6 @@ use tidewire_core::tree::{Feature, LogView, Tree};
 
 use super::registry::TreeCatalog;
 use crate::cluster::handle::Inner;
-use crate::config::TreeConfig;
 
 fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     let parse = |name: &str| {
@@ -39,47 +36,6 @@ impl Inner {
 }
 
 impl TreeCatalog<'_> {
-    /// Records which of `trees` this release creates, in one transaction. Call it before their logs are created, so that no
-    /// crash makes a tree look like that of an earlier release.
-    pub(super) async fn mark_new_trees(self, trees: &[TreeConfig]) -> Result<(), Error> {
-        let (meta, mut marks) = (self.meta.store(), Vec::new());
-        for tree in trees {
-            let key = keys::CREATED.of(&tree.name);
-            if meta.get(&key).await?.is_none() && !self.may_have_log(&tree.name).await? {
-                marks.push(MetaChange::put(key, ""));
-            }
-        }
-        if !marks.is_empty() {
-            meta.commit(marks).await?;
-        }
-        Ok(())
-    }
-
-    async fn may_have_log(self, tree: &str) -> Result<bool, Error> {
-        let (disk, dir) = (self.cluster.0.disk.clone(), self.directory.tree(tree));
-        let has_files = match self.tasks.blocking(move || disk.list(&dir)).await? {
-            Ok(names) => names.iter().any(|name| name == "wal" || name == "snapshots"),
-            // Opening the tree reports a directory that cannot be read.
-            Err(error) => error.kind() != io::ErrorKind::NotFound,
-        };
-        Ok(has_files || self.cluster.0.logs.provider_of(tree).is_some())
-    }
-
-    /// Tells a tree whether silent peers count as supporting its features. `oldest_release` decides if it is set.
-    async fn declare_silent_peers(self, tree: &Tree) -> Result<(), Error> {
-        let (config, created) = (self.cluster.0.config(), keys::CREATED.of(&tree.identity().tree));
-        let answers = self.cluster.0.tree_roll.lock().peer_features.clone();
-        tree.upgrades().declare_site_answers(answers);
-        if config.compatibility.promises_release_0_5() {
-            tree.upgrades().presume_release_0_5();
-        } else if config.compatibility.oldest_release.is_none()
-            && self.meta.store().get(&created).await?.is_some()
-        {
-            tree.upgrades().assume_support();
-        }
-        Ok(())
-    }
-
     /// Tells a newly opened tree which features it has, how to store them, and how to name the site's other trees.
     pub(in crate::cluster) async fn load_features(self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.as_str();
@@ -104,13 +60,9 @@ impl TreeCatalog<'_> {
             store(&used).await?;
         }
         tree.upgrades().declare_feature_store(&used, store);
-        self.declare_silent_peers(tree).await?;
         tree.partners().load_partners(self.meta.store()).await?;
         let site = Arc::downgrade(&self.cluster.0);
         tree.upgrades().declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
-        if let Some(tenure) = &self.cluster.0.tenure {
-            tree.upgrades().declare_node_features(tenure.follow_common_features());
-        }
         tree.upgrades().announce_deadline_support()
     }
 }

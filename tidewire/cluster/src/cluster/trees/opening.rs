@@ -63,8 +63,6 @@ impl<'a> TreeCatalog<'a> {
     /// Opens several trees at a time, because most of the time is spent waiting for the disk.
     async fn open_all(self, trees: &[config::TreeConfig]) -> Vec<Result<Tree, Error>> {
         let _one = self.cluster.0.opening.lock().await;
-        // This saves a transaction for each new tree. If it fails, each tree tries again and reports the error.
-        _ = self.mark_new_trees(trees).await;
         // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
         let opening: Vec<_> =
             trees.iter().map(|tree| self.open_alone(tree, InterestSource::Settings)).collect();
@@ -101,7 +99,6 @@ impl<'a> TreeCatalog<'a> {
             self.check_may_open(&settings.name)?;
             let name = TreeName::new(&settings.name)?;
             self.finish_removal(name.as_str()).await?;
-            self.mark_new_trees(std::slice::from_ref(settings)).await?;
             let most = settings.dead_letter_bytes.get();
             let letters = TreeLetters::open(self.meta.store(), &name, most).await?;
             let disk = Arc::new(FencedDisk::new(self.cluster.0.disk.clone()));

@@ -17,7 +17,7 @@ use tidewire_core::gc::LogBounds;
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{PeerFeatures, SnapshotTriggers, Tree};
+use tidewire_core::tree::{SnapshotTriggers, Tree};
 
 use crate::cluster::directory::DataDirectory;
 use crate::cluster::handle::{Cluster, Inner};
@@ -62,8 +62,6 @@ pub(in crate::cluster) struct TreeRegistry {
     pub(super) damaged_with_sagas: BTreeSet<String>,
     /// The files of each open tree as it sees them.
     pub(in crate::cluster) disks: SmallMap<String, Arc<FencedDisk>>,
-    /// What the peers have told any of the trees about their releases.
-    pub(super) peer_features: Arc<PeerFeatures>,
 }
 
 impl TreeRegistry {

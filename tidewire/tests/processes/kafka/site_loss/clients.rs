@@ -56,7 +56,7 @@ impl Clients {
     pub(super) fn create_streams(sites: &[Server]) {
         for site in sites {
             let (api, name) = (site.api(), site.id());
-            // A site refuses its first stream until its links have connected.
+            // A new site creates no stream until it has caught up.
             wait_for("the stream is created", || match site.tidewire(&["streams", "create", name]) {
                 (Some(0), _) => Ok(()),
                 (_, output) => Err(output),
