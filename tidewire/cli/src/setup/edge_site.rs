@@ -137,7 +137,6 @@ impl<'a> Invitation<'a> {
         let of_hubs = template_of(survey);
         let mut template = SiteTemplate::new([std::slice::from_ref(&self.tree), &self.shared].concat());
         template.settings.max_record_bytes = of_hubs.settings.max_record_bytes;
-        template.settings.oldest_release = of_hubs.settings.oldest_release;
         // Commands for all sites do not reach an edge site, so its configuration lists its trees.
         template.trees = std::mem::take(&mut template.created_trees);
         SiteTemplate { is_secured, is_edge: true, has_redis: of_hubs.has_redis, ..template }

@@ -276,8 +276,6 @@ pub(super) fn template_of(survey: &Survey) -> SiteTemplate {
         template.settings.max_record_bytes =
             settings.map(|other| other.max_record_bytes).fold(first.max_record_bytes, u64::max);
     }
-    let mut releases = statuses().map(|status| status.settings.as_ref()?.oldest_release.as_deref());
-    template.settings.oldest_release.take_if(|release| releases.any(|other| other != Some(release.as_str())));
     template
 }
 

@@ -29,7 +29,6 @@ impl SiteTemplate {
         let mut settings = SharedSettings::of(&ClusterConfig::new("", ""));
         settings.redis_databases = trees.iter().map(|tree| tree.name.clone()).collect();
         settings.streams_tree = settings.redis_databases.first().cloned();
-        settings.oldest_release = Some("0.5".to_owned());
         Self {
             is_secured: true,
             is_edge: false,
@@ -85,9 +84,6 @@ impl SiteTemplate {
         let SharedSettings { max_record_bytes, streams_tree, redis_databases, keyspace_events, .. } =
             &self.settings;
         let (mut text, defaults) = (String::new(), ClusterConfig::new("", ""));
-        if let Some(release) = &self.settings.oldest_release {
-            text += &format!("\n[compatibility]\noldest_release = {}\n", Value::from(release.as_str()));
-        }
         if *max_record_bytes != defaults.limits.max_record_bytes.get() {
             text += &format!("\n[limits]\nmax_record_bytes = \"{}\"\n", ByteSize::new(*max_record_bytes));
         }

@@ -109,7 +109,7 @@ pub(super) fn read<'a>(
     let mut reader = ConfigReader::new(text, types);
     let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?;
     let mut values: toml::Table = toml::from_str(text).map_err(|error| reader.syntax(&error))?;
-    reader.enabled_ignored = ignored_settings::remove_from(&mut values);
+    reader.ignored = ignored_settings::remove_from(&mut values);
     reader.check_root(tree.get_ref(), &values);
     reader.overlay(environment, &mut values);
     reader.check_required(&values);
@@ -123,7 +123,9 @@ pub(super) fn read<'a>(
                 sink.settings.extend(settings);
             }
             config.relative_paths.were_always_resolved =
-                reader.enabled_ignored.contains(&ignored_settings::RELATIVE_TO_FILE);
+                reader.ignored.get(&ignored_settings::RELATIVE_TO_FILE) == Some(&true.into());
+            let release = reader.ignored.get(&ignored_settings::OLDEST_RELEASE);
+            config.ignored_release = release.and_then(toml::Value::as_str).map(str::to_owned);
             Ok((config, problems, reader))
         }
         Err(error) => {
@@ -186,8 +188,7 @@ pub(super) struct ConfigReader<'a> {
     invalid_keys: Vec<(String, String)>,
     /// The same for each optional key whose value is a table. The schema does not check the contents of those.
     table_keys: Vec<(String, String)>,
-    /// The section and key of each ignored setting that is `true`.
-    enabled_ignored: Vec<(&'static str, &'static str)>,
+    ignored: ignored_settings::IgnoredValues,
     unreadable: UnreadableSections,
     sources: BTreeMap<String, ValueSource>,
 }
@@ -200,7 +201,7 @@ impl<'a> ConfigReader<'a> {
             problems: Vec::new(),
             invalid_keys: Vec::new(),
             table_keys: Vec::new(),
-            enabled_ignored: Vec::new(),
+            ignored: ignored_settings::IgnoredValues::new(),
             unreadable: UnreadableSections::default(),
             sources: BTreeMap::new(),
         }
@@ -344,8 +345,7 @@ impl<'a> ConfigReader<'a> {
         variables.sort();
         for (variable, given) in variables {
             if let Some(setting) = ignored_settings::of_variable(&variable) {
-                self.enabled_ignored.retain(|other| *other != setting);
-                self.enabled_ignored.extend((given == "true").then_some(setting));
+                self.ignored.insert(setting, if given == "true" { true.into() } else { given.into() });
                 continue;
             }
             let Some((section, key)) = overridable_settings()

@@ -60,7 +60,6 @@ pub use print::{example, show};
 pub use problem::{ConfigError, Problem};
 pub use reloading::restart_reason;
 pub use sections::cluster::{BackupSettings, ClusterConfig, Identity};
-pub use sections::compatibility::CompatibilitySettings;
 pub use sections::credentials::{Role, TlsSettings, TokenConfig};
 pub use sections::limits::LimitSettings;
 pub use sections::listen::Listen;

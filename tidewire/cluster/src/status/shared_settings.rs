@@ -16,9 +16,6 @@ pub struct SharedSettings {
     pub redis_databases: Vec<String>,
     /// The keyspace events that the Redis port publishes from the start.
     pub keyspace_events: String,
-    /// The oldest release that any site runs, if the configuration names one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub oldest_release: Option<String>,
 }
 
 impl SharedSettings {
@@ -34,7 +31,6 @@ impl SharedSettings {
                 databases => databases.to_vec(),
             },
             keyspace_events: config.redis.keyspace_events.clone(),
-            oldest_release: config.compatibility.oldest_release.clone(),
         }
     }
 }

@@ -64,14 +64,19 @@ fn an_interrupted_invitation_completes_and_the_new_site_gets_every_tree() {
 }
 
 #[test]
-fn an_invitation_copies_the_oldest_release_only_if_every_site_has_it() {
-    for (edit, copies) in [("true", true), ("sed -i.old /oldest_release/d shop/b/tidewire.toml", false)] {
-        let mut operator = Operator::new();
-        operator.run(&format!("tidewire init shop a=$a b=$b --tree t; {edit}; start a b"));
-        operator.until("tidewire doctor", "no problems");
-        let config = operator.run("tidewire invite c=$c; cat shop/c/tidewire.toml");
-        assert_eq!(config.contains("oldest_release = \"0.5\""), copies, "{config}");
-    }
+fn sites_whose_files_name_an_oldest_release_start_and_their_invitations_leave_it_out() {
+    let mut operator = Operator::new();
+    operator.run("tidewire init shop a=$a b=$b --tree t");
+    operator.fails("grep compatibility shop/a/tidewire.toml", 1, "");
+    // Release 0.6 wrote this section into the files of `init` and `invite`.
+    let add_section =
+        |site| format!(r#"printf '[compatibility]\noldest_release = "0.5"\n' >> shop/{site}/tidewire.toml"#);
+    operator.run(&format!("{}; start a b", add_section("a")));
+    operator.until("tidewire doctor", "no problems");
+    operator.run("tidewire invite c=$c");
+    operator.fails("grep compatibility shop/c/tidewire.toml", 1, "");
+    operator.run(&format!("{}; start c", add_section("c")));
+    operator.until("tidewire doctor", "no problems found on a, b, c");
 }
 
 #[test]

@@ -19,9 +19,9 @@ pub(crate) use value_kind::ValueKind;
 
 use super::declaration::DeclaredSection;
 use super::{
-    BackupSettings, CompatibilitySettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings,
-    SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig,
-    TreeConfig, Types,
+    BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings, SinkConfig,
+    SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
+    Types,
 };
 
 /// One section of the file.
@@ -89,7 +89,6 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
             description: "A bucket or a database for backups or for the data of a site. Repeat with another NAME.",
             keys: Vec::new(),
         },
-        single::<CompatibilitySettings>("compatibility", "The releases of the other sites."),
         single::<BackupSettings>("backup", "Backups of the running node."),
         SectionSchema {
             optional: true,

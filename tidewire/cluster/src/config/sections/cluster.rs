@@ -14,9 +14,8 @@ use super::paths::RelativePaths;
 use crate::config::declaration::settings;
 use crate::config::members::UnlistedTrees;
 use crate::config::{
-    CompatibilitySettings, LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings,
-    SinkConfig, SiteSettings, SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig,
-    TreeConfig,
+    LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings, SinkConfig, SiteSettings,
+    SourceConfig, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
 };
 use crate::memory::process_bound;
 
@@ -45,9 +44,6 @@ use crate::memory::process_bound;
 pub struct ClusterConfig {
     /// The name of this site, and its directories.
     pub cluster: Identity,
-    /// What this site may assume about the releases of the other sites.
-    #[serde(default)]
-    pub compatibility: CompatibilitySettings,
     /// The addresses to listen on, and access to the HTTP API.
     #[serde(default)]
     pub listen: Listen,
@@ -104,6 +100,10 @@ pub struct ClusterConfig {
     #[doc(hidden)]
     #[serde(skip)]
     pub relative_paths: RelativePaths,
+    /// The ignored `compatibility.oldest_release` of the file. It still counts in the checksum that nodes compare.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub ignored_release: Option<String>,
 }
 
 impl ClusterConfig {
@@ -111,7 +111,6 @@ impl ClusterConfig {
     pub fn new(id: impl Into<String>, data_dir: impl Into<PathBuf>) -> Self {
         Self {
             cluster: Identity { data_dir: data_dir.into(), ..Identity::with_defaults(id.into()) },
-            compatibility: CompatibilitySettings::default(),
             listen: Listen::default(),
             tls: TlsSettings::default(),
             tokens: Vec::new(),
@@ -130,6 +129,7 @@ impl ClusterConfig {
             sources: Vec::new(),
             unlisted: UnlistedTrees::default(),
             relative_paths: RelativePaths::default(),
+            ignored_release: None,
         }
     }
 

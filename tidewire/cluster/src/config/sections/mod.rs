@@ -3,7 +3,6 @@
 //! Each setting is declared here once, with the macro in [`declaration`](super::declaration).
 
 pub(super) mod cluster;
-pub(super) mod compatibility;
 pub(super) mod credentials;
 pub(super) mod limits;
 pub(super) mod listen;

@@ -2,6 +2,7 @@
 
 use crate::config::bounds::{between, millis, minutes, seconds};
 use crate::config::declaration::settings;
+use crate::config::ignored_settings::OLDEST_RELEASE;
 use crate::config::{ClusterConfig, HumanDuration, Listen, Types};
 
 settings! {
@@ -71,8 +72,12 @@ impl ClusterConfig {
         });
         let mut table = toml::Table::try_from(&shared).unwrap_or_default();
         self.relative_paths.restore_in(&mut table);
-        // Nodes that predate this section must get the same checksum from the same file.
-        table.retain(|section, _| section != "compatibility" || self.compatibility.oldest_release.is_some());
+        // Release 0.6 must get the same checksum from the same file, or an upgrade would count as a change of the settings.
+        if let Some(release) = &self.ignored_release {
+            let (section, key) = OLDEST_RELEASE;
+            let settings = toml::Table::from_iter([(key.to_owned(), release.as_str().into())]);
+            table.insert(section.to_owned(), settings.into());
+        }
         xxhash_rust::xxh3::xxh3_64(table.to_string().as_bytes())
     }
 

@@ -70,7 +70,6 @@ impl ClusterConfig {
         self.check_tokens(&mut problems);
         self.check_names(&mut problems);
         self.cluster.check_bounds("cluster", &mut problems);
-        problems.extend(self.compatibility.problem());
         self.listen.check_bounds("listen", &mut problems);
         self.backup.check_bounds("backup", &mut problems);
         self.check_stores(types, &mut problems);
