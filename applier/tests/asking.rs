@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire_applier::Settings;
-use tidewire_core::transport::wire::{Frame, Hello, RELAY, frame::Body};
+use tidewire_core::transport::wire::{Frame, RELAY, frame::Body};
 
 use crate::origin::MemOrigin;
 use crate::rig::{Caller, Here, hello, origin, settle, soon};
@@ -11,7 +11,8 @@ use crate::rig::{Caller, Here, hello, origin, settle, soon};
 /// A caller that sends on what it is asked for.
 async fn relay(here: &Here, origin: &MemOrigin) -> Caller {
     let mut link = here.dial(&origin.cluster).await;
-    let hello = Hello { capabilities: vec!["more".into(), RELAY.into()], ..hello(origin, 7) };
+    let mut hello = hello(origin, 7);
+    hello.capabilities.extend(["more".into(), RELAY.into()]);
     soon(link.sender.send(Frame::new(0, Body::Hello(hello)))).await.unwrap();
     match soon(link.receiver.receive()).await.unwrap().and_then(|frame| frame.body) {
         Some(Body::Welcome(welcome)) => Caller::new(link, welcome),

@@ -150,7 +150,8 @@ pub(crate) fn hello(origin: &MemOrigin, boot: u64) -> Hello {
         partitions: PARTITIONS.into(),
         merge_mode: "lww".into(),
         known_clusters: vec![origin.cluster.to_string()],
-        capabilities: Vec::new(),
+        // Like a mailbox, this caller expects no receipts among its acknowledgements.
+        capabilities: vec![tidewire_core::transport::wire::MAILBOX.to_owned()],
         forwarded: Vec::new(),
         interest: Vec::new(),
         clock_ms: 0,

@@ -8,7 +8,9 @@ use tidewire_core::id::{ClusterId, Incarnation};
 use tidewire_core::record::Interest;
 use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{CertificateNames, DialTarget, Link, PeerIdentity};
+use tidewire_core::transport::{
+    CertificateNames, DialTarget, Link, PeerIdentity, is_older_release, upgrade_advice,
+};
 use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -37,10 +39,14 @@ pub(crate) struct DialedPeer {
 }
 
 /// Tells the peer why the link is being closed.
-pub(crate) async fn close_with(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
+pub(crate) async fn close_with(link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
+    say_goodbye(link, welcomed.session.get(), why).await
+}
+
+async fn say_goodbye(mut link: Link, session: u64, why: ShipError) -> ShipError {
     let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string() });
     let sent = timeout(FAREWELL, async {
-        link.sender.send(Frame::new(welcomed.session.get(), goodbye)).await?;
+        link.sender.send(Frame::new(session, goodbye)).await?;
         link.sender.close().await;
         Ok::<(), LinkError>(())
     });
@@ -94,12 +100,20 @@ impl Shipper {
             Err(_) => return Err(ShipError::Silent { peer, silence: welcome_timeout }),
         };
         let ended = || ShipError::Ended { peer: peer.clone(), reason: "no reply to the hello".to_owned() };
+        let answer = answer.ok_or_else(ended)?;
+        // This comes first, so that nothing is concluded or stored from the Welcome of an older release.
+        if let Some(Body::Welcome(welcome)) = &answer.body
+            && welcome.cluster == peer.as_str()
+            && is_older_release(&welcome.capabilities)
+        {
+            let (kind, detail) =
+                (RefusalKind::Protocol.name().to_owned(), upgrade_advice(&me.cluster, &peer));
+            let too_old = ShipError::Refused { peer, kind, detail, retry: false };
+            return Err(say_goodbye(link, answer.session, too_old).await);
+        }
         let (round_trip, stated_round_trip) = (sent_at.elapsed(), self.config.transport.round_trip());
-        let welcomed = PeerWelcome {
-            round_trip,
-            stated_round_trip,
-            ..handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?
-        };
+        let welcomed =
+            PeerWelcome { round_trip, stated_round_trip, ..handshake::answer(answer, &peer, &me)? };
         self.board().set_serves_repairs(welcomed.serves_repairs);
         self.board().set_sums_renewed(welcomed.sums_renewed);
         self.board().set_drops_consumer_options(welcomed.drops_consumer_options);

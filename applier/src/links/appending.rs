@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::comparing::refused;
 use super::link::farewell;
 use super::server::ServerInner;
-use crate::protocol::hello::{Caller, identify};
+use crate::protocol::hello::{Caller, check_release, identify};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// The time limit for an append, which allows for a log repair. After it, the caller sees an unknown outcome.
@@ -141,8 +141,13 @@ pub(super) fn authenticate(
     server: &ServerInner,
 ) -> Result<Caller, Refusal> {
     let anonymous = || Refusal::new(RefusalKind::Malformed, "the request does not identify its sender");
-    let caller = identify(request.hello.as_ref().ok_or_else(anonymous)?)?;
+    let hello = request.hello.as_ref().ok_or_else(anonymous)?;
+    let caller = identify(hello)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;
+    // No release lists capabilities when it passes on a Redis connection, or only asks whether it was retired.
+    if !hello.capabilities.is_empty() {
+        check_release(hello, &server.config.cluster, &caller.peer)?;
+    }
     Ok(caller)
 }
 

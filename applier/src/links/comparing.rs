@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::link::farewell;
 use super::server::{Server, ServerInner};
-use crate::protocol::hello::{Caller, identify};
+use crate::protocol::hello::{Caller, check_release, identify};
 use crate::protocol::known_log::KnownLog;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
@@ -31,7 +31,7 @@ const VALUE_PIECE_BYTES: usize = 128 * 1024;
 /// The maximum encoded size of an entry, excluding its keys.
 const ENTRY_BYTES: usize = 64;
 /// The `bits` of a request that only asks which incarnation of the caller's log is known here. The answer is a refusal,
-/// which [`KnownLog::parse`] reads. Older versions refuse such a request as malformed.
+/// which [`KnownLog::parse`] reads.
 pub const ASK_INCARNATION: u32 = u32::MAX;
 
 /// Looks up a tree on behalf of a peer. Returns an error if the tree does not exist or the peer may not read all of
@@ -126,6 +126,7 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
     if request.bits == ASK_INCARNATION {
         return Err(known_incarnation(&caller, server));
     }
+    check_release(hello, &server.config.cluster, &caller.peer)?;
     let tree = server.tree_to_read(&caller)?;
     // A repair must not copy values to or from a late copy.
     let offers = tree.reports().home_check().offer().zip(caller.home_offer.as_ref());

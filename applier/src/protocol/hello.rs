@@ -9,8 +9,10 @@ use tidewire_core::record::Interest;
 use tidewire_core::reports::HomeCheck;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::refusal::RefusalCause;
-use tidewire_core::transport::wire::{Hello, LEVELLING, PARTIAL, RELAY};
-use tidewire_core::transport::{PROTOCOLS, PeerPace, Protocols, ZSTD, common_capabilities};
+use tidewire_core::transport::wire::{Hello, LEVELLING, PARTIAL, RELAY, REPORTS};
+use tidewire_core::transport::{
+    PROTOCOLS, PeerPace, Protocols, ZSTD, common_capabilities, is_older_release, upgrade_advice,
+};
 use tidewire_core::tree::TreeIdentity;
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -176,6 +178,10 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
             format!("{me} has paused its links with {peer}; run `tidewire peers resume {peer}` there");
         return refuse(RefusalKind::Paused, detail);
     }
+    // A restored site sends a Hello with only this capability to read the Welcome, and sends no writes.
+    if hello.capabilities != [REPORTS] {
+        check_release(hello, me, peer)?;
+    }
     // A site that lacks a tree is not waited for, but this one may hold writes that no other site has.
     if known.is_damaged {
         let detail = format!("tree {tree} is damaged on {me}; `tidewire status` there shows the remedy");
@@ -205,6 +211,14 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
         ),
         _ => Ok(()),
     }
+}
+
+/// Refuses a caller that runs release 0.5 or earlier.
+pub(crate) fn check_release(hello: &Hello, me: &ClusterId, peer: &ClusterId) -> Result<(), Refusal> {
+    if is_older_release(&hello.capabilities) {
+        return refuse(RefusalKind::Protocol, upgrade_advice(me, peer));
+    }
+    Ok(())
 }
 
 /// Returns the message for refusing a sealed site.

@@ -1,5 +1,6 @@
 //! Tests which Hellos are accepted and how the others are refused.
 
+use tidewire_core::transport::wire::{MAILBOX, RECEIPTS};
 use tidewire_core::tree::{Consistency, MergeMode};
 
 use super::*;
@@ -21,7 +22,7 @@ fn hello() -> Hello {
         partitions: 8,
         merge_mode: "lww".into(),
         known_clusters: vec!["there".into(), "here".into()],
-        capabilities: vec!["of the future".into()],
+        capabilities: vec!["of the future".into(), RECEIPTS.into()],
         forwarded: Vec::new(),
         interest: Vec::new(),
         clock_ms: 0,
@@ -129,4 +130,17 @@ fn a_relay_that_holds_less_than_this_cluster_is_refused_and_whoever_sends_its_ow
     };
     assert_eq!(changed(on_demand), Ok(()), "it leaves out what it cannot send, and sends its own");
     assert_eq!(changed(|hello| hello.interest = vec!["".into()]), Err(RefusalKind::Malformed));
+}
+
+#[test]
+fn a_live_caller_without_receipts_is_refused_unless_it_only_asks_for_the_welcome() {
+    let listing = |names: &[&str]| {
+        let capabilities = names.iter().map(ToString::to_string).collect();
+        answer(&Hello { capabilities, ..hello() }, Some(true), None)
+    };
+    assert_eq!(listing(&[]), Err(RefusalKind::Protocol));
+    assert_eq!(listing(&["streams", REPORTS, "resume"]), Err(RefusalKind::Protocol));
+    assert_eq!(listing(&["streams", REPORTS, RECEIPTS]), Ok(()));
+    assert_eq!(listing(&["streams", REPORTS, MAILBOX]), Ok(()));
+    assert_eq!(listing(&[REPORTS]), Ok(()));
 }

@@ -39,7 +39,7 @@ async fn a_large_append_to_an_older_peer_is_sent_whole_or_refused_without_breaki
     let mut peer = Peer::listen(&rig.network).await;
     let home = rig.ship().replica();
     let mut session = peer.meet().await;
-    let capabilities = vec![wire::STREAMS.to_owned(), wire::VERIFY.to_owned()];
+    let capabilities = vec![wire::STREAMS.to_owned(), wire::VERIFY.to_owned(), wire::MAILBOX.to_owned()];
     session.send_welcome(wire::Welcome { capabilities, ..peer.welcome(u64::MAX) }).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire_core::transport::ZSTD;
-use tidewire_core::transport::wire::{self, Welcome, frame::Body};
+use tidewire_core::transport::wire::{self, frame::Body};
 use tidewire_shipper::{Compression, RateLimit, Settings, ShipperState};
 use tokio::time::{Instant, sleep};
 
@@ -111,8 +111,8 @@ async fn packed(compression: Compression, unpacks: bool) -> (u64, u64) {
     let mut peer = Peer::listen(&rig.network).await;
     let _shipper = rig.ship_with(Settings { compression, ..Settings::default() });
     let mut conn = peer.meet().await;
-    let capabilities = if unpacks { vec![ZSTD.to_owned()] } else { Vec::new() };
-    let welcome = Welcome { capabilities, ..peer.welcome(PLENTY) };
+    let mut welcome = peer.welcome(PLENTY);
+    welcome.capabilities.extend(unpacks.then(|| ZSTD.to_owned()));
     conn.send_welcome(welcome).await;
     (0..200).for_each(|_| rig.log.put("k", 2_000));
     take_all(&mut peer, &mut conn, 200).await;
@@ -132,7 +132,7 @@ async fn packed(compression: Compression, unpacks: bool) -> (u64, u64) {
 async fn pages_are_packed_on_request_and_only_for_a_peer_that_can_unpack() {
     let (bytes, came) = packed(Compression::Zstd, true).await;
     assert!(came > 0 && came < bytes / 4, "{came} of {bytes}");
-    assert_eq!(packed(Compression::Zstd, false).await.1, 0, "an older peer");
+    assert_eq!(packed(Compression::Zstd, false).await.1, 0, "a peer that cannot decompress");
     assert_eq!(packed(Compression::None, true).await.1, 0);
     assert_eq!(packed(Compression::Auto, true).await.1, 0, "nothing says that the link is slow");
 }
@@ -144,7 +144,8 @@ async fn a_link_that_is_slow_packs_by_itself() {
     let settings = Settings { window_bytes: 64 * 1024, page_bytes: 16 * 1024, ..Settings::default() };
     let _shipper = rig.ship_with(settings);
     let mut conn = peer.meet().await;
-    let welcome = Welcome { capabilities: vec![ZSTD.to_owned()], ..peer.welcome(1024 * 1024) };
+    let mut welcome = peer.welcome(1024 * 1024);
+    welcome.capabilities.push(ZSTD.to_owned());
     tokio::time::sleep(Duration::from_millis(50)).await;
     conn.send_welcome(welcome).await;
     (0..4_000).for_each(|_| rig.log.put("k", 1_000));

@@ -80,6 +80,8 @@ impl Peer {
             incarnation: 8,
             watermarks: vec![encode_origin(me().origin(), &self.held)],
             credit_bytes: credit,
+            // Like a mailbox, this peer sends no receipts.
+            capabilities: vec![wire::MAILBOX.to_owned()],
             ..wire::Welcome::default()
         }
     }

@@ -6,7 +6,7 @@ use tidewire_core::causal::OriginMarks;
 use tidewire_core::id::{Hlc, Incarnation, Lsn, Offset, PartitionId};
 use tidewire_core::transport::marks::encode_origin;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::LogView;
+use tidewire_core::tree::{Append, LogView};
 use tidewire_shipper::{ShipperHandle, ShipperState};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -107,6 +107,21 @@ async fn whoever_answers_in_the_place_of_the_peer_gets_nothing() {
     let (shipper, reason) = refuses(&rig, &mut peer, welcome).await;
     assert_eq!(shipper.status().state, ShipperState::Refused);
     assert!(reason.contains("expected to reach b") && reason.contains("\"c\""), "{reason}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_of_release_0_5_gets_nothing_until_it_is_upgraded() {
+    let rig = Rig::new();
+    rig.put(5);
+    let mut peer = Peer::listen(&rig.network).await;
+    let capabilities = [wire::STREAMS, wire::HOLDINGS, wire::RESUME].map(str::to_owned).into();
+    let welcome = wire::Welcome { capabilities, ..peer.welcome(PLENTY) };
+    let (shipper, reason) = refuses(&rig, &mut peer, welcome).await;
+    assert_eq!(shipper.status().state, ShipperState::Refused);
+    assert!(reason.contains("upgrade b") && reason.contains("every site to 0.6 first"), "{reason}");
+    let request = shipper.replica().append("s", &Append::default()).await.unwrap_err();
+    assert!(request.to_string().contains("upgrade b"), "{request}");
+    peer.accept(PLENTY).await.until_records(5).await;
 }
 
 #[tokio::test(start_paused = true)]

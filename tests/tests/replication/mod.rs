@@ -19,6 +19,7 @@ mod narrow_lines;
 mod new_sites;
 mod no_loops;
 mod older_log;
+mod older_releases;
 mod on_demand;
 mod parts;
 mod peers;

@@ -5,10 +5,7 @@ use tidewire_core::tree::Batch;
 
 use tidewire_cluster::config::TreeRight;
 use tidewire_cluster::{Difference, ErrorKind, KeyDifference, Operation, RepairOptions, RepairOutcome};
-use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
-use tidewire_core::transport::Transport;
-use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_tests::{Mix, Topology, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -187,32 +184,15 @@ fn only_who_may_read_a_tree_compares_it() {
 }
 
 #[test]
-fn an_older_peer_is_not_asked_and_is_to_be_upgraded() {
+fn a_peer_that_has_not_answered_is_not_asked() {
     virtual_time(async {
         let mut world = World::new(1, 2);
-        let there = world.network.endpoint(&ClusterId::new("b").expect("a name"));
-        let mut listener = there.listen().await.expect("it listens");
         world.start(0).await;
-        let tree = world.sites[0].tree().expect("it runs");
-        let early = tree.verify("b").await.expect_err("it has not answered yet");
-        assert!(early.to_string().contains("not been reached"), "{early}");
-        let mut link = listener.accept().await.expect("a link");
-        let hello = link.receiver.receive().await.expect("a frame").expect("a hello");
-        assert!(matches!(hello.body, Some(Body::Hello(_))));
-        let welcome = wire::Welcome {
-            session: 1,
-            protocol: 1,
-            cluster: "b".to_owned(),
-            boot_id: 7,
-            incarnation: 9,
-            capabilities: vec!["zstd".to_owned()],
-            ..wire::Welcome::default()
-        };
-        link.sender.send(Frame::new(1, Body::Welcome(welcome))).await.expect("sent");
-        sleep(SECOND).await;
-        let old = tree.verify("b").await.expect_err("it cannot");
-        assert!(old.kind() == ErrorKind::Unavailable && old.to_string().contains("upgrade b"), "{old}");
-        assert!(tokio::time::timeout(SECOND, listener.accept()).await.is_err(), "it is not asked");
+        let early = world.tree(0).verify("b").await.expect_err("it has not answered yet");
+        assert!(
+            early.kind() == ErrorKind::Unavailable && early.to_string().contains("not been reached"),
+            "{early}"
+        );
     });
 }
 

@@ -9,7 +9,7 @@ use tidewire_core::feed::{Cursor, FeedSource};
 use tidewire_core::id::{Lsn, Offset, PageId, PartitionId};
 use tidewire_core::record::{Block, Group};
 use tidewire_core::transport::pages::{Page, PageGroup, split};
-use tidewire_core::transport::wire::{Frame, Hello, Welcome, frame::Body};
+use tidewire_core::transport::wire::{Frame, Hello, RECEIPTS, Welcome, frame::Body};
 use tidewire_core::transport::{DialTarget, Link, Transport};
 use tidewire_core::tree::{LogView, TreeIdentity};
 use tidewire_tests::{World, virtual_time};
@@ -66,7 +66,7 @@ async fn call(world: &World, of: &TreeIdentity) -> (Link, Welcome) {
         partitions: u32::from(of.partitions),
         merge_mode: of.merge.name().to_owned(),
         known_clusters: vec![b.to_string()],
-        capabilities: Vec::new(),
+        capabilities: vec![RECEIPTS.to_owned()],
         forwarded: Vec::new(),
         interest: Vec::new(),
         clock_ms: 0,

@@ -246,6 +246,8 @@ async fn take(mut link: Link, state: &Mutex<(String, Taken)>) -> Result<(), Link
                 boot_id: 7,
                 incarnation: 7,
                 credit_bytes: CREDIT,
+                // Like a mailbox, this receiver acknowledges whole pages and sends no receipts.
+                capabilities: vec![wire::MAILBOX.to_owned()],
                 ..wire::Welcome::default()
             }),
             Some(Body::Page(page)) => {

@@ -63,6 +63,8 @@ pub use message::{MessageLinks, MessageSocket};
 pub use packing::{Packer, ZSTD};
 pub use protocol::{PROTOCOLS, Protocols, common_capabilities};
 #[doc(hidden)]
+pub use protocol::{is_older_release, upgrade_advice};
+#[doc(hidden)]
 pub use reports::{PeerPace, ReportLink};
 pub use seam::{DialTarget, Listener, Transport};
 pub use stream::StreamLinks;

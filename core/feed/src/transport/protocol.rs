@@ -1,6 +1,7 @@
 //! [`Protocols`]: negotiation of the protocol version and the capabilities that two sites use.
 
 use super::{ZSTD, wire};
+use crate::id::ClusterId;
 
 /// The protocol versions that this build supports.
 pub const PROTOCOLS: Protocols = Protocols { lowest: 1, highest: 1 };
@@ -55,6 +56,21 @@ impl Protocols {
 /// Returns the capabilities of a peer that this build also supports. The session uses only these.
 pub fn common_capabilities(theirs: &[String]) -> Vec<String> {
     theirs.iter().filter(|name| CAPABILITIES.contains(&name.as_str())).cloned().collect()
+}
+
+/// Returns whether the capabilities of a Hello or a Welcome are those of a live peer with release 0.5 or earlier.
+///
+/// A mailbox is exempt, because its bundles keep the handshake of the release that wrote them.
+pub fn is_older_release(capabilities: &[String]) -> bool {
+    !capabilities.iter().any(|name| name == wire::RECEIPTS || name == wire::MAILBOX)
+}
+
+/// Says why the site `me` has no link with an older `peer`, and what to do. Both sites show this text.
+pub fn upgrade_advice(me: &ClusterId, peer: &ClusterId) -> String {
+    format!(
+        "{peer} runs release 0.5 or earlier, and {me} links only with 0.6 or later; upgrade {peer}. To avoid this \
+         interruption, upgrade every site to 0.6 first, or stop all sites and upgrade them together"
+    )
 }
 
 #[cfg(test)]

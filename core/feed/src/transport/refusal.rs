@@ -55,7 +55,7 @@ macro_rules! refusal_kinds {
 }
 
 refusal_kinds! {
-    /// No protocol version in common.
+    /// No protocol version in common, or the peer runs a release that is too old.
     Protocol = "protocol",
     /// The caller is not a peer here.
     UnknownPeer = "unknown_peer",

@@ -58,6 +58,7 @@ pub const REPORTS: &str = "reports";
 pub const RESUME: &str = "resume";
 
 /// The capability of a site that confirms the bytes of pages and seeds as they arrive, and accepts parts in fragments.
+/// It marks release 0.6 and later, so a live link is refused without it.
 pub const RECEIPTS: &str = "receipts";
 
 /// The capability of a site whose progress waits for a pulse unless it is requested. It requires [`REPORTS`].

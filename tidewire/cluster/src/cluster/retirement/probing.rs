@@ -47,7 +47,7 @@ impl Probe {
 
     /// Opens a replication link and closes it without sending any writes. Returns the site's answer to the Hello.
     pub(in crate::cluster) async fn greet(mut self) -> Option<Body> {
-        // Without this capability, the other site would take this one for an older version.
+        // Exactly this list marks a probe. The other site would refuse any other without `receipts` as an older release.
         self.hello.capabilities.push(wire::REPORTS.to_owned());
         let call = async {
             let mut link = self.dial().await?;

@@ -17,7 +17,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::offers::{OfferError, await_use, offer};
 use tidewire_core::transport::refusal::RefusalKind;
-use tidewire_core::transport::{CertificateNames, DialTarget, Transport, wire};
+use tidewire_core::transport::{CertificateNames, DialTarget, Transport, upgrade_advice, wire};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -240,10 +240,10 @@ impl Offerer {
     fn describe(&self, refusal: &wire::Refusal) -> Option<String> {
         let peer = &self.target.peer;
         match RefusalKind::from_name(&refusal.kind) {
-            Some(RefusalKind::Malformed) => Some(format!(
-                "{}: {peer} runs a release that cannot send to a site with dial = \"out\"; upgrade {peer}",
-                RefusalKind::Protocol.name()
-            )),
+            // Release 0.5 and earlier take an offer for an invalid comparison.
+            Some(RefusalKind::Malformed) => {
+                Some(format!("{}: {}", RefusalKind::Protocol.name(), upgrade_advice(&self.site, peer)))
+            }
             Some(RefusalKind::UnknownPeer | RefusalKind::Sealed) if self.settings.sends() => None,
             _ => Some(format!("{}: {}", refusal.kind, refusal.detail)),
         }
