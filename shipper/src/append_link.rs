@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tidewire_core::error::{Error, ErrorKind, LinkError, LinkErrorKind};
+use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkReceiver, LinkSender, append_parts};
@@ -152,25 +152,10 @@ impl PeerClient {
         if let Err(stopped) = self.check_running() {
             return Ok(Err(stopped));
         }
-        let frame = |request| Frame::new(0, Body::AppendRequest(request));
-        if self.board.joins_appends() {
-            for part in append_parts::split(request) {
-                sender.send(frame(part)).await?;
-            }
-            return Ok(Ok(()));
+        for part in append_parts::split(request) {
+            sender.send(Frame::new(0, Body::AppendRequest(part))).await?;
         }
-        match sender.send(frame(request)).await {
-            // This is how a transport refuses a frame above its size limit. The link remains usable.
-            Err(error) if error.kind() == LinkErrorKind::Protocol => {
-                let peer = &self.config.peer.peer;
-                let message = format!(
-                    "{peer} runs an older version that cannot accept a forwarded append of this size ({error}); \
-                     split the append, or upgrade {peer}"
-                );
-                Ok(Err(Error::new(ErrorKind::TooLarge, message)))
-            }
-            sent => sent.map(Ok),
-        }
+        Ok(Ok(()))
     }
 }
 

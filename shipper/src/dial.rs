@@ -106,6 +106,7 @@ impl Shipper {
             && welcome.cluster == peer.as_str()
             && is_older_release(&welcome.capabilities)
         {
+            self.board().set_reached(false);
             let (kind, detail) =
                 (RefusalKind::Protocol.name().to_owned(), upgrade_advice(&me.cluster, &peer));
             let too_old = ShipError::Refused { peer, kind, detail, retry: false };
@@ -114,11 +115,7 @@ impl Shipper {
         let (round_trip, stated_round_trip) = (sent_at.elapsed(), self.config.transport.round_trip());
         let welcomed =
             PeerWelcome { round_trip, stated_round_trip, ..handshake::answer(answer, &peer, &me)? };
-        self.board().set_serves_repairs(welcomed.serves_repairs);
-        self.board().set_sums_renewed(welcomed.sums_renewed);
-        self.board().set_drops_consumer_options(welcomed.drops_consumer_options);
-        self.board().note_handshake(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
-        self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
+        self.board().set_reached(true);
         log.note_peer_support(&peer, &welcomed.features);
         if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, &welcomed.features) {
             return Err(close_with(link, &welcomed, too_old).await);

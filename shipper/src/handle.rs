@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::feed::Cursor;
-use tidewire_core::id::OriginTag;
 use tidewire_core::random::Random;
 use tidewire_core::sink::{OnDurable, Pump, PumpHandle, PumpLog, PumpState};
 use tidewire_core::tasks::Tasks;
@@ -109,13 +108,6 @@ impl ShipperHandle {
     #[doc(hidden)]
     pub fn advances(&self) -> u64 {
         self.board.advances()
-    }
-
-    /// Returns how many records of `origin` a peer that sends no reports had at its last handshake. Returns `None` for
-    /// other peers, and before the first handshake.
-    #[doc(hidden)]
-    pub fn older_peer_records(&self, origin: OriginTag) -> Option<u64> {
-        Some(self.board.older_peer_marks()?.origin(origin).map_or(0, |marks| marks.covered()))
     }
 
     /// Returns the error that ended the last session or connection attempt. Returns `None` once a new session is open,

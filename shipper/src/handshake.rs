@@ -45,24 +45,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) snapshot: Option<SeedTerms>,
     /// Whether the peer can decompress pages.
     pub(crate) unpacks: bool,
-    /// Whether it knows streams.
-    pub(crate) knows_streams: bool,
     /// The features of trees that it supports.
     pub(crate) features: Vec<Feature>,
-    /// Whether its trees can be compared.
-    pub(crate) compares: bool,
-    /// Whether it sends values for a repair.
-    pub(crate) serves_repairs: bool,
-    /// Whether its sums include renewed values, and its listings name the origins that it refuses.
-    pub(crate) sums_renewed: bool,
-    /// Whether it accepts announcements of the records that this site has.
-    pub(crate) takes_holdings: bool,
-    /// Whether it accepts a forwarded append in several parts.
-    pub(crate) joins_appends: bool,
-    /// Whether it serves forwarded consumer requests.
-    pub(crate) serves_consumers: bool,
-    /// Whether it lacks webhooks and `retry_forever`.
-    pub(crate) drops_consumer_options: bool,
     /// Whether it may ask a shipper that does not forward for the writes of lost sites.
     pub(crate) levels: bool,
     /// Whether it can resume an interrupted seed.
@@ -81,7 +65,7 @@ pub(crate) struct PeerWelcome {
     pub(crate) pace: PeerPace,
     /// The starts of homes that it knows.
     pub(crate) home_offer: Option<String>,
-    /// When it opened the tree, or zero if it is an older version.
+    /// When it opened the tree, or zero if it keeps no reports.
     pub(crate) run: Hlc,
     /// Whether it may be waiting for a seed to fill some of its keys.
     pub(crate) incomplete: bool,
@@ -108,6 +92,7 @@ pub(crate) fn hello(
     (held, partial, clock_ms): (&Interest, bool, u64),
 ) -> Frame {
     let names = known.iter().chain([&identity.cluster]).chain(forwarded.iter().map(|(name, _)| name));
+    // Release 0.6 turns off whatever a peer does not list, so every capability is sent.
     let offers = [
         (packs, ZSTD),
         (relays, wire::RELAY),
@@ -203,7 +188,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     check_incarnation(marks.as_ref(), peer, me)?;
     let supports = |name: &str| welcome.capabilities.iter().any(|capability| capability == name);
     let reports = supports(wire::REPORTS);
-    // An older version does not say why it wants a snapshot.
+    // A tree without reports does not say why it wants a snapshot.
     let wants_seed = welcome.snapshot.as_ref().is_some_and(|request| request.now);
     Ok(PeerWelcome {
         reports,
@@ -223,21 +208,13 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         clock_ms: welcome.clock_ms,
         credit: welcome.credit_bytes,
         unpacks: supports(ZSTD),
-        knows_streams: supports(wire::STREAMS),
         features: Feature::all().filter(|feature| supports(feature.name())).collect(),
-        compares: supports(wire::VERIFY),
-        serves_repairs: supports(wire::REPAIR),
-        sums_renewed: supports(wire::VERIFY_2),
         resumes_seeds: supports(wire::RESUME),
         sends_receipts: supports(wire::RECEIPTS),
         is_being_seeded: supports(wire::SEEDING),
         round_trip: Duration::ZERO,
         stated_round_trip: Duration::ZERO,
         levels: supports(wire::LEVELLING),
-        takes_holdings: supports(wire::HOLDINGS),
-        joins_appends: supports(wire::APPEND_PARTS),
-        serves_consumers: supports(wire::CONSUMERS),
-        drops_consumer_options: !supports(wire::CONSUMERS_2),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,
             resume_token: request.resume_token,

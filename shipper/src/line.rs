@@ -50,7 +50,7 @@ struct SentPiece {
 /// The line of one session.
 #[derive(Debug)]
 pub(crate) struct Line {
-    /// Whether the peer sends receipts. Older releases and mailboxes do not, so only their credit limits a link.
+    /// Whether the peer sends receipts. A mailbox does not, so only its credit limits the link.
     has_receipts: bool,
     window: u64,
     max_window: u64,

@@ -171,7 +171,7 @@ impl PeerClient {
         hello
     }
 
-    /// Checks that the peer is not paused and supports requests. `action` names the request in the error message.
+    /// Checks that the peer is not paused and has a live link. `action` names the request in the error message.
     pub(crate) fn check_peer(&self, action: &str) -> Result<(), Error> {
         let peer = &self.config.peer.peer;
         if self.is_indirect.load(Ordering::Acquire) {
@@ -182,16 +182,13 @@ impl PeerClient {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         self.check_running()?;
-        let said = match self.board.compares() {
-            Some(true) => return Ok(()),
-            Some(false) => format!("{peer} runs an older version that cannot {action}: upgrade {peer}"),
-            None => {
-                let reason =
-                    self.board.read().reason.map_or_else(String::new, |reason| format!(": {reason}"));
-                format!("{peer} has not been reached since this node started or last resumed it{reason}")
-            }
-        };
-        Err(Error::new(ErrorKind::Unavailable, said))
+        if self.board.is_reached() {
+            return Ok(());
+        }
+        let reason = self.board.read().reason.map_or_else(String::new, |reason| format!(": {reason}"));
+        let message =
+            format!("{peer} has not been reached since this node started or last resumed it{reason}");
+        Err(Error::new(ErrorKind::Unavailable, message))
     }
 }
 
@@ -230,26 +227,12 @@ impl Replica for PeerClient {
         self.config.transport.round_trip()
     }
 
-    fn compares_like_release_3(&self) -> bool {
-        !self.board.sums_renewed()
-    }
-
     async fn append(&self, path: &str, append: &Append) -> Result<Appended, Error> {
         self.have_appended(path, append).await
     }
 
     fn check_consumer_support(&self) -> Result<(), Error> {
-        let (peer, action) = (&self.config.peer.peer, "accept consumers or their requests from other sites");
-        self.check_peer(action)?;
-        if self.board.serves_consumers() {
-            return Ok(());
-        }
-        let message = format!("{peer} runs an older version that cannot {action}: upgrade {peer}");
-        Err(Error::new(ErrorKind::Unavailable, message))
-    }
-
-    fn drops_consumer_options(&self) -> bool {
-        self.board.drops_consumer_options()
+        self.check_peer("accept consumers or their requests from other sites")
     }
 
     async fn call_consumer(&self, call: Bytes) -> Result<Bytes, Error> {
@@ -279,13 +262,7 @@ impl Replica for PeerClient {
     }
 
     fn check_repair_support(&self) -> Result<(), Error> {
-        let (peer, action) = (&self.config.peer.peer, "send values for a repair");
-        self.check_peer(action)?;
-        if self.board.serves_repairs() {
-            return Ok(());
-        }
-        let message = format!("{peer} runs an older version that cannot {action}: upgrade {peer}");
-        Err(Error::new(ErrorKind::Unavailable, message))
+        self.check_peer("send values for a repair")
     }
 
     async fn list_keys(&self, terms: &SumTerms, keys: &[Bytes]) -> Result<Listing, Error> {

@@ -222,7 +222,7 @@ impl Shipper {
         let mut pace = SeedPace::new(self.config.settings.rate.clone(), Instant::now());
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
-        let dropped = if is_older_release(welcomed) { without_notes(seed.dropped()) } else { seed.dropped() };
+        let dropped = if is_release_0_3(welcomed) { without_notes(seed.dropped()) } else { seed.dropped() };
         outbox.push(flow.begin(seed, dropped, log.has_feature(Feature::CrossTree), token));
         tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), resumed_bytes,
             "sending a snapshot");
@@ -274,9 +274,9 @@ impl Shipper {
     }
 }
 
-/// Returns whether the peer runs release 0.3 or earlier. Through a mailbox, only the feature shows that it does not.
-fn is_older_release(welcomed: &PeerWelcome) -> bool {
-    welcomed.drops_consumer_options && !welcomed.features.contains(&Feature::Deadlines)
+/// Returns whether the peer runs release 0.3, which is possible behind a mailbox.
+fn is_release_0_3(welcomed: &PeerWelcome) -> bool {
+    !welcomed.features.contains(&Feature::Deadlines)
 }
 
 /// Removes the entries with the HLC zero from a list of dropped writes. They are notes that an older release does not

@@ -35,16 +35,14 @@ pub struct Settings {
     pub small_page_bytes: u64,
     /// The number of small pages that may be in flight. Below this number, new records are sent immediately. At this
     /// number, the next page keeps filling until an acknowledgement arrives, but at most for 5 ms. That limit does not
-    /// apply to a peer that runs release 0.5 or earlier, or holds back pages. Defaults to 2.
+    /// apply to a mailbox, or to a peer that holds back pages. Defaults to 2.
     pub small_pages: usize,
     /// How long to wait for the reply to the Hello. Defaults to 5 s.
     pub welcome_timeout: Duration,
     /// How long unacknowledged data may make no progress before the shipper is reported as waiting. A line on which
     /// receipts take longer gets more time. Defaults to 10 s.
     pub ack_timeout: Duration,
-    /// How long to wait for any acknowledgement while pages are in flight before closing the link. A peer that runs
-    /// release 0.5 or earlier acknowledges only whole pages, so it must then exceed the time that 8 MiB take. Defaults to
-    /// 30 s.
+    /// How long to wait for any acknowledgement while pages are in flight before closing the link. Defaults to 30 s.
     pub silence_timeout: Duration,
     /// When to compress pages. Defaults to [`Compression::Auto`].
     pub compression: Compression,

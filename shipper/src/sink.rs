@@ -42,8 +42,7 @@ struct OpenLink {
     receiver: Box<dyn LinkReceiver>,
     log: Arc<dyn LogView>,
     reports: Reporting,
-    /// `None` if the peer is too old to accept holdings.
-    holdings: Option<HoldingsAnnouncer>,
+    holdings: HoldingsAnnouncer,
     features: Vec<Feature>,
     /// Whether the transport was last asked to compress small frames.
     compresses: bool,
@@ -64,12 +63,10 @@ impl OpenLink {
             return;
         }
         self.session.set_pace(pulse, now);
-        if let Some(holdings) = &mut self.holdings {
-            // Holdings bypass the queue. They cover nothing, so they may arrive early, but never out of sequence.
-            holdings.before_heartbeats(&*self.log).into_iter().for_each(|frame| self.outbox.push(frame));
-            if pulse.is_some() {
-                holdings.note_pulse(now);
-            }
+        // Holdings bypass the queue. They cover nothing, so they may arrive early, but never out of sequence.
+        self.holdings.before_heartbeats(&*self.log).into_iter().for_each(|frame| self.outbox.push(frame));
+        if pulse.is_some() {
+            self.holdings.note_pulse(now);
         }
         self.session.enqueue(heartbeats);
         self.release_frames();
@@ -226,7 +223,7 @@ impl Shipper {
             return Err(self.await_other_seed(link, &welcomed).await);
         }
         let from = handshake::start(located, &peer)?;
-        log.meet(&peer, welcomed.knows_streams);
+        log.meet(&peer);
         let mut route = Route::new(&me, own, from);
         match self.config.forward {
             Forward::Never if !welcomed.levels && self.asked.is_empty() => {}
@@ -282,8 +279,7 @@ impl Shipper {
         if self.board.opened(route.carried.clone(), from, &route.reasons, holds_lost) {
             route.log_reasons(&me, &peer, &welcomed.barred);
         }
-        let announcer = || HoldingsAnnouncer::new(session, peer.clone(), &route, Instant::now());
-        let holdings = welcomed.takes_holdings.then(announcer);
+        let holdings = HoldingsAnnouncer::new(session, peer.clone(), &route, Instant::now());
         let settings = self.config.settings.clone();
         let session = Session::new(peer, me, welcomed, route, settings, Instant::now());
         self.live = Some(OpenLink {
@@ -319,7 +315,7 @@ impl Shipper {
             self.metrics.records.inc_by(batch.records);
             self.metrics.bytes.inc_by(batch.bytes);
             self.metrics.sent.inc_by(batch.sent);
-            let update = live.holdings.as_mut().and_then(|holdings| holdings.before_page(&*live.log));
+            let update = live.holdings.before_page(&*live.log);
             update.into_iter().for_each(|frame| live.outbox.push(frame));
             live.session.enqueue(batch.frames);
             live.release_frames();
@@ -369,7 +365,7 @@ impl Shipper {
     }
 
     fn announce_holdings(&mut self) {
-        let Some(OpenLink { holdings: Some(holdings), outbox, log, reports, .. }) = &mut self.live else {
+        let Some(OpenLink { holdings, outbox, log, reports, .. }) = &mut self.live else {
             return;
         };
         let (lag, now) = (|| self.board.read().lag, Instant::now());
@@ -392,7 +388,7 @@ impl Shipper {
             return Err(SinkError::new_run("reconnecting to send a snapshot that frees the peer's memory"));
         }
         // Without a backlog, the pump's next batch leads to the announcement.
-        let announce_at = holdings.as_ref().filter(|_| session.has_backlog()).map(HoldingsAnnouncer::due_at);
+        let announce_at = session.has_backlog().then(|| holdings.due_at());
         let check_at = self.relief.check_at().into_iter().chain(announce_at).min();
         let deadline = session.deadline();
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
@@ -416,7 +412,7 @@ impl Shipper {
             Ok(acknowledged) => {
                 if acknowledged {
                     self.board.heard(Instant::now());
-                    holdings.iter_mut().for_each(HoldingsAnnouncer::acknowledged);
+                    holdings.acknowledged();
                 }
                 self.flush();
                 self.publish_status();

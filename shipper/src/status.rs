@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tidewire_core::causal::{OriginMarks, Watermarks};
+use tidewire_core::causal::OriginMarks;
 use tidewire_core::clock::WallClock;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Hlc, Lsn, OriginTag};
@@ -122,20 +122,8 @@ struct CurrentStatus {
     left_out: Option<String>,
     /// Whether the peer had unapplied writes that this site lost in a restore, when the last session opened.
     holds_lost_writes: bool,
-    /// Whether the peer's trees can be compared, by its last answer.
-    compares: Option<bool>,
-    /// Whether the peer sends values for a repair.
-    serves_repairs: bool,
-    /// Whether the peer's sums include renewed values.
-    sums_renewed: bool,
-    /// The watermarks in the last Welcome, if the peer sends no reports.
-    older_peer_marks: Option<Watermarks>,
-    /// Whether the peer accepts a forwarded append in several parts, by its last answer.
-    joins_appends: bool,
-    /// Whether the peer serves forwarded consumer requests.
-    serves_consumers: bool,
-    /// Whether the peer is known to lack webhooks and `retry_forever`.
-    drops_consumer_options: bool,
+    /// Whether the peer has sent a Welcome, and the last one was not that of an older release.
+    is_reached: bool,
     /// The limit that pages wait for.
     limited: Option<String>,
     acked: Option<Cursor>,
@@ -180,13 +168,7 @@ impl StatusBoard {
             peer: None,
             left_out: None,
             holds_lost_writes: false,
-            compares: None,
-            serves_repairs: false,
-            sums_renewed: false,
-            older_peer_marks: None,
-            joins_appends: false,
-            serves_consumers: false,
-            drops_consumer_options: false,
+            is_reached: false,
             limited: None,
             acked: checkpoint,
             last_ack: None,
@@ -227,53 +209,8 @@ impl StatusBoard {
         now.left_out != before
     }
 
-    /// Records the capabilities that the peer listed in its answer.
-    pub(crate) fn note_handshake(&self, compares: bool, joins_appends: bool, serves_consumers: bool) {
-        let mut now = self.now.lock();
-        (now.compares, now.joins_appends) = (Some(compares), joins_appends);
-        now.serves_consumers = serves_consumers;
-    }
-
-    /// Returns whether the peer serves forwarded consumer requests.
-    pub(crate) fn serves_consumers(&self) -> bool {
-        self.now.lock().serves_consumers
-    }
-
-    pub(crate) fn set_drops_consumer_options(&self, drops: bool) {
-        self.now.lock().drops_consumer_options = drops;
-    }
-
-    pub(crate) fn drops_consumer_options(&self) -> bool {
-        self.now.lock().drops_consumer_options
-    }
-
-    pub(crate) fn set_serves_repairs(&self, serves_repairs: bool) {
-        self.now.lock().serves_repairs = serves_repairs;
-    }
-
-    pub(crate) fn serves_repairs(&self) -> bool {
-        self.now.lock().serves_repairs
-    }
-
-    pub(crate) fn set_sums_renewed(&self, sums_renewed: bool) {
-        self.now.lock().sums_renewed = sums_renewed;
-    }
-
-    pub(crate) fn sums_renewed(&self) -> bool {
-        self.now.lock().sums_renewed
-    }
-
-    pub(crate) fn set_older_peer_marks(&self, marks: Option<Watermarks>) {
-        self.now.lock().older_peer_marks = marks;
-    }
-
-    pub(crate) fn older_peer_marks(&self) -> Option<Watermarks> {
-        self.now.lock().older_peer_marks.clone()
-    }
-
-    /// Returns whether the peer accepts a forwarded append in several parts.
-    pub(crate) fn joins_appends(&self) -> bool {
-        self.now.lock().joins_appends
+    pub(crate) fn set_reached(&self, is_reached: bool) {
+        self.now.lock().is_reached = is_reached;
     }
 
     pub(crate) fn holds_lost_writes(&self) -> bool {
@@ -284,9 +221,9 @@ impl StatusBoard {
         self.now.lock().failure.clone()
     }
 
-    /// Whether its trees can be compared; None: it has not answered yet.
-    pub(crate) fn compares(&self) -> Option<bool> {
-        self.now.lock().compares
+    /// Returns whether the peer has answered a Hello, so that requests may be sent to it.
+    pub(crate) fn is_reached(&self) -> bool {
+        self.now.lock().is_reached
     }
 
     /// How the link flows: whether the peer asks for a pause, and the limit that pages wait for.

@@ -16,7 +16,6 @@ use tidewire_core::transport::{Link, LinkReceiver, LinkSender, MemTransport, Tap
 use tokio::time::Instant;
 
 use crate::site::TREE;
-use crate::site::unchecked_links::remove_checksum;
 
 /// The age from which the frames of a seed count as progress. A quicker seed is judged by its result.
 const SLOW_SEED: Duration = Duration::from_secs(3);
@@ -43,7 +42,7 @@ pub(crate) struct Arrivals {
 
 impl Arrivals {
     /// Returns a transport that behaves like `inner` and records its incoming pages here.
-    pub(crate) fn tap(&self, inner: MemTransport, cuts: CutTrees, is_unchecked: bool) -> impl Transport {
+    pub(crate) fn tap(&self, inner: MemTransport, cuts: CutTrees) -> impl Transport {
         let arrivals = self.clone();
         TappedTransport::new(Arc::new(inner)).on_accept(move |link| {
             let (hello, has_ended) = (Caller::default(), Arc::<AtomicBool>::default());
@@ -52,7 +51,6 @@ impl Arrivals {
                 arrivals: arrivals.clone(),
                 hello: hello.clone(),
                 has_ended: has_ended.clone(),
-                is_unchecked,
             };
             let receiver = TappedReceiver {
                 inner: link.receiver,
@@ -62,7 +60,6 @@ impl Arrivals {
                 has_ended,
                 is_broken: false,
                 joiner: FragmentJoiner::new(usize::MAX),
-                is_unchecked,
             };
             Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link }
         })
@@ -152,15 +149,11 @@ struct TappedSender {
     hello: Caller,
     /// Whether the site has ended the session with a refusal or a goodbye.
     has_ended: Arc<AtomicBool>,
-    is_unchecked: bool,
 }
 
 #[async_trait]
 impl LinkSender for TappedSender {
-    async fn send(&mut self, mut frame: Frame) -> Result<(), LinkError> {
-        if self.is_unchecked {
-            remove_checksum(&mut frame);
-        }
+    async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
         if let Some(Body::Welcome(welcome)) = &frame.body {
             let (peer, tree) = self.hello.lock().clone();
             if let Some(peer) = ClusterId::new(&peer).ok().filter(|_| tree == TREE) {
@@ -187,14 +180,12 @@ struct TappedReceiver {
     has_ended: Arc<AtomicBool>,
     is_broken: bool,
     joiner: FragmentJoiner,
-    is_unchecked: bool,
 }
 
 #[async_trait]
 impl LinkReceiver for TappedReceiver {
     async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
-        let mut frame = if self.is_broken { None } else { self.inner.receive().await? };
-        frame.iter_mut().filter(|_| self.is_unchecked).for_each(remove_checksum);
+        let frame = if self.is_broken { None } else { self.inner.receive().await? };
         let body = frame.as_ref().and_then(|frame| frame.body.as_ref());
         let mut caller = self.hello.lock();
         if let Some(Body::Hello(hello)) = body {

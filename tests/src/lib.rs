@@ -49,7 +49,6 @@ pub use sequences::{Sequences, check_sequences};
 pub use sinks::{forgetful, values};
 pub use site::Site;
 pub use site::mailboxes::MailboxRoute;
-pub use site::unchecked_links::remove_checksum;
 pub use three_sites::{Endured, after_faults};
 pub use topology::{Edge, Topology};
 pub use watch::Watch;

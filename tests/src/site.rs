@@ -3,7 +3,6 @@
 mod backups;
 mod declared_keys;
 pub(crate) mod mailboxes;
-pub(crate) mod unchecked_links;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +21,6 @@ use tidewire_core::transport::{MemNetwork, Transport};
 use tidewire_core::wal::LogSource;
 
 use self::declared_keys::KeyCheck;
-use self::unchecked_links::UNCHECKED_SITE;
 use crate::arrivals::{Arrivals, CutTrees};
 use crate::clock::SimClock;
 use crate::pending_work::{SiteProbe, SiteRun};
@@ -235,8 +233,8 @@ impl Site {
         if let Some(provider) = &self.log_provider {
             builder = builder.log_provider(provider.clone());
         }
-        let (endpoint, is_unchecked) = (self.network.endpoint(&self.id), self.id.as_str() == UNCHECKED_SITE);
-        let transport = Arc::new(arrivals.tap(endpoint, self.cut_trees.clone(), is_unchecked));
+        let endpoint = self.network.endpoint(&self.id);
+        let transport = Arc::new(arrivals.tap(endpoint, self.cut_trees.clone()));
         let cluster = builder
             .disk(Arc::new(FaultyDisk::over_memory(self.disk.clone(), self.faults.clone())))
             .meta(meta)

@@ -12,6 +12,7 @@ use tidewire_core::tree::Batch;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use prost::Message;
+use tidewire_cluster::local::with_checksums;
 use tidewire_cluster::{Cluster, ClusterConfig, Operation, Peer, PutOptions, Tree};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::error::LinkError;
@@ -19,11 +20,11 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
-use tidewire_core::transport::wire::{Frame, frame::Body};
+use tidewire_core::transport::wire::{Frame, Hello, Welcome, frame::Body};
 use tidewire_core::transport::{
     DialTarget, Link, LinkReceiver, LinkSender, MemNetwork, TappedTransport, Transport,
 };
-use tidewire_tests::{SimClock, remove_checksum, virtual_time};
+use tidewire_tests::{SimClock, virtual_time};
 use tokio::time::Instant;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -164,10 +165,15 @@ async fn links() -> Vec<(String, Vec<(bool, Vec<u8>)>)> {
     links
 }
 
-/// Decodes a frame as its sender would have sent it to a release without checksums. These belong to the recorded link.
+/// Decodes a frame and removes its checksum, which is valid only on the recorded link.
 fn without_checksum(bytes: &[u8]) -> Frame {
     let mut frame = Frame::decode(bytes).expect("a frame");
-    remove_checksum(&mut frame);
+    frame.session &= u64::from(u32::MAX);
+    if let Some(Body::Hello(Hello { capabilities, .. }) | Body::Welcome(Welcome { capabilities, .. })) =
+        &mut frame.body
+    {
+        capabilities.retain(|name| !name.contains("checksum"));
+    }
     frame
 }
 
@@ -199,7 +205,7 @@ fn the_records_of_a_released_version_are_taken() {
             let here = cluster("b", endpoint("b")).await;
             here.add_peer(Peer { send: false, ..Peer::new("a", "mem://a") }).await.expect("a peer");
             let target = DialTarget { peer: ClusterId::new("b").expect("a name"), url: "mem://b".into() };
-            let mut link = endpoint("a").dial(&target).await.expect(&name);
+            let mut link = with_checksums(Arc::new(endpoint("a"))).dial(&target).await.expect(&name);
             let said = frames.iter().filter(|(by_caller, _)| *by_caller);
             let said: Vec<Frame> = said.map(|(_, bytes)| without_checksum(bytes)).collect();
             // The first session that brings records, from its hello on.
@@ -236,7 +242,7 @@ fn a_released_version_gets_no_more_than_it_can_read() {
             let welcome = answers.map(|(_, bytes)| without_checksum(bytes));
             let welcome = welcome.into_iter().find(|frame| matches!(frame.body, Some(Body::Welcome(_))));
             let welcome = welcome.expect("a welcome");
-            let there = endpoint("b");
+            let there = with_checksums(Arc::new(endpoint("b")));
             let mut listener = there.listen().await.expect(&name);
             let here = cluster("a", endpoint("a")).await;
             here.tree("t").await.expect("open").put("k", "v").await.expect("written");

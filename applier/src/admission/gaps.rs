@@ -155,16 +155,6 @@ impl Gaps {
         }
     }
 
-    /// Records the end of the log of an older peer, which announces no holdings.
-    pub(crate) fn hear_older_peer(&mut self, peer: &ClusterId, own_records: u64) {
-        if let Some(source) = self.sources.get_mut(peer) {
-            // The log is shorter than before if the peer was restored from a backup.
-            let first = source.initial.get_or_insert_default().entry(peer.tag()).or_insert(own_records);
-            *first = own_records.min(*first);
-            (source.holdings, source.announced_at) = (Holdings::default(), Hlc::ZERO);
-        }
-    }
-
     /// Records the HLC of each origin's first write that has arrived but cannot be applied yet.
     pub(crate) fn note_waiting(&mut self, first_writes: impl Iterator<Item = (OriginTag, Hlc)>) {
         for (origin, hlc) in first_writes {

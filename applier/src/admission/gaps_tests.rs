@@ -128,8 +128,8 @@ fn the_first_announcement_decides_when_a_site_has_caught_up() {
 
 #[test]
 fn records_that_a_restored_peer_has_lost_are_not_awaited() {
-    let (mut gaps, start) = announced(peers(&["relay", "older"]), true, true);
-    let (relay, older, here) = (id("relay"), id("older"), having(4));
+    let (mut gaps, start) = announced(peers(&["relay"]), true, true);
+    let (relay, here) = (id("relay"), having(4));
     gaps.hear(&relay, holdings("lost", 7), &here.watermarks, start);
     assert_eq!(gaps.initial_backlog(&relay, &here), Some(3));
     gaps.hear(&relay, holdings("relay", 1), &here.watermarks, start);
@@ -137,10 +137,4 @@ fn records_that_a_restored_peer_has_lost_are_not_awaited() {
     assert!(!gaps.is_expected(id("lost").tag(), &here.watermarks));
     gaps.hear(&relay, holdings("lost", 12), &here.watermarks, start);
     assert_eq!(gaps.initial_backlog(&relay, &here), Some(6), "the peer has recovered them");
-
-    gaps.connected(&older, SourceTerms::default(), false);
-    for (own_records, backlog) in [(10, 10), (12, 10), (7, 7)] {
-        gaps.hear_older_peer(&older, own_records);
-        assert_eq!(gaps.initial_backlog(&older, &here), Some(backlog));
-    }
 }

@@ -75,8 +75,7 @@ impl Source {
     /// from a backup since, and the records that it lost may exist nowhere.
     pub(crate) fn initial_records(&self, origin: OriginTag) -> u64 {
         let first = self.initial.as_ref().and_then(|initial| initial.get(&origin)).copied().unwrap_or(0);
-        let is_older_release = self.holdings.origins.is_empty();
-        if is_older_release { first } else { first.min(self.holdings.records(origin)) }
+        first.min(self.holdings.records(origin))
     }
 
     /// Notes that a seed was imported, refused or declined. No further seed is requested for the gaps that remain.

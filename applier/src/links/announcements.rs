@@ -19,8 +19,6 @@ use crate::protocol::holdings::Holdings;
 /// The state of a session that concerns the peer's holdings.
 #[derive(Debug)]
 pub(crate) struct Announcements {
-    /// Whether the peer announces its holdings. Releases up to 0.2 do not.
-    expected: bool,
     /// Whether the peer forwards any origin on demand, and not only lost sites.
     on_demand: bool,
     /// The sequence number of the latest announcement.
@@ -32,7 +30,6 @@ pub(crate) struct Announcements {
 impl Announcements {
     pub(crate) fn new(welcome: &wire::Welcome) -> Self {
         Self {
-            expected: welcome.capabilities.iter().any(|capability| capability == wire::HOLDINGS),
             on_demand: welcome.capabilities.iter().any(|capability| capability == wire::RELAY),
             sequence: 0,
             seed_requested: welcome.snapshot.as_ref().is_some_and(|request| request.now),
@@ -48,7 +45,7 @@ impl Running {
         }
         let (port, peer) = (&self.port, &self.port.peer);
         match &frame.body {
-            Some(Body::Holdings(announced)) if self.announcements.expected => {
+            Some(Body::Holdings(announced)) => {
                 if announced.sequence <= self.announcements.sequence {
                     return Ok(true);
                 }
@@ -65,13 +62,6 @@ impl Running {
                 }
                 self.announcements.sequence = announced.sequence;
                 Ok(true)
-            }
-            Some(Body::Heartbeat(heartbeat))
-                if !self.announcements.expected && heartbeat.origin == peer.tag().get() =>
-            {
-                let records = heartbeat.tails.iter().map(|tail| tail.offset).fold(0, u64::saturating_add);
-                self.applier.gaps().hear_older_peer(peer, records);
-                Ok(false)
             }
             // A peer announces changed holdings before its heartbeats.
             Some(Body::Heartbeat(heartbeat)) if heartbeat.origin == peer.tag().get() => {

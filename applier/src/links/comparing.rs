@@ -175,28 +175,17 @@ fn known_incarnation(caller: &Caller, server: &ServerInner) -> Refusal {
 
 /// Builds the response. Returns `None` if the caller has disconnected.
 async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<Result<Vec<Frame>, Error>> {
-    let Question { caller, tree, terms, ranges, keys } = question;
-    let is_older = !caller.capabilities.iter().any(|name| name == wire::VERIFY_2);
+    let Question { tree, terms, ranges, keys, .. } = question;
     let sums = ranges.is_empty() && keys.is_empty();
     let waiting = Frame::new(0, pending(sums));
     let work = async {
-        if sums && is_older {
-            tree.comparisons().range_sums_without_renewed(terms).await.map(|sums| digests(&sums))
-        } else if sums {
+        if sums {
             tree.comparisons().range_sums(terms).await.map(|sums| digests(&sums))
         } else if !keys.is_empty() {
-            let listing = tree.comparisons().list_keys(terms, keys).await?;
-            if is_older && listing.has_unreadable_values() {
-                // The caller would store them as empty values.
-                let message = "some of the requested values are damaged on this site; repair it first";
-                return Err(Error::new(ErrorKind::Corrupt, message));
-            }
-            Ok(entries(&listing))
+            tree.comparisons().list_keys(terms, keys).await.map(|listing| entries(&listing))
         } else {
             tree.comparisons().list_ranges(terms, ranges).await.map(|mut listing| {
-                if !is_older {
-                    tree.comparisons().mark_refusals(&mut listing);
-                }
+                tree.comparisons().mark_refusals(&mut listing);
                 entries(&listing)
             })
         }

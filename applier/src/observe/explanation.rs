@@ -110,7 +110,7 @@ impl Enrolled {
         let (me, here) = (&applier.identity().cluster, applier.target().progress().watermarks);
         let (origin, gaps) = (missing.origin, applier.gaps());
         let holders = gaps.sources().filter(|(peer, source)| {
-            // An older peer announces nothing, but it has whatever its own writes depend on.
+            // A peer that has announced nothing yet still has whatever its own writes depend on.
             let depends = source.holdings.origins.is_empty() && missing.needed_by == Some(peer.tag());
             peer.tag() != origin && (source.is_ahead(origin, &here) || depends)
         });

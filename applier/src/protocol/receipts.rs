@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 /// How long the receipt for a complete page waits for that page's acknowledgement.
 const COMPLETE_PAGE_DELAY: Duration = Duration::from_millis(50);
-/// An older sender has no use for the count, but gives up a link on which it hears nothing. While a page or a seed
+/// A mailbox has no use for the count, but gives up a link on which it hears nothing. While a page or a seed
 /// arrives, it gets an acknowledgement if the last one is this old.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_new_bytes_cause_a_receipt_and_an_older_sender_gets_few() {
+    fn only_new_bytes_cause_a_receipt_and_a_mailbox_gets_few() {
         let now = Instant::now();
         for (is_agreed, is_midway, delay) in [
             (true, true, Some(Duration::ZERO)),

@@ -128,12 +128,6 @@ impl SourceContext {
         Ok(())
     }
 
-    /// Returns whether every node that could run this source is newer than release 0.3, or `None` while that is unknown.
-    #[doc(hidden)]
-    pub fn are_successors_upgraded(&self) -> Option<bool> {
-        self.queue.host().are_successors_upgraded(&self.name, self.queue.has_owner())
-    }
-
     /// Returns the limits of the tree.
     #[doc(hidden)]
     pub fn tree_limits(&self) -> &Limits {

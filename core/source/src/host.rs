@@ -106,23 +106,6 @@ impl SourceHost {
         heard
     }
 
-    /// Returns whether every node that could run a source is newer than release 0.3, or `None` while that is unknown.
-    pub(crate) fn are_successors_upgraded(&self, name: &str, has_owner: bool) -> Option<bool> {
-        let tree = self.tree();
-        let mut answers = vec![tree.upgrades().is_site_upgraded(self.here())];
-        if has_owner {
-            let standbys = self.heard().into_iter().filter(|(_, source, _)| source == name);
-            answers.extend(standbys.map(|(site, _, _)| tree.upgrades().is_site_upgraded(&site)));
-            // A site that has not reported yet may have the source too.
-            let reports = tree.reports();
-            let silent = reports.sites().into_iter().filter(|other| other.report.is_none());
-            answers.extend(
-                silent.filter(|other| reports.exchanges_reports(&other.site) != Some(false)).map(|_| None),
-            );
-        }
-        if answers.contains(&Some(false)) { Some(false) } else { (!answers.contains(&None)).then_some(true) }
-    }
-
     /// Tells the other sites that this one has a source, and which claim it has stored.
     pub(crate) fn announce(&self, name: &str, claim: Option<SourceOwner>) {
         let mut announced = self.0.announced.lock();

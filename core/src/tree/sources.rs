@@ -273,11 +273,6 @@ impl SourceAccess<'_> {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         self.tree.check_writable()?;
-        if self.tree.0.streams.has_met_older_peer() {
-            return unavailable(format!(
-                "a peer of tree {tree} is too old to hide the position of a source; upgrade it"
-            ));
-        }
         if self.tree.0.seeds.is_joining()
             || self.tree.stability().awaits_keys()
             || self.tree.0.streams.is_incomplete()

@@ -141,6 +141,7 @@ impl Conn {
                 assert!(!self.assembler.is_midway(), "nothing comes between the parts of a page");
                 self.heartbeats.push(heartbeat);
             }
+            Some(Body::Holdings(_)) => {}
             Some(Body::Goodbye(goodbye)) => self.goodbye = Some(goodbye.reason),
             other => panic!("a shipper does not send {other:?}"),
         }

@@ -18,8 +18,6 @@ use tidewire_core::transport::{DialTarget, Link, LinkReceiver, MemNetwork, Tappe
 use tidewire_core::tree::{Consistency, MergeMode, TreeIdentity};
 use tidewire_shipper::{Forward, Settings, ShipperConfig, ShipperHandle, ShipperMetrics, spawn};
 
-use crate::appends::LimitedSender;
-
 pub(crate) const PARTITIONS: u16 = 4;
 
 pub(crate) fn id(name: &str) -> ClusterId {
@@ -89,7 +87,7 @@ impl Rig {
         let transport =
             TappedTransport::new(Arc::new(self.network.endpoint(&id("a")))).on_dial(move |link| {
                 let receiver = Box::new(AgingReceiver(link.receiver, outdated.clone()));
-                Link { sender: Box::new(LimitedSender(link.sender)), receiver, ..link }
+                Link { receiver, ..link }
             });
         let config = ShipperConfig {
             peer: DialTarget { peer: id("b"), url: "mem://b".into() },

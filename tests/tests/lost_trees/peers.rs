@@ -1,15 +1,8 @@
 //! A tree rejoins among peers that cannot answer, need not answer, or have only part of it.
 
-use std::sync::Arc;
-
-use async_trait::async_trait;
-use tidewire_applier::ASK_INCARNATION;
 use tidewire_cluster::ErrorKind;
 use tidewire_cluster::config::{TreeConfig, TreeRight};
 use tidewire_cluster::retirement::{RetireOptions, RetirementState};
-use tidewire_core::error::LinkError;
-use tidewire_core::transport::wire::{Frame, frame::Body};
-use tidewire_core::transport::{Link, LinkReceiver, TappedTransport};
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
 
@@ -159,13 +152,7 @@ fn two_sites_that_lack_the_tree_rejoin_one_after_the_other_or_at_once() {
 }
 
 #[test]
-fn a_tree_rejoins_next_to_a_peer_that_is_older_read_only_or_behind_a_mailbox() {
-    let older = |world: &mut World| {
-        world.sites[2].wrap_transport(|inner| {
-            let tap = |link: Link| Link { receiver: Box::new(OlderReceiver(link.receiver)), ..link };
-            Arc::new(TappedTransport::new(inner).on_accept(tap))
-        });
-    };
+fn a_tree_rejoins_next_to_a_peer_that_is_read_only_or_behind_a_mailbox() {
     let read_only = |world: &mut World| {
         let ids: Vec<_> = world.sites.iter().map(|site| site.id().clone()).collect();
         let rights = ["t", LOST].map(|tree| TreeRight { tree: tree.to_owned(), read: true, write: false });
@@ -174,7 +161,7 @@ fn a_tree_rejoins_next_to_a_peer_that_is_older_read_only_or_behind_a_mailbox() {
             world.sites[2].exchange(id, |peer| peer.send = false);
         }
     };
-    let kinds: [fn(&mut World); 3] = [older, read_only, |world| drop(world.link_by_mailboxes(0, 2))];
+    let kinds: [fn(&mut World); 2] = [read_only, |world| drop(world.link_by_mailboxes(0, 2))];
     for (number, configure) in kinds.into_iter().enumerate() {
         println!("kind {number}");
         virtual_time(async {
@@ -198,24 +185,4 @@ fn a_rejoin_does_not_wait_for_a_peer_that_only_gets_other_trees() {
         write_when_allowed(&world, LOST, "new").await;
         assert!(tree.get("old").is_some());
     });
-}
-
-/// Makes a site reject the question about a log, as older releases do.
-struct OlderReceiver(Box<dyn LinkReceiver>);
-
-#[async_trait]
-impl LinkReceiver for OlderReceiver {
-    async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
-        let mut frame = self.0.receive().await?;
-        if let Some(Body::DigestRequest(request)) = frame.as_mut().and_then(|frame| frame.body.as_mut())
-            && request.bits == ASK_INCARNATION
-        {
-            request.bits -= 1;
-        }
-        Ok(frame)
-    }
-
-    fn admitted(&mut self) {
-        self.0.admitted();
-    }
 }

@@ -1,16 +1,11 @@
 //! The first use of a feature or of streams does not wait for peers that are away. The handshake refuses a peer that turns
 //! out to lack the feature.
 
-use std::sync::Arc;
-
-use async_trait::async_trait;
 use tidewire_cluster::status::problem_kinds::{DEADLINE_NOT_MERGED, LINK_REFUSED};
-use tidewire_core::error::LinkError;
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::transport::wire::{Frame, frame::Body};
-use tidewire_core::transport::{Link, LinkReceiver, TappedTransport};
 use tidewire_core::tree::{Feature, Tree};
-use tidewire_tests::{ProblemQueries, World, remove_checksum, virtual_time};
+use tidewire_tests::{ProblemQueries, World, edit_accepted_links, virtual_time};
 use tokio::time::{Instant, sleep};
 
 use super::{SECOND, three_sites};
@@ -24,22 +19,10 @@ async fn with_silent_peer() -> World {
     world
 }
 
-/// Hides the features among the capabilities that callers offer.
-struct WithoutFeatures(Box<dyn LinkReceiver>);
-
-#[async_trait]
-impl LinkReceiver for WithoutFeatures {
-    async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
-        let Some(mut frame) = self.0.receive().await? else { return Ok(None) };
-        remove_checksum(&mut frame);
-        if let Some(Body::Hello(hello)) = &mut frame.body {
-            hello.capabilities.retain(|name| Feature::from_name(name).is_none());
-        }
-        Ok(Some(frame))
-    }
-
-    fn admitted(&mut self) {
-        self.0.admitted();
+/// Hides the features among the capabilities that a caller offers.
+fn hide_features(frame: &mut Frame) {
+    if let Some(Body::Hello(hello)) = &mut frame.body {
+        hello.capabilities.retain(|name| Feature::from_name(name).is_none());
     }
 }
 
@@ -120,8 +103,7 @@ fn a_peer_that_lacks_a_feature_is_reported_and_gets_every_write_after_its_upgrad
         let mut world = with_silent_peer().await;
         world.tree(0).put("k", "v").await.expect("written");
         world.tree(0).increment("n", 2).await.expect("counted");
-        let older = |link: Link| Link { receiver: Box::new(WithoutFeatures(link.receiver)), ..link };
-        world.sites[2].wrap_transport(move |inner| Arc::new(TappedTransport::new(inner).on_accept(older)));
+        world.sites[2].wrap_transport(|inner| edit_accepted_links(inner, hide_features));
         world.start(2).await;
         sleep(60 * SECOND).await;
         world.cluster(0).demand_problem(LINK_REFUSED, &["upgrade c"]);

@@ -11,7 +11,7 @@ use tidewire_cluster::status::{Direction, PeerState};
 use tidewire_cluster::{Hlc, Token, Tree};
 use tidewire_core::error::LinkError;
 use tidewire_core::limits::Limits;
-use tidewire_core::transport::wire::{self, Frame, frame::Body};
+use tidewire_core::transport::wire::{Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkReceiver, TappedTransport};
 use tidewire_core::tree::{Event, Start};
 use tidewire_tests::{Edge, World, virtual_time};
@@ -71,15 +71,15 @@ impl Traffic {
 struct TappedReceiver<F>(Box<dyn LinkReceiver>, F);
 
 #[async_trait]
-impl<F: Fn(&mut Frame) + Send> LinkReceiver for TappedReceiver<F> {
+impl<F: Fn(&Frame) + Send> LinkReceiver for TappedReceiver<F> {
     async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
-        let mut frame = self.0.receive().await?;
-        frame.iter_mut().for_each(&self.1);
+        let frame = self.0.receive().await?;
+        frame.iter().for_each(&self.1);
         Ok(frame)
     }
 }
 
-fn with_tap(link: Link, tap: impl Fn(&mut Frame) + Send + 'static) -> Link {
+fn with_tap(link: Link, tap: impl Fn(&Frame) + Send + 'static) -> Link {
     Link { receiver: Box::new(TappedReceiver(link.receiver, tap)), ..link }
 }
 
@@ -334,31 +334,6 @@ fn sites_that_join_learn_at_once_who_receives_whose_writes() {
                 .await;
         });
     }
-}
-
-#[test]
-fn an_older_release_behind_a_relay_gets_progress_at_its_usual_pace() {
-    virtual_time(async {
-        let edges = [(0, 1), (1, 0), (1, 2)].map(|(from, to)| Edge { from, to, forward: true });
-        let mut world = World::of_edges(1, 3, &edges, &Limits::default());
-        let hide_capability = |frame: &mut Frame| {
-            if let Some(Body::Hello(hello)) = &mut frame.body {
-                hello.capabilities.retain(|name| name != wire::PULSE);
-            }
-        };
-        // The links into this site have no checksums, so their frames can be changed.
-        world.sites[2].wrap_transport(move |inner| {
-            Arc::new(TappedTransport::new(inner).on_accept(move |link| with_tap(link, hide_capability)))
-        });
-        settle(&mut world).await;
-        for _ in 0..150 {
-            assert!(age(&world, 2, 0) < 3 * SECOND, "{:?}", age(&world, 2, 0));
-            sleep(SECOND).await;
-        }
-        world.sites[2].stop().await;
-        sleep(SETTLING).await;
-        assert!(!tree(&world, 0).reports().freshness().is_requested(Instant::now()));
-    });
 }
 
 #[test]

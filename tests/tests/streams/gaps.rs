@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_cluster::Tree;
+use tidewire_cluster::local::with_checksums;
 use tidewire_core::feed::{Cursor, FeedSource};
 use tidewire_core::id::{Lsn, Offset, PageId, PartitionId};
 use tidewire_core::record::{Block, Group};
 use tidewire_core::transport::pages::{Page, PageGroup, split};
 use tidewire_core::transport::wire::{Frame, Hello, RECEIPTS, Welcome, frame::Body};
-use tidewire_core::transport::{DialTarget, Link, Transport};
+use tidewire_core::transport::{DialTarget, Link};
 use tidewire_core::tree::{LogView, TreeIdentity};
 use tidewire_tests::{World, virtual_time};
 
@@ -55,7 +56,8 @@ fn page(id: u64, of: &TreeIdentity, groups: &[Arc<Group>], from: usize, to: usiz
 async fn call(world: &World, of: &TreeIdentity) -> (Link, Welcome) {
     let (a, b) = (world.sites[0].id(), world.sites[1].id());
     let target = DialTarget { peer: a.clone(), url: format!("mem://{a}") };
-    let mut link = world.network.endpoint(b).dial(&target).await.expect("a listens");
+    let mut link =
+        with_checksums(Arc::new(world.network.endpoint(b))).dial(&target).await.expect("a listens");
     let hello = Hello {
         cluster: b.to_string(),
         boot_id: 77,

@@ -1,7 +1,7 @@
 //! Measures the processor time of shipping.
 //!
 //! A shipper sends a log to a receiver that acknowledges everything and applies nothing. It alternates with a bare
-//! loop, which reads the same number of bytes from the same files, computes their checksum, and sends them over the
+//! loop, which reads the same number of bytes from the same files, and sends them with checksums over the
 //! same transport to the same receiver.
 
 use std::path::{Path, PathBuf};
@@ -13,11 +13,10 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tidewire_cli::Table;
 use tidewire_cluster::config::Peer;
-use tidewire_cluster::local::{LocalSite, Quartiles, loopback_transport};
+use tidewire_cluster::local::{LocalSite, Quartiles, loopback_transport, with_checksums};
 use tidewire_core::disk::{Disk, DiskFile, OpenMode, RealDisk};
 use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::id::ClusterId;
-use tidewire_core::record::checksum;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::wire::frame::Body;
@@ -140,7 +139,7 @@ async fn send(files: &[Arc<dyn DiskFile>], far: &FarEnd, most: u64) -> Result<f6
     let began = processor_time();
     let mut link = far.transport.dial(&target).await?;
     link.sender.send(frame(Body::Hello(wire::Hello::default()))).await?;
-    let (mut sent, mut sums) = (0_u64, 0_u32);
+    let mut sent = 0_u64;
     for file in files {
         let mut at = 0;
         while sent < most {
@@ -150,7 +149,6 @@ async fn send(files: &[Arc<dyn DiskFile>], far: &FarEnd, most: u64) -> Result<f6
                 break;
             }
             piece.truncate(read);
-            sums ^= checksum(at, &[&piece]);
             (at, sent) = (at + read as u64, sent + read as u64);
             let groups = vec![wire::PageGroup { blocks: vec![piece.freeze()], ..wire::PageGroup::default() }];
             link.sender.send(frame(Body::Page(wire::Page { groups, ..wire::Page::default() }))).await?;
@@ -158,7 +156,7 @@ async fn send(files: &[Arc<dyn DiskFile>], far: &FarEnd, most: u64) -> Result<f6
     }
     far.until(|taken| taken.bytes >= sent).await?;
     let cost = per_byte(began, sent);
-    tracing::debug!(sums, sent, "the bare loop has finished");
+    tracing::debug!(sent, "the bare loop has finished");
     link.sender.close().await;
     Ok(cost)
 }
@@ -182,7 +180,7 @@ struct FarEnd {
 
 impl FarEnd {
     async fn listen(tasks: &Tasks) -> Result<Self, Error> {
-        let transport = loopback_transport("127.0.0.1:0", None)?;
+        let transport = with_checksums(loopback_transport("127.0.0.1:0", None)?);
         let mut listener: Box<dyn Listener> = transport.listen().await?;
         let address = listener.address();
         let state = Arc::<Mutex<(String, Taken)>>::default();

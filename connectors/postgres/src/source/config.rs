@@ -73,8 +73,7 @@ pub enum OnMigration {
     Report,
     /// Compare the table with the tree, and write the rows that differ.
     Resync,
-    /// Resync, but report a table with a renamed column until every site of the tree is known to run release 0.5 or
-    /// later. The sinks of an older site could reveal a hidden column under its new name.
+    /// Like [`Resync`](Self::Resync), but health also reports the table until it has been compared.
     #[default]
     Auto,
 }

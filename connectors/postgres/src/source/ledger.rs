@@ -1,7 +1,7 @@
 //! [`Ledger`]: everything that a run stores about its progress: the position, the tables and their descriptions.
 
 use bytes::{BufMut as _, Bytes};
-use tidewire_connectors_base::internal::{ColumnDescription, TableDescription, is_consistent};
+use tidewire_connectors_base::internal::{TableDescription, is_consistent};
 use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::error::Error;
 use tidewire_source::{SourceContext, SourceError, SourceFinding};
@@ -15,7 +15,7 @@ use super::fingerprints::{
 };
 use super::position::{CopiedTable, Lsn, PartialTransaction, Position, fingerprint};
 use super::revisions::Revisions;
-use super::tables::{self, Column, Table};
+use super::tables::{self, Table};
 use super::timeline::{TIMELINE_BYTES, Timeline};
 use super::wire::Cursor;
 use super::{OnMigration, OnTransientRow, PostgresSourceConfig};
@@ -174,8 +174,7 @@ pub(super) struct Ledger {
     pub(super) stored: StoredTables,
     pub(super) descriptions: Descriptions,
     on_migration: OnMigration,
-    /// Whether the sinks of all sites halt before they reveal a hidden column under a new name.
-    are_renames_guarded: bool,
+    /// Whether the tables are stored apart from the position. One in format 1 keeps them until the first store.
     is_format_2: bool,
     /// The point from which on the stored tables agree with the stream, or `None` if one is stale or uncopied.
     settled_at: Option<Lsn>,
@@ -207,7 +206,6 @@ impl Ledger {
             stored,
             descriptions: Descriptions::new(system, TableDescription::read_all(ctx.tree(), ctx.name())),
             on_migration: config.on_migration,
-            are_renames_guarded: ctx.tree().upgrades().do_all_sites_have_release_0_5(),
             is_format_2: announced.is_some(),
             settled_at: None,
             announced,
@@ -235,32 +233,17 @@ impl Ledger {
         self.settled_at.is_some()
     }
 
-    /// Returns whether a migrated table is compared without a command. `columns` may be newer than its description.
-    pub(super) fn may_resync(&self, oid: u32, columns: Option<&[Column]>) -> bool {
-        let may_be_renamed = |old: &ColumnDescription| {
-            !old.former_names.is_empty()
-                || columns.is_some_and(|new| new.iter().all(|new| new.name != old.name))
-        };
-        if self.on_migration == OnMigration::Auto && !self.are_renames_guarded {
-            return self
-                .descriptions
-                .find(oid)
-                .is_some_and(|known| !known.columns.iter().any(may_be_renamed));
-        }
+    /// Returns whether a migrated table is compared without a command.
+    pub(super) fn may_resync(&self) -> bool {
         self.on_migration != OnMigration::Report
     }
 
-    /// Requests the comparisons that `on_migration` allows, and withdraws any that a later rename forbids.
+    /// Requests the comparisons that `on_migration` allows.
     fn plan_resyncs(&mut self) {
-        let mut tables = std::mem::take(&mut self.stored.fingerprints.0);
-        for (oid, known) in tables.iter_mut().filter(|(_, known)| known.findings & STALE != 0) {
-            if self.may_resync(*oid, None) {
-                known.findings |= RESYNC;
-            } else if self.on_migration == OnMigration::Auto && known.findings & REQUESTED == 0 {
-                known.findings &= !(RESYNC | PRECAUTION);
-            }
+        if self.may_resync() {
+            let stale = self.stored.fingerprints.0.values_mut().filter(|known| known.findings & STALE != 0);
+            stale.for_each(|known| known.findings |= RESYNC);
         }
-        self.stored.fingerprints.0 = tables;
     }
 
     /// Tells sinks to wait for all pending comparisons, because one of them has found a difference.
@@ -351,10 +334,7 @@ impl Ledger {
                 continue;
             }
             if !is_kept {
-                if copied.is_some()
-                    && !self.is_requested(table.oid)
-                    && !self.may_resync(table.oid, Some(&table.columns))
-                {
+                if copied.is_some() && !self.is_requested(table.oid) && !self.may_resync() {
                     return Err(table.key_changed());
                 }
                 self.abandon(table);
@@ -444,8 +424,7 @@ impl Ledger {
         if !self.has_position {
             return Ok(());
         }
-        self.is_format_2 = ctx.are_successors_upgraded().unwrap_or(self.is_format_2);
-        self.are_renames_guarded = ctx.tree().upgrades().do_all_sites_have_release_0_5();
+        self.is_format_2 = true;
         self.plan_resyncs();
         self.settle_skipped_inserts();
         self.stored.copied.clone_from(&self.position.tables);

@@ -66,8 +66,8 @@ pub trait LogView: Send + Sync + 'static {
     /// Records a peer's current wall-clock time, which is used to check the local clock. 0 means that it is unknown.
     fn hear_clock(&self, _peer: &ClusterId, _millis: u64) {}
 
-    /// Records that a peer has no more of this log than this site has, and whether the peer supports streams.
-    fn meet(&self, _peer: &ClusterId, _knows_streams: bool) {}
+    /// Records that a peer has no more of this log than this site has.
+    fn meet(&self, _peer: &ClusterId) {}
 
     /// Records which features a peer supports.
     fn note_peer_support(&self, _peer: &ClusterId, _supported: &[Feature]) {}

@@ -27,24 +27,16 @@ const FRAME_BYTES: usize = 32 * 1024;
 pub enum PeerPace {
     /// It waits for pulses, and asks if it needs progress sooner.
     Pulse,
-    /// It runs release 0.5 or earlier. It cannot ask, so this site asks on its behalf.
-    OlderRelease,
-    /// It is a mailbox on this site, which takes all progress at once and sends it on its own schedule.
+    /// It takes all progress at once, as a mailbox does, which sends it on its own schedule.
     #[default]
-    Mailbox,
+    Immediate,
 }
 
 impl PeerPace {
     /// Reads the capabilities of a Hello or a Welcome.
     pub fn of(capabilities: &[String]) -> Self {
         let lists = |name: &str| capabilities.iter().any(|capability| capability == name);
-        if lists(wire::MAILBOX) {
-            Self::Mailbox
-        } else if lists(wire::PULSE) && lists(wire::REPORTS) {
-            Self::Pulse
-        } else {
-            Self::OlderRelease
-        }
+        if lists(wire::PULSE) && lists(wire::REPORTS) { Self::Pulse } else { Self::Immediate }
     }
 }
 
@@ -129,9 +121,6 @@ impl ReportLink {
     pub fn receive(&mut self, frame: &Frame) -> Result<bool, LinkError> {
         if frame.session != self.session.get() {
             return Ok(false);
-        }
-        if self.pace == PeerPace::OlderRelease {
-            self.requests().request();
         }
         match (&frame.body, self.welcomed) {
             (Some(Body::Reports(reports)), _) if self.exchanges => {

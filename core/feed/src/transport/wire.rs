@@ -25,8 +25,7 @@ pub const LEVELLING: &str = "levelling";
 /// The capability of a shipper that cannot provide a seed for all of its keys, because it is waiting for one itself.
 pub const PARTIAL: &str = "partial";
 
-/// The capability of a site that supports streams. Older versions treat stream data as ordinary keys, which any client
-/// can read and change.
+/// The capability of a site that supports streams.
 pub const STREAMS: &str = "streams";
 
 /// The capability of a site that answers digest requests, so that trees can be compared.

@@ -17,7 +17,7 @@ use super::source::Source;
 use super::upkeep::resume_upkeep;
 use super::webhooks::WebhookService;
 use crate::causal::VersionVector;
-use crate::error::{Error, ErrorKind};
+use crate::error::Error;
 use crate::tree::consumers::Consumers;
 use crate::tree::handle::Tree;
 use crate::tree::streams::{Stream, StreamInfo, StreamPosition};
@@ -188,34 +188,12 @@ impl ConsumerAdmin<'_> {
         Ok(names)
     }
 
-    /// Checks that a peer runs a version that can receive consumers from this site.
+    /// Checks that a peer can receive consumers from this site.
     ///
     /// # Errors
-    /// Fails if the peer runs an older version, or has not been reached since this node started.
+    /// Fails if the peer is paused, is behind a mailbox, or has not been reached since this node started.
     pub fn check_consumer_support(self, peer: &str) -> Result<(), Error> {
         self.tree.comparisons().replica(peer)?.check_consumer_support()
-    }
-
-    /// Checks that a peer can become the home of the consumer `name`, which retries forever.
-    ///
-    /// # Errors
-    /// Returns `Refused` if the peer is known to run a version that would drop that option.
-    pub fn check_retry_support(self, peer: &str, name: &str) -> Result<(), Error> {
-        if self.tree.comparisons().replica(peer).is_ok_and(|replica| replica.drops_consumer_options()) {
-            let message = format!(
-                "consumer {name:?} retries forever or is a webhook, and {peer} runs an older version that supports \
-                 neither; upgrade {peer}"
-            );
-            return Err(Error::new(ErrorKind::Refused, message));
-        }
-        Ok(())
-    }
-
-    /// Lists the name and the home of up to `limit` consumers whose home runs a version that ignores their options.
-    pub fn consumers_with_outdated_home(self, limit: usize) -> Vec<(String, String)> {
-        let with_home =
-            |consumer: Consumer| consumer.outdated_home().map(|home| (consumer.name().to_owned(), home));
-        Consumer::active(self.tree).filter_map(with_home).take(limit).collect()
     }
 
     /// Starts to send the webhooks whose home is this site.

@@ -120,7 +120,7 @@ async fn visit(
     let outcome = consumer.keep_up(sweeps, is_full_pass).await;
     let is_idle =
         || consumer.record().is_ok_and(|found| found.is_none_or(|(record, _)| consumer.is_idle(&record)));
-    if is_full_pass && (!is_idle() || consumer.outdated_home().is_some()) {
+    if is_full_pass && !is_idle() {
         tree.0.consumers.active.insert(&name);
     }
     if consumer.note_outcome(outcome) {
@@ -172,7 +172,6 @@ impl Consumer {
         }
         if is_full_pass && self.is_home(&record) {
             self.store_departures().await?;
-            self.redirect_older_versions().await?;
         }
         self.wake().await
     }

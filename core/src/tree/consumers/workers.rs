@@ -80,8 +80,8 @@ impl Consumer {
 
     /// Counts the pending items in up to [`COUNTED_STREAMS`] streams, if the consumer waits for a worker.
     pub(super) fn items_without_worker(&self, record: &ConsumerRecord, state: &ConsumerState) -> u64 {
-        // The worker of a webhook is built into its home, unless that site is too old.
-        if *state != ConsumerState::Waking || (record.is_webhook() && self.outdated_home().is_none()) {
+        // The worker of a webhook is built into its home.
+        if *state != ConsumerState::Waking || record.is_webhook() {
             return 0;
         }
         let source = record.options().source;

@@ -200,8 +200,8 @@ impl LogView for Tree {
         self.0.clock.reported_millis()
     }
 
-    fn meet(&self, peer: &ClusterId, knows_streams: bool) {
-        Self::meet(self, peer, knows_streams);
+    fn meet(&self, peer: &ClusterId) {
+        Self::meet(self, peer);
     }
 
     fn note_peer_support(&self, peer: &ClusterId, supported: &[Feature]) {

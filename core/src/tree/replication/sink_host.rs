@@ -233,8 +233,7 @@ impl SinkHost for Tree {
 
     async fn write_owner_key(&self, sink: &SinkName, ownership: Option<&Ownership>) -> Result<(), Error> {
         let key = key_of(sink);
-        // A peer that knows no streams would show the key to its users.
-        if !self.interest().contains(&key) || self.0.streams.has_met_older_peer() {
+        if !self.interest().contains(&key) {
             return Ok(());
         }
         let mutations = [match ownership {

@@ -28,7 +28,6 @@ use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::latest::Latest;
 use crate::limits::StreamRule;
 use crate::record::{Group, Kind};
-use crate::small_map::SmallMap;
 use crate::tree::formats::consumer_keys::path_of_checkpoint;
 
 /// The number of slots that stay cached while unused, at about 1 KiB each. An HTTP append uses its stream only briefly,
@@ -162,8 +161,8 @@ pub(in crate::tree) struct Streams {
     /// Whether this site knows of sites that are not receivers, such as sealed or removed ones.
     has_other_sites: AtomicBool,
     /// The peers that have confirmed since the tree was opened that they have no writes of this site that are missing
-    /// here, and whether each supports streams.
-    met: Mutex<SmallMap<ClusterId, bool>>,
+    /// here.
+    met: Mutex<BTreeSet<ClusterId>>,
     catch_up: OnceLock<CatchUpCheck>,
 }
 
@@ -409,15 +408,15 @@ impl Streams {
         self.catch_up.get_or_init(|| CatchUpCheck(is_incomplete));
     }
 
-    /// Records that a peer has no writes of this site that are missing here, and whether it supports streams.
-    pub(super) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
-        self.met.lock().insert(peer.clone(), knows_streams);
+    /// Records that a peer has no writes of this site that are missing here.
+    pub(super) fn meet(&self, peer: &ClusterId) {
+        self.met.lock().insert(peer.clone());
     }
 
     /// Returns whether all peers have confirmed that this is the newest copy. Always false without peers.
     pub(in crate::tree) fn has_met_all(&self) -> bool {
         let (met, receivers) = (self.met.lock(), self.receivers.lock());
-        !receivers.is_empty() && receivers.iter().all(|peer| met.contains_key(peer))
+        !receivers.is_empty() && receivers.iter().all(|peer| met.contains(peer))
     }
 
     /// Returns the peers that the tree is replicated to.
@@ -430,8 +429,5 @@ impl Streams {
         self.catch_up.get().is_some_and(|check| (check.0)())
     }
 
-    /// Returns whether a peer is known not to support streams.
-    pub(in crate::tree) fn has_met_older_peer(&self) -> bool {
-        self.met.lock().values().any(|knows_streams| !knows_streams)
     }
 }

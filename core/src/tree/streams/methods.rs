@@ -76,9 +76,9 @@ impl Tree {
         stream_of_letter(letter)
     }
 
-    /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.
-    pub(in crate::tree) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
-        self.0.streams.meet(peer, knows_streams);
+    /// Records that a peer has no writes of this site that are missing here.
+    pub(in crate::tree) fn meet(&self, peer: &ClusterId) {
+        self.0.streams.meet(peer);
         self.confirm_instances();
     }
 }

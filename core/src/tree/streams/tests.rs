@@ -223,7 +223,7 @@ async fn an_item_that_comes_while_an_epoch_begins_is_kept() {
         };
         let goes_on = async {
             late.await;
-            tree.meet(&peer, true);
+            tree.meet(&peer);
             stream.append("2").await
         };
         let (one, two) = tokio::join!(begins, goes_on);

@@ -4,12 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tidewire_cluster::Batch;
-use tidewire_cluster::plugin::{SourceSettings, async_trait};
-use tidewire_core::error::LinkError;
+use tidewire_cluster::plugin::SourceSettings;
 use tidewire_core::sink::SinkFaults;
 use tidewire_core::transport::wire::{Frame, frame::Body};
-use tidewire_core::transport::{Link, LinkReceiver, TappedTransport};
-use tidewire_tests::{SharedSink, World, remove_checksum, virtual_time};
+use tidewire_tests::{SharedSink, World, edit_accepted_links, virtual_time};
 use tokio::time::{sleep, timeout};
 
 use super::{demand_clean_return, demand_freed, demand_held, memory_at, short_of_memory};
@@ -80,26 +78,13 @@ fn a_tree_with_keys_that_any_site_writes_keeps_waiting_even_after_a_restart() {
     }
 }
 
-/// Makes the reports of `b` look like those of release 0.4 while the flag is set.
-struct OlderReports(Box<dyn LinkReceiver>, Arc<AtomicBool>);
-
-#[async_trait]
-impl LinkReceiver for OlderReports {
-    async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
-        let Some(mut frame) = self.0.receive().await? else { return Ok(None) };
-        remove_checksum(&mut frame);
-        if let Some(Body::Reports(all)) = &mut frame.body {
-            let older = all.reports.iter_mut().filter(|it| it.site == "b" && self.1.load(Ordering::Relaxed));
-            for bulletin in older.flat_map(|it| &mut it.attachments).filter(|it| it.name == "home") {
-                // The last value of a protobuf field counts, so this clears `leaves_cleanup`.
-                bulletin.data = [&bulletin.data[..], &[13 << 3, 0]].concat().into();
-            }
-        }
-        Ok(Some(frame))
-    }
-
-    fn admitted(&mut self) {
-        self.0.admitted();
+/// Makes the reports of `b` look like those of release 0.4, which can arrive through a mailbox.
+fn make_reports_older(frame: &mut Frame) {
+    let Some(Body::Reports(all)) = &mut frame.body else { return };
+    let older = all.reports.iter_mut().filter(|it| it.site == "b");
+    for bulletin in older.flat_map(|it| &mut it.attachments).filter(|it| it.name == "home") {
+        // The last value of a protobuf field counts, so this clears `leaves_cleanup`.
+        bulletin.data = [&bulletin.data[..], &[13 << 3, 0]].concat().into();
     }
 }
 
@@ -109,16 +94,15 @@ fn a_site_of_an_older_release_is_awaited_until_it_is_upgraded_or_retired() {
         virtual_time(async {
             let is_older = Arc::new(AtomicBool::new(true));
             let flag = is_older.clone();
-            let tap = move |link: Link| Link {
-                receiver: Box::new(OlderReports(link.receiver, flag.clone())),
-                ..link
+            let edit = move |frame: &mut Frame| {
+                if flag.load(Ordering::Relaxed) {
+                    make_reports_older(frame);
+                }
             };
             let mut world = short_of_memory(0, |world| {
                 for site in &mut world.sites {
-                    let tap = tap.clone();
-                    site.wrap_transport(move |inner| {
-                        Arc::new(TappedTransport::new(inner).on_dial(tap.clone()).on_accept(tap.clone()))
-                    });
+                    let edit = edit.clone();
+                    site.wrap_transport(move |inner| edit_accepted_links(inner, edit.clone()));
                 }
             })
             .await;

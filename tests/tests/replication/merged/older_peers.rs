@@ -2,13 +2,15 @@
 
 use std::cell::Cell;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_cluster::local::with_checksums;
 use tidewire_cluster::status::{HealthState, PeerState, problem_kinds};
 use tidewire_core::disk::read_whole;
 use tidewire_core::id::ClusterId;
+use tidewire_core::transport::Listener;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{Listener, Transport};
 use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
@@ -37,7 +39,10 @@ async fn play_older_peer(listener: &mut dyn Listener, wants_seed: &Cell<bool>, s
         };
         let _closed = link.sender.send(Frame::new(sessions.get(), Body::Welcome(welcome))).await;
         while let Ok(Some(frame)) = link.receiver.receive().await {
-            assert!(matches!(frame.body, Some(Body::Heartbeat(_) | Body::Goodbye(_))), "{frame:?}");
+            assert!(
+                matches!(frame.body, Some(Body::Heartbeat(_) | Body::Holdings(_) | Body::Goodbye(_))),
+                "{frame:?}"
+            );
         }
     }
 }
@@ -69,7 +74,7 @@ fn a_peer_without_the_feature_is_refused_by_name() {
         world.start(0).await;
         world.start(2).await;
 
-        let endpoint = world.network.endpoint(&b);
+        let endpoint = with_checksums(Arc::new(world.network.endpoint(&b)));
         let mut listener = endpoint.listen().await.expect("it listens");
         let (wants_seed, sessions) = (Cell::new(false), Cell::new(0));
         let steps = async {

@@ -1,13 +1,15 @@
 //! A tree gains the feature `cross-tree` before it has a part, keeps it, and is then never sent to an older release.
 
 use std::cell::Cell;
+use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use tidewire_cluster::local::with_checksums;
 use tidewire_cluster::status::{HealthState, PeerState, problem_kinds};
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{Link, Listener, Transport};
+use tidewire_core::transport::{Link, Listener};
 use tidewire_tests::{ProblemQueries, World, virtual_time};
 use tokio::time::sleep;
 
@@ -34,7 +36,10 @@ async fn answer_as_older_peer(mut link: Link, session: u64, wants_seed: bool) {
     };
     let _closed = link.sender.send(Frame::new(session, Body::Welcome(welcome))).await;
     while let Ok(Some(frame)) = link.receiver.receive().await {
-        assert!(matches!(frame.body, Some(Body::Heartbeat(_) | Body::Goodbye(_))), "{frame:?}");
+        assert!(
+            matches!(frame.body, Some(Body::Heartbeat(_) | Body::Holdings(_) | Body::Goodbye(_))),
+            "{frame:?}"
+        );
     }
 }
 
@@ -79,7 +84,7 @@ fn a_peer_without_the_feature_is_refused_by_name() {
         world.start(0).await;
         world.start(2).await;
 
-        let endpoint = world.network.endpoint(&b);
+        let endpoint = with_checksums(Arc::new(world.network.endpoint(&b)));
         let mut listener = endpoint.listen().await.expect("it listens");
         let wants_seed = Cell::new(false);
         let steps = async {

@@ -55,8 +55,6 @@ pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>)
             problems.push(causes::WEBHOOK_FAILING.problem(subject, &[("error", &error)]));
         }
     }
-    let outdated = tree.consumer_admin().consumers_with_outdated_home(NAMED_CONSUMERS);
-    problems.extend(outdated.iter().map(|(name, home)| outdated_home(tree, name, home)));
     problems.append(&mut stalled);
     problems
 }
@@ -76,13 +74,6 @@ pub(super) fn paused_consumers(tree: &Tree) -> Vec<HealthProblem> {
         cause.problem(subject, &[("reason", &reason), ("home", &home)])
     };
     tree.paused_consumers().into_iter().map(describe).collect()
-}
-
-fn outdated_home(tree: &Tree, name: &str, home: &str) -> HealthProblem {
-    let cause =
-        if is_down(tree, home) { &causes::CONSUMER_HOME_DOWN } else { &causes::CONSUMER_HOME_OUTDATED };
-    let subject = ProblemSubject::of_tree(&tree.identity().tree).consumer(name);
-    cause.problem(subject, &[("home", &home), ("site", &tree.identity().cluster)])
 }
 
 fn stuck_stream(tree: &Tree, name: &str, stream: &StuckStream, total: usize) -> HealthProblem {

@@ -59,6 +59,8 @@ mod sources;
 mod stopping;
 
 pub use handle::Cluster;
+#[cfg(feature = "server")]
+pub use peers::transports::with_checksums;
 pub use reloaded::Reloaded;
 pub use sinks::SinkOptions;
 pub use site::ClusterBuilder;

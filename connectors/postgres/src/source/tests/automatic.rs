@@ -1,15 +1,13 @@
 //! Migrations that the source follows without a command.
 
 use tidewire_core::health::problem_kinds::LOSS_CHECK_UNAVAILABLE;
-use tidewire_core::id::ClusterId;
 use tidewire_source::SourceState;
 use tidewire_source::testing::SourceRig;
 
 use super::changes::{ITEMS, PUBLISH_ALL};
-use super::database::{Database, wait_for_contents};
+use super::database::Database;
 use super::descriptions::described;
 use super::history::{wait_until_settled, writes};
-use super::migrations::wait_for_report;
 use crate::test_server::TestServer;
 
 /// Returns the number of the source's writes after which a sink for the whole database has to wait.

@@ -2,16 +2,14 @@
 
 use tidewire_connectors_base::internal::is_consistent;
 use tidewire_core::error::ErrorKind;
-use tidewire_core::latest::Latest;
 use tidewire_core::limits::{Limits, MemoryBound};
-use tidewire_core::tree::Feature;
 use tidewire_source::testing::SourceRig;
 
 use super::changes::{DOCUMENTS, ITEMS, PUBLISH_ALL};
 use super::database::Database;
 use super::history::{is_settled, wait_until_settled};
 use super::migrations::wait_for_report;
-use super::recovery::{assert_halts, stored_position};
+use super::recovery::assert_halts;
 use crate::{OnLargeRow, OnMigration};
 
 #[tokio::test]

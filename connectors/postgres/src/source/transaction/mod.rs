@@ -263,7 +263,7 @@ impl<'a> TransactionWriter<'a> {
             } else {
                 let relation = &self.relations[&table.oid].0;
                 self.transaction.skipped_inserts.follow(relation, &change);
-                if self.ledger.may_resync(table.oid, Some(&relation.columns)) {
+                if self.ledger.may_resync() {
                     self.abandon(table).await?;
                 } else {
                     self.abandon_or_fail(table, table.key_changed()).await?;

@@ -87,7 +87,7 @@ impl Meetings {
 
 /// Returns the sites that can create streams and consumers, and are connected directly or through relays.
 fn possible_rivals(tree: &Tree) -> Vec<SiteView> {
-    // This leaves out mailboxes, paused peers, and releases that make no reports.
+    // This leaves out mailboxes and paused peers.
     let is_live = |view: &SiteView| {
         view.linked && tree.consumer_admin().check_consumer_support(view.site.as_str()).is_ok()
     };

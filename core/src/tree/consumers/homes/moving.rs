@@ -10,7 +10,7 @@ use crate::id::ClusterId;
 use crate::record::Mutation;
 use crate::tree::consumers::handle::Consumer;
 use crate::tree::consumers::keys::{self, FAILOVERS, LATER_EPOCHS, Part};
-use crate::tree::consumers::records::{ConsumerRecord, read};
+use crate::tree::consumers::records::ConsumerRecord;
 use crate::tree::consumers::sharing::without_lease;
 use crate::tree::streams::{StreamEpoch, write};
 
@@ -35,9 +35,6 @@ impl Consumer {
                     return Ok(());
                 }
                 this.check_loaded()?;
-                if record.retries_forever {
-                    this.tree.consumer_admin().check_retry_support(cluster.as_str(), &this.name)?;
-                }
                 if !this.repeat_inherited_checkpoints(&bytes).await? {
                     continue;
                 }
@@ -127,7 +124,7 @@ impl Consumer {
             Mutation::set(heir.key(), write(&continued)),
             Mutation::set(self.key(), write(&superseded(record, &own))),
         ];
-        // The checkpoints of epoch zero stay. A former home of version 0.2 would start over without them.
+        // The keys of epoch zero stay, because a former home that has not learned of the failover still reads them.
         mutations.extend(self.keys.epoch.map(|_| keys::delete_below(&self.keys.record)));
         self.mutate_if(vec![(self.key(), Some(bytes))], mutations).await
     }
@@ -147,22 +144,6 @@ impl Consumer {
         std::iter::successors(next(None), move |epoch| next(Some(*epoch)))
             .filter(is_interrupted)
             .map(|epoch| keys::delete_below(&keys::of_epoch(LATER_EPOCHS, &self.name, epoch)))
-    }
-
-    /// Names this site as the home in the record of epoch zero, which is the only record that version 0.2 reads. A
-    /// former home of that version then stops granting leases, even if it overwrote the record while it was away.
-    pub(in crate::tree::consumers) async fn redirect_older_versions(&self) -> Result<(), Error> {
-        if self.keys.epoch.is_none() {
-            return Ok(());
-        }
-        let (key, own) = (self.in_epoch(None).key(), self.tree.identity().cluster.as_str());
-        let Some(found) = self.tree.get(&key) else { return Ok(()) };
-        let record: ConsumerRecord = read(&self.name, &found.value)?;
-        if record.home != own || !record.is_superseded {
-            let value = write(&superseded(record, own));
-            self.write_if(vec![(key.clone(), Some(found.value))], vec![(key, value)]).await?;
-        }
-        Ok(())
     }
 }
 

@@ -1,7 +1,6 @@
-//! Preserves endless retries, webhooks and the rule for `**` while a site of an older version is a consumer's home.
+//! Restores endless retries, webhooks and the rule for `**` in a record that release 0.4 or earlier has written.
 //!
-//! Such a site drops the fields that it does not know whenever it writes a record. They are therefore also saved under
-//! a separate key.
+//! Those releases dropped the fields that they did not know, so the fields are also saved under a separate key.
 
 use bytes::Bytes;
 
@@ -62,15 +61,5 @@ impl Consumer {
             self.change(|_| {}).await?;
         }
         Ok(())
-    }
-
-    /// Returns the home if the consumer retries forever or is a webhook, and that site's version supports neither.
-    pub(in crate::tree::consumers) fn outdated_home(&self) -> Option<String> {
-        let (record, stored) = self.stored_record().ok()??;
-        let is_outdated = record.retries_forever
-            && record.home != self.tree.identity().cluster.as_str()
-            && (self.lacks_options(&stored)
-                || self.tree.consumer_admin().check_retry_support(&record.home, &self.name).is_err());
-        is_outdated.then_some(record.home)
     }
 }

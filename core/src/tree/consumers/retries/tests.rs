@@ -30,39 +30,27 @@ async fn rewrite(consumer: &Consumer, change: impl FnOnce(&mut ConsumerRecord)) 
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropped_options_are_reported_until_a_new_home_restores_them() {
+async fn the_home_restores_dropped_options() {
     for source in [webhook(), Source::stream("s")] {
         let (_site, _disk, tree) = opened(1).await;
         let consumer = created(&tree, source.clone()).await;
         if !source.retries_forever() {
             consumer.retry_forever().await.expect("changed");
         }
-        rewrite(&consumer, |record| "old".clone_into(&mut record.home)).await;
-        // An idle consumer would no longer be examined after this time.
-        sleep(Duration::from_secs(100)).await;
-        assert_eq!(
-            tree.consumer_admin().consumers_with_outdated_home(9),
-            [("c".to_owned(), "old".to_owned())]
-        );
-
-        rewrite(&consumer, |record| "a".clone_into(&mut record.home)).await;
+        rewrite(&consumer, |_| {}).await;
         sleep(Duration::from_secs(40)).await;
         let stored: ConsumerRecord =
             read("c", &tree.get(consumer.key()).expect("stored").value).expect("readable");
         assert_eq!(stored.options().source, source.retry_forever());
-        assert!(tree.consumer_admin().consumers_with_outdated_home(9).is_empty());
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_items_of_a_webhook_lack_a_worker_while_its_home_is_too_old() {
+async fn the_items_of_a_webhook_never_lack_a_worker() {
     let (_site, _disk, tree) = opened(5).await;
     let consumer = created(&tree, webhook()).await;
-    let unattended = || consumer.info().expect("readable").expect("it exists").items_without_worker;
     append(&tree, "s", 0..3).await;
-    assert_eq!(unattended(), 0);
-    rewrite(&consumer, |record| "old".clone_into(&mut record.home)).await;
-    assert_eq!(unattended(), 3);
+    assert_eq!(consumer.info().expect("readable").expect("it exists").items_without_worker, 0);
 }
 
 #[tokio::test(start_paused = true)]

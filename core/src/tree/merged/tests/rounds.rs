@@ -88,7 +88,7 @@ async fn an_old_instance_continues_only_after_all_peers_were_heard() {
         if is_heard {
             let peer = crate::id::ClusterId::new("b").expect("a name");
             tree.stream_admin().declare_receivers([peer.clone()].into());
-            tree.meet(&peer, true);
+            tree.meet(&peer);
         }
         assert_eq!(tree.increment("k", 1).await.expect("counted").value, value);
         assert_eq!(tree.contribution_counts().live, instances);

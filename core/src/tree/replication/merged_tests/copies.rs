@@ -90,7 +90,7 @@ async fn a_total_is_continued_after_a_restart_only_once_all_peers_have_answered(
         a.crash().await;
         a.tree.stream_admin().declare_receivers([peer.clone()].into());
         if has_answered {
-            a.tree.meet(&peer, true);
+            a.tree.meet(&peer);
         }
         a.increment("n", 1).await;
         a.increment("n", 1).await;

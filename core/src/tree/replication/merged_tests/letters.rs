@@ -72,7 +72,7 @@ async fn a_site_does_not_continue_a_total_whose_removal_is_a_dead_letter() {
         if crashes {
             b.crash().await;
             let peers = [&a, &c].map(|node| node.tree.identity().cluster.clone());
-            peers.iter().for_each(|peer| b.tree.meet(peer, true));
+            peers.iter().for_each(|peer| b.tree.meet(peer));
             b.tree.stream_admin().declare_receivers(peers.into());
         }
         b.increment("n", 2).await;

@@ -130,7 +130,7 @@ async fn a_site_does_not_continue_a_total_whose_removal_was_in_a_seed_that_faile
         if crashes > 0 {
             b.crash().await;
             let peers = [&a, &c].map(|node| node.tree.identity().cluster.clone());
-            peers.iter().for_each(|peer| b.tree.meet(peer, true));
+            peers.iter().for_each(|peer| b.tree.meet(peer));
             b.tree.stream_admin().declare_receivers(peers.into());
         } else {
             seed(&b.tree, &a.tree).await.expect("seeded by a site that lacks the removal");

@@ -10,7 +10,6 @@ use bytes::Bytes;
 
 use super::Comparisons;
 use super::listing::{ListedKey, Listing, Reach};
-use super::run::Replica;
 use crate::id::{Hlc, OriginTag, Version};
 
 /// The origins whose writes this site refuses, and those that the other site refuses.
@@ -64,13 +63,8 @@ impl Comparisons<'_> {
     }
 
     /// Returns the refusals of both sites, and removes their marks from the other site's listing.
-    pub(super) fn refusals(self, other: &dyn Replica, there: &mut Listing) -> Refusals {
-        let mut theirs = take_refusals(&mut there.reach);
-        if other.compares_like_release_3() {
-            // It does not say whom it has sealed. After a retirement, all sites have sealed the same ones.
-            theirs.extend(self.tree.sealed_origins());
-        }
-        [self.refused_origins(), theirs]
+    pub(super) fn refusals(self, there: &mut Listing) -> Refusals {
+        [self.refused_origins(), take_refusals(&mut there.reach)]
     }
 
     /// Looks up the extensions of the values in both listings.

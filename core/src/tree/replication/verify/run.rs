@@ -52,12 +52,6 @@ pub trait Replica: Send + Sync {
         Duration::ZERO
     }
 
-    /// Returns whether the site leaves renewed values out of its sums, and does not say whose writes it refuses.
-    #[doc(hidden)]
-    fn compares_like_release_3(&self) -> bool {
-        false
-    }
-
     /// Returns the site's checksum of the live entries in each range, all at a single point in time.
     ///
     /// # Errors
@@ -70,10 +64,10 @@ pub trait Replica: Send + Sync {
     /// Fails for the same reasons as [`range_sums`](Self::range_sums).
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error>;
 
-    /// Checks that the site can send entries with their values.
+    /// Checks that the site can be asked for entries with their values.
     ///
     /// # Errors
-    /// Returns `Unavailable` if the site runs an older version, or if its version is not known yet.
+    /// Returns `Unavailable` if the site is paused or has not been reached yet.
     fn check_repair_support(&self) -> Result<(), Error> {
         Err(Error::new(ErrorKind::Unavailable, format!("{} cannot send values for a repair", self.site())))
     }
@@ -102,15 +96,9 @@ pub trait Replica: Send + Sync {
     /// Checks that the site accepts forwarded consumer requests, and consumers that move there.
     ///
     /// # Errors
-    /// Returns `Unavailable` if the site runs an older version, or if its version is not known yet.
+    /// Returns `Unavailable` if the site is paused or has not been reached yet.
     fn check_consumer_support(&self) -> Result<(), Error> {
         Err(Error::new(ErrorKind::Unavailable, format!("{} does not accept consumer requests", self.site())))
-    }
-
-    /// Returns whether the site is known to run a version without webhooks and `retry_forever`.
-    #[doc(hidden)]
-    fn drops_consumer_options(&self) -> bool {
-        false
     }
 
     /// Sends an encoded request to the site, which is the home of a consumer, and returns the encoded reply.
@@ -206,7 +194,7 @@ impl Tree {
     ///
     /// # Errors
     /// - `NotFound` if the tree is not replicated to this peer.
-    /// - `Unavailable` if the peer is unreachable or runs an older release, or if either tree is being seeded.
+    /// - `Unavailable` if the peer is unreachable, or if either tree is being seeded.
     /// - `Busy` shortly after a long comparison.
     /// - `Refused` if the peer does not allow this site to read the tree.
     /// - `Conflict` if the interests of the two sites do not overlap.
@@ -249,7 +237,7 @@ impl<'a> Comparisons<'a> {
                 let mut part = Run { open: rest.next(), skew_ms: rest.skew_ms, ..Run::default() };
                 let here = when_idle(|| self.list_ranges(&terms, &part.open)).await?;
                 let mut there = when_idle(|| other.list_ranges(&terms, &here.ranges)).await?;
-                part.refusals = self.refusals(other, &mut there);
+                part.refusals = self.refusals(&mut there);
                 let background = self.background([&here, &there], part.refusals.clone());
                 part.compare(terms.ranges, [&here, &there], &background)?;
                 if part.seen.is_empty() {
@@ -299,22 +287,16 @@ impl<'a> Comparisons<'a> {
     }
 
     /// Chooses the ranges and the time of a comparison.
-    fn terms_for(self, other: &dyn Replica) -> SumTerms {
+    fn terms(self) -> SumTerms {
         let (now, interest) = (self.tree.0.clock.shown_millis(), self.tree.interest());
-        let is_older = other.compares_like_release_3();
         let state = self.applied.read();
-        // An older site sums renewed values only at a time before their first deadline. That includes the expired values
-        // that only one site has removed yet, so it is avoided if they exist and no renewed value does.
-        let goes_back = is_older
-            && state.has_merged_values()
-            && (state.has_renewed_values(now) || state.graves(now).expired == 0);
         let ranges = KeyRanges::for_keys(state.live(now) + state.contribution_counts().live);
-        SumTerms { ranges, at_ms: if goes_back { 0 } else { now }, interest }
+        SumTerms { ranges, at_ms: now, interest }
     }
 
     /// Starts a comparison, whose open ranges are those with different sums.
     async fn compare_sums(self, other: &dyn Replica) -> Result<(SumTerms, Run), Error> {
-        let asked = self.terms_for(other);
+        let asked = self.terms();
         let theirs = other.range_sums(&asked).await?;
         let Some(common) = asked.interest.common(&theirs.interest) else {
             let said =
@@ -354,7 +336,7 @@ impl<'a> Comparisons<'a> {
                 }
                 Err(error) => return Err(error),
             };
-            run.refusals = self.refusals(other, &mut there);
+            run.refusals = self.refusals(&mut there);
             let background = self.background([&here, &there], run.refusals.clone());
             run.compare(terms.ranges, [&here, &there], &background)?;
             if run.open.is_empty() || Instant::now() >= until || run.result.differences.len() >= MOST_FOUND {

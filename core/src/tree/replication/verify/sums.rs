@@ -62,24 +62,11 @@ impl<'a> Comparisons<'a> {
     /// Returns `Busy` shortly after a long comparison, and `Unavailable` while the tree is being seeded or shutting
     /// down.
     pub async fn range_sums(self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.range_sums_boxed(terms, true).await
-    }
-
-    /// Like [`range_sums`](Self::range_sums), but leaves out renewed values, as a caller of release 0.3 does in its own
-    /// sums.
-    ///
-    /// # Errors
-    /// Fails for the same reasons.
-    pub async fn range_sums_without_renewed(self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.range_sums_boxed(terms, false).await
+        self.range_sums_boxed(terms).await
     }
 
     #[inline(never)]
-    fn range_sums_boxed(
-        self,
-        terms: &'a SumTerms,
-        counts_renewed: bool,
-    ) -> BoxFuture<'a, Result<RangeSums, Error>> {
+    fn range_sums_boxed(self, terms: &'a SumTerms) -> BoxFuture<'a, Result<RangeSums, Error>> {
         Box::pin(async move {
             let mut turn = self.state.pace.turn(false).await?;
             let (tree, asked) = (self.tree.clone(), terms.clone());
@@ -89,7 +76,7 @@ impl<'a> Comparisons<'a> {
                 let summed = tree.0.tasks.blocking(move || {
                     let _one = applied.digesting.lock();
                     let began = Instant::now();
-                    applied.read().begin_sums(asked, counts_renewed);
+                    applied.read().begin_sums(asked);
                     loop {
                         if let Some(sums) = applied.read().sum_some(SUMMED_AT_ONCE) {
                             return (sums, began.elapsed());

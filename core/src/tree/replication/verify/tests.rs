@@ -175,28 +175,6 @@ async fn what_was_found_is_told_though_nobody_may_look_again() {
     assert_eq!(keys(&found.on_their_way), [("newer".to_owned(), "on its way")]);
 }
 
-/// A peer of release 0.3.
-struct Older(Near);
-
-#[async_trait]
-impl Replica for Older {
-    fn site(&self) -> &ClusterId {
-        self.0.site()
-    }
-
-    fn compares_like_release_3(&self) -> bool {
-        true
-    }
-
-    async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.0.0.comparisons().range_sums_without_renewed(terms).await
-    }
-
-    async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
-        self.0.list_ranges(terms, ranges).await
-    }
-}
-
 #[tokio::test(start_paused = true)]
 async fn renewed_values_are_compared_and_repaired_after_their_first_deadline() {
     let (mut a, mut b) = (Site::new("a", 1), Site::new("b", 2));
@@ -211,22 +189,17 @@ async fn renewed_values_are_compared_and_repaired_after_their_first_deadline() {
     a.persist("persisted").await.expect("persisted");
     ship(&a, &b, &mut 0).await;
     tokio::time::sleep(Duration::from_secs(6)).await;
-    let (current, older) = (Near(b.clone()), Older(Near(b.clone())));
-    let peers: [&dyn Replica; 2] = [&current, &older];
+    let peer = Near(b.clone());
     assert!(b.lose_key(b"expired"));
-    for peer in peers {
-        let found = a.comparisons().compare(peer).await.expect("compared");
-        assert_eq!((found.differences, found.on_their_way, found.left_out), (vec![], vec![], 0));
-    }
+    let found = a.comparisons().compare(&peer).await.expect("compared");
+    assert_eq!((found.differences, found.on_their_way, found.left_out), (vec![], vec![], 0));
     assert_eq!(a.digest().digest, b.digest().digest);
 
     assert!(b.flip_value(b"extended") && b.flip_value(b"persisted") && b.lose_key(b"lost"));
     assert_ne!(a.digest().digest, b.digest().digest);
     let damaged = [("extended", "corrupt"), ("lost", "different"), ("persisted", "corrupt")];
-    for peer in peers {
-        let found = a.comparisons().compare(peer).await.expect("compared");
-        assert_eq!(keys(&found.differences), damaged.map(|(key, reason)| (key.to_owned(), reason)));
-    }
+    let found = a.comparisons().compare(&peer).await.expect("compared");
+    assert_eq!(keys(&found.differences), damaged.map(|(key, reason)| (key.to_owned(), reason)));
     let options = RepairOptions { prefer: Some(Prefer::There), ..RepairOptions::default() };
     let report =
         b.comparisons().repair_from(&Near(a.clone()), &options, &BTreeSet::new()).await.expect("repaired");
@@ -250,6 +223,26 @@ async fn a_value_that_a_range_delete_failed_to_remove_is_a_difference() {
     assert_eq!(keys(&found.differences), [("k1".to_owned(), "different")]);
 }
 
+/// A peer whose listings say whose writes it refuses, as they do on a link.
+struct Marking(Near);
+
+#[async_trait]
+impl Replica for Marking {
+    fn site(&self) -> &ClusterId {
+        self.0.site()
+    }
+
+    async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
+        self.0.range_sums(terms).await
+    }
+
+    async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
+        let mut listing = self.0.list_ranges(terms, ranges).await?;
+        self.0.0.comparisons().mark_refusals(&mut listing);
+        Ok(listing)
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_lost_key_is_found_although_the_sites_have_different_heartbeats_of_a_retired_site() {
     let (mut a, mut b) = (Site::new("a", 1), Site::new("b", 2));
@@ -264,6 +257,6 @@ async fn a_lost_key_is_found_although_the_sites_have_different_heartbeats_of_a_r
     }
     b.0.applied.write().raise_reaped(version.hlc);
     assert!(b.lose_key(b"k"));
-    let found = a.comparisons().compare(&Older(Near(b))).await.expect("compared");
+    let found = a.comparisons().compare(&Marking(Near(b))).await.expect("compared");
     assert_eq!(keys(&found.differences), [("k".to_owned(), "deleted_or_lost")]);
 }

@@ -11,16 +11,8 @@ use crate::error::Error;
 use crate::record::Interest;
 use crate::tree::store::{StoredValue, ValueHandle, value_digest};
 
-/// Stands in a listing for the hash of a value that cannot be read. An older release sees a value that differs.
+/// Stands in a listing for the hash of a value that cannot be read.
 pub(super) const UNREADABLE: u64 = u64::MAX;
-
-impl Listing {
-    /// Returns whether the value of a listed key could not be read, and is therefore left out.
-    #[doc(hidden)]
-    pub fn has_unreadable_values(&self) -> bool {
-        self.rows.iter().any(|row| row.value == Some(UNREADABLE))
-    }
-}
 
 impl Comparisons<'_> {
     /// Returns the keys within `interest` whose values have failed a read, at most as many as one repair handles.

@@ -25,8 +25,6 @@ pub(crate) const STEP_BYTES: usize = 1024 * 1024;
 pub(super) struct PartialDigest {
     /// Which entries count, and in which sum.
     terms: SumTerms,
-    /// Whether renewed values count. Release 0.3 leaves them out.
-    counts_renewed: bool,
     /// Whether a damaged value changes its sum. Its stored digest would hide the damage from a comparison.
     shows_damage: bool,
     /// The entries below this slot are in the sums.
@@ -38,8 +36,7 @@ impl PartialDigest {
     /// Returns the sum that an entry belongs to and the entry's hash, or `None` if the entry is not counted.
     fn part_of(&mut self, state: &State, entry: Entry<'_>) -> Option<(&mut RangeSum, u128)> {
         let SumTerms { ranges, at_ms, interest } = &self.terms;
-        let renewed = || state.renewed_value(entry, *at_ms).filter(|_| self.counts_renewed);
-        let value = entry.value_at(*at_ms).or_else(renewed)?;
+        let value = entry.value_at(*at_ms).or_else(|| state.renewed_value(entry, *at_ms))?;
         let mut digest = digest_of(entry).filter(|_| interest.contains(entry.key()))?;
         if let StoredValue::OnDisk(value) = value
             && self.shows_damage
@@ -94,11 +91,6 @@ impl State {
         (self.extended_deadline(entry.key(), entry.version)? > now).then_some(value)
     }
 
-    /// Returns whether any value is past its own deadline at `now`, and alive because it was renewed.
-    pub(in crate::tree) fn has_renewed_values(&self, now: u64) -> bool {
-        self.merged.as_ref().is_some_and(|index| index.kept_by_extension(now) > 0)
-    }
-
     /// Takes the entry of `key` out of the running digest before it changes, together with the value that it may renew.
     /// `slot` is `None` for a new entry. Returns the slot of that value.
     pub(super) fn uncount(&self, slot: Option<u32>, key: &[u8]) -> Option<u32> {
@@ -128,15 +120,14 @@ impl State {
     /// Starts a digest of the keys that are live at `now`, including their values, versions and deadlines. The digest
     /// is the sum of one 128-bit xxh3 per key, so it is independent of write order. Abandons any digest in progress.
     pub(in crate::tree) fn begin_digest(&self, now: u64) {
-        self.begin_sums(SumTerms { at_ms: now, ..SumTerms::default() }, true);
+        self.begin_sums(SumTerms { at_ms: now, ..SumTerms::default() });
         self.digesting.lock().iter_mut().for_each(|partial| partial.shows_damage = false);
     }
 
     /// Starts a digest with a separate sum for each range.
-    pub(in crate::tree) fn begin_sums(&self, terms: SumTerms, counts_renewed: bool) {
+    pub(in crate::tree) fn begin_sums(&self, terms: SumTerms) {
         let sums = vec![RangeSum::default(); terms.ranges.count()];
-        *self.digesting.lock() =
-            Some(PartialDigest { terms, counts_renewed, shows_damage: true, next: 0, sums });
+        *self.digesting.lock() = Some(PartialDigest { terms, shows_damage: true, next: 0, sums });
     }
 
     /// Adds up to `most` entries to the digest. Returns the digest of the current state once all entries are counted.

@@ -318,11 +318,8 @@ impl Restoration<'_> {
         if let Some(answer) = KnownLog::parse(&refusal.detail) {
             return Ok(answer);
         }
-        Err(match RefusalKind::from_name(&refusal.kind) {
-            Some(RefusalKind::Malformed | RefusalKind::Protocol) => {
-                NoAnswer { reason: format!("{} runs an older version", peer.id), is_permanent: true }
-            }
-            kind => NoAnswer { is_permanent: kind == Some(RefusalKind::UnknownTree), reason: refusal.detail },
-        })
+        let kind = RefusalKind::from_name(&refusal.kind);
+        let is_permanent = matches!(kind, Some(RefusalKind::UnknownTree | RefusalKind::Protocol));
+        Err(NoAnswer { is_permanent, reason: refusal.detail })
     }
 }

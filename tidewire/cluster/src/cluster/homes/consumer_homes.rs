@@ -48,7 +48,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns `NotFound` if there is no such tree or consumer, `Conflict` if a third site is its home, `Refused` if
-    /// `to` cannot be a home, and `Unavailable` if `to` runs an older version or has not been reached yet.
+    /// `to` cannot be a home, and `Unavailable` if `to` has not been reached yet.
     pub async fn move_consumer(&self, tree: &str, name: &str, to: &str) -> Result<bool, Error> {
         self.move_consumer_boxed(tree, name, to).await
     }
@@ -175,15 +175,10 @@ impl Cluster {
     ) -> Result<MovedStreams, Error> {
         let (found, mut names, mut warning) = (self.tree_of_consumers(tree)?, Vec::new(), None);
         for prefix in super::stream_homes::prefixes_to_change(&found, prefix)? {
-            // Streams can move to an older site. Their consumers then stay here, and keep working.
+            // Streams can move to a site without a live link. Their consumers then stay here, and keep working.
             let follows =
                 |home: &str, source: &Source| home == self.id().as_str() && source.is_within(prefix);
-            let check = |to| {
-                found
-                    .consumer_admin()
-                    .check_consumer_support(to)
-                    .and_then(|()| check_options(&found, to, follows))
-            };
+            let check = |to| found.consumer_admin().check_consumer_support(to);
             match (to, to.and_then(|to| check(to).err())) {
                 (None, _) => names.extend(self.take_consumers_over(tree, prefix).await?),
                 (Some(to), None) => names.extend(self.move_consumers(tree, prefix, to).await?),
@@ -236,14 +231,6 @@ impl Cluster {
         let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
         self.find_tree(name).ok_or_else(missing)
     }
-}
-
-/// Checks that the site `to` supports the options of the consumers that are selected by their home and source.
-fn check_options(tree: &Tree, to: &str, is_selected: impl Fn(&str, &Source) -> bool) -> Result<(), Error> {
-    let names = tree
-        .consumer_admin()
-        .select_consumers(|home, source| source.retries_forever() && is_selected(home, source))?;
-    names.first().map_or(Ok(()), |name| tree.consumer_admin().check_retry_support(to, name))
 }
 
 fn home_of(tree: &Tree, name: &str) -> Result<String, Error> {

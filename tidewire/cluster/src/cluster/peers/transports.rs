@@ -38,6 +38,12 @@ use crate::status::{HealthProblem, ProblemSubject};
 /// The capacity of the queue of new listeners, which is drained immediately.
 const JOINING: usize = 16;
 
+/// Gives the links of a transport the checksums that sites expect, for a benchmark or a test that plays a peer.
+#[cfg(feature = "server")]
+pub fn with_checksums(transport: Arc<dyn Transport>) -> Arc<dyn Transport> {
+    SupervisedTransport::new(transport, TransportSource::BuiltIn)
+}
+
 /// The transports of a cluster.
 pub(in crate::cluster) struct Transports {
     /// The default transport, if there is one.

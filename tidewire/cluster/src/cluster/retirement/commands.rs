@@ -223,7 +223,6 @@ impl<'a> RetirementDriver<'a> {
         let retirements = self.state;
         let _one = retirements.inquiring.lock().await;
         let (id, started) = (self.cluster.0.random.next_u64().max(1), Instant::now());
-        self.ask_older_peers().await;
         let _open = OpenInquiry::new(retirements, Inquiry { id, sites: heirs.keys().cloned().collect() });
         loop {
             self.pause_command().await?;
@@ -368,7 +367,6 @@ impl<'a> RetirementDriver<'a> {
     ) {
         let Progress { lost, heir, levels } = progress;
         let stranded = Handover::new(self.cluster, lost).stranded(heir);
-        report.warnings.extend(progress.older_peers(self.cluster.id()));
         report.warnings.extend(stranded.iter().map(|item| item.advice(lost, heir)));
         report.warnings.extend(self.cluster.open_saga_advice(lost, heir));
         let of_tree = |level: &Level| {

@@ -319,7 +319,6 @@ impl RetirementDriver<'_> {
             }
         }
         self.enforce_retirements().await;
-        self.ask_older_peers().await;
         Ok(())
     }
 

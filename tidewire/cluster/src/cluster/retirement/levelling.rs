@@ -23,8 +23,6 @@ pub(super) struct Survivor {
     pub(super) interest: Interest,
     /// Empty if the site has not reported.
     pub(super) bulletin: Bulletin,
-    /// For a peer that sends no reports: how many writes of each lost site it had at its last handshake.
-    pub(super) older_version: Option<SmallMap<ClusterId, u64>>,
 }
 
 /// The survivors of one tree.
@@ -67,8 +65,6 @@ pub(super) struct Level {
     pub(super) standings: SmallMap<ClusterId, Standing>,
     /// The sites among them that hold all keys of this one, and so can forward their writes to it.
     pub(super) sources: BTreeSet<ClusterId>,
-    /// The peers of an older version, with the number of writes that each has.
-    pub(super) older_peers: SmallMap<ClusterId, u64>,
     pub(super) obstacles: Vec<Obstacle>,
     /// Whether this site lacks writes.
     pub(super) is_behind: bool,
@@ -81,13 +77,9 @@ pub(super) struct Level {
 impl TreeSurvey {
     /// Compares the survivors' writes of `lost`.
     pub(super) fn level(&self, lost: &ClusterId, evidence: Evidence<'_>) -> Level {
-        let (mut counted, mut older_peers, mut obstacles) = (Vec::new(), SmallMap::new(), Vec::new());
+        let (mut counted, mut obstacles) = (Vec::new(), Vec::new());
         for survivor in [&self.own].into_iter().chain(&self.others) {
             let site = survivor.site.clone();
-            if let Some(writes) = survivor.older_version.as_ref().and_then(|held| held.get(lost)) {
-                older_peers.insert(site, *writes);
-                continue;
-            }
             let is_asked = matches!(evidence, Evidence::Answer(_)) && site != self.own.site;
             match survivor.bulletin.standings.get(lost) {
                 Some(standing) if evidence.is_in(&survivor.bulletin) => {
@@ -103,11 +95,11 @@ impl TreeSurvey {
         let (mut is_behind, mut fetches) = (false, false);
         for (survivor, standing) in counted.iter().filter(|(_, standing)| !standing.excludes_writes) {
             let is_own = survivor.site == self.own.site;
-            let Some((source, most, cause)) = best_source(survivor, standing, &counted, &older_peers) else {
+            let Some((source, most, cause)) = best_source(survivor, standing, &counted) else {
                 continue;
             };
             is_behind |= is_own;
-            fetches |= is_own && matches!(cause, GapCause::NotForwardedYet | GapCause::OlderVersion);
+            fetches |= is_own && cause == GapCause::NotForwardedYet;
             let (site, missing) = (survivor.site.clone(), most - standing.writes);
             obstacles.push(Obstacle::Gap { site, source, missing, cause });
         }
@@ -121,17 +113,7 @@ impl TreeSurvey {
         let (tree, standings) = (self.tree.clone(), standings.collect());
         let sources = counted.iter().filter(|(survivor, _)| survivor.interest.includes(&self.own.interest));
         let sources = sources.map(|(survivor, _)| survivor.site.clone()).collect();
-        Level {
-            tree,
-            is_involved,
-            standings,
-            sources,
-            older_peers,
-            obstacles,
-            is_behind,
-            fetches,
-            has_incomplete_batches,
-        }
+        Level { tree, is_involved, standings, sources, obstacles, is_behind, fetches, has_incomplete_batches }
     }
 }
 
@@ -156,18 +138,15 @@ fn best_source(
     taker: &Survivor,
     standing: &Standing,
     counted: &[(&Survivor, &Standing)],
-    older_peers: &SmallMap<ClusterId, u64>,
 ) -> Option<(ClusterId, u64, GapCause)> {
     let reporting = counted.iter().map(|(source, theirs)| {
         let holds_keys = source.interest.includes(&taker.interest);
         (&source.site, theirs.writes, if holds_keys { GapCause::NotForwardedYet } else { GapCause::Interest })
     });
-    let older = older_peers.iter().map(|(site, writes)| (site, *writes, GapCause::OlderVersion));
-    let ahead = reporting.chain(older).filter(|(_, writes, _)| *writes > standing.writes);
+    let ahead = reporting.filter(|(_, writes, _)| *writes > standing.writes);
     // Whatever can be forwarded comes first, even if a site with fewer keys has more.
-    let rank = |(_, writes, cause): &(&ClusterId, u64, GapCause)| {
-        (*cause == GapCause::NotForwardedYet, *cause == GapCause::OlderVersion, *writes)
-    };
+    let rank =
+        |(_, writes, cause): &(&ClusterId, u64, GapCause)| (*cause == GapCause::NotForwardedYet, *writes);
     let (source, writes, cause) = ahead.max_by_key(rank)?;
     let cause = match cause {
         GapCause::Interest => cause,

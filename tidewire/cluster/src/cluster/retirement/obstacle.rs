@@ -13,8 +13,6 @@ pub(super) enum GapCause {
     EarlierSeal,
     /// Every site that has the writes holds fewer keys.
     Interest,
-    /// Only a site that knows nothing of retirements has them.
-    OlderVersion,
 }
 
 /// What keeps a retirement from advancing in one tree.
@@ -65,23 +63,11 @@ impl Obstacle {
                     GapCause::EarlierSeal if Some(site) == *me => &causes::SEALED_EARLIER_HERE,
                     GapCause::EarlierSeal => &causes::SEALED_EARLIER,
                     GapCause::Interest => &causes::HOLDER_PARTIAL,
-                    GapCause::OlderVersion => &causes::HOLDER_OUTDATED,
                 };
                 cause.problem(of_tree.peer(source), &[("site", &site), ("writes", &writes(*missing))])
             }
         }
     }
-}
-
-/// Returns the commands for a peer whose version knows no retirements. `source` is set if that peer lacks writes.
-pub(super) fn older_peer_advice(site: &ClusterId, lost: &ClusterId, source: Option<&ClusterId>) -> String {
-    let reseed =
-        source.map(|source| format!("run `tidewire peers reseed {source}` and wait for the snapshot, "));
-    format!(
-        "{site} runs an older version that cannot retire {lost} by itself; on {site}, {}remove the peer {lost}, and \
-         run `tidewire peers seal {lost}`; its links cannot be seen from here, so make sure that {lost} is stopped",
-        reseed.unwrap_or_default()
-    )
 }
 
 pub(super) fn writes(count: u64) -> String {

@@ -7,7 +7,7 @@ use tidewire_core::small_map::SmallMap;
 
 use super::levelling::{Evidence, Level, TreeSurvey};
 use super::notice::Notice;
-use super::obstacle::{Obstacle, Subject, older_peer_advice};
+use super::obstacle::{Obstacle, Subject};
 use super::table::{NoticeRecord, NoticeTable, SortedNotices};
 use crate::retirement::RetirementStage;
 use crate::status::causes::retirements as causes;
@@ -121,19 +121,6 @@ impl Progress {
             blockers.extend([with_text(causes::HEIR_SILENT.problem(subject, &[]))]);
         }
         blockers
-    }
-
-    /// Returns the commands to run on each peer of an older version.
-    pub(super) fn older_peers(&self, me: &ClusterId) -> BTreeSet<String> {
-        let involved = || self.levels.iter().filter(|level| level.is_involved);
-        let advice = |peer: &ClusterId| {
-            let lacks = |level: &Level| {
-                let most = level.standings.values().map(|standing| standing.writes).max();
-                level.older_peers.get(peer).is_some_and(|writes| Some(*writes) < most)
-            };
-            older_peer_advice(peer, &self.lost, involved().any(lacks).then_some(me))
-        };
-        involved().flat_map(|level| level.older_peers.keys()).map(advice).collect()
     }
 
     /// Returns the health problems of a retirement that has made no progress for a while.

@@ -92,7 +92,6 @@ impl<'a> RetirementDriver<'a> {
             self.links.check_sealable(&lost)?;
             let is_sealed = self.links.state.lock().roll.sealed().any(|sealed| *sealed == lost);
             if self.senders_of(&lost).iter().any(|source| source.is_connected) {
-                self.ask_older_peers().await;
                 sleep(ANNOUNCEMENT_TIME).await;
             }
             let sources = self.senders_of(&lost);
@@ -150,8 +149,7 @@ impl<'a> RetirementDriver<'a> {
 
     fn announced_writes(self, tree: &Tree, peer: &ClusterId, lost: &ClusterId) -> Option<u64> {
         let holdings = self.links.server()?.peer_holdings(&tree.identity().tree, lost.tag());
-        let announced = holdings.into_iter().find(|(holder, _)| holder == peer).map(|(_, writes)| writes);
-        announced.or_else(|| self.older_peer(tree, peer)?.older_peer_records(lost.tag()))
+        holdings.into_iter().find(|(holder, _)| holder == peer).map(|(_, writes)| writes)
     }
 
     /// Waits until this site has what the connected sources have, or until nothing more arrives.

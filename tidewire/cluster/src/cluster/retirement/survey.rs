@@ -265,23 +265,12 @@ impl RetirementDriver<'_> {
                 .get(&view.site)
                 .map(|(bulletin, _)| bulletin.clone())
                 .unwrap_or_default(),
-            older_version: self.older_peer(tree, &view.site).map(|shipper| {
-                let held = |site: &&ClusterId| {
-                    Some((ClusterId::clone(site), shipper.older_peer_records(site.tag())?))
-                };
-                lost.iter().filter_map(held).collect()
-            }),
             site: view.site,
         });
         TreeSurvey {
             tree: tree.identity().tree.clone(),
             participants: lost.iter().copied().filter(|site| inbox.takes_part(site, tree)).cloned().collect(),
-            own: Survivor {
-                site: self.cluster.id().clone(),
-                interest: tree.interest(),
-                bulletin,
-                older_version: None,
-            },
+            own: Survivor { site: self.cluster.id().clone(), interest: tree.interest(), bulletin },
             others: others.collect(),
         }
     }
@@ -324,27 +313,5 @@ impl RetirementDriver<'_> {
         let link = (peer.clone(), tree.identity().tree.clone());
         let failure = self.links.state.lock().shippers.get(&link).and_then(ShipperHandle::failure);
         failure.is_some_and(|failure| failure.is_tree_missing())
-    }
-
-    /// Returns the shipper to a peer if that peer's version sends no reports.
-    pub(super) fn older_peer(self, tree: &Tree, peer: &ClusterId) -> Option<ShipperHandle> {
-        if tree.reports().exchanges_reports(peer) != Some(false) {
-            return None;
-        }
-        self.links.state.lock().shippers.get(&(peer.clone(), tree.identity().tree.clone())).cloned()
-    }
-
-    /// Reconnects to the peers of an older version, which say how many writes they have only in a handshake.
-    pub(super) async fn ask_older_peers(self) {
-        let mut older = BTreeSet::new();
-        for tree in self.cluster.trees() {
-            let sites = tree.reports().sites().into_iter().map(|view| view.site);
-            older.extend(sites.filter(|site| self.older_peer(&tree, site).is_some()));
-        }
-        for peer in older {
-            if let Err(error) = self.cluster.restart_peer(peer.as_str()).await {
-                tracing::warn!(%peer, %error, "cannot ask a peer of an older version which writes it has");
-            }
-        }
     }
 }

@@ -43,7 +43,7 @@ fn sort(table: &NoticeTable, notices: &[Notice]) -> SortedNotices {
 fn survivor(site: &str, writes: u64, notices: &[Notice]) -> Survivor {
     let standings = [(id("c"), Standing { writes, ..Standing::default() })].into();
     let bulletin = Bulletin { notices: notices.to_vec(), standings, ..Bulletin::default() };
-    Survivor { site: id(site), interest: Interest::all(), bulletin, older_version: None }
+    Survivor { site: id(site), interest: Interest::all(), bulletin }
 }
 
 /// Returns the progress of retiring `c` as `a` sees it, and the step that `a` takes.
@@ -101,21 +101,6 @@ fn a_survivor_counts_only_once_it_refuses_every_lost_site_in_this_retirement() {
     assert_eq!(decide(&notices, 5, survivor("b", 5, &notices[..1])).1, None, "d may still forward more");
     let before_readmission = [retires(1, "a", "c"), retires(3, "a", "d")];
     assert_eq!(decide(&notices, 5, survivor("b", 5, &before_readmission)).1, None);
-}
-
-#[test]
-fn an_older_peer_is_named_and_is_waited_for_only_if_it_has_more() {
-    let notices = [retires(1, "a", "c")];
-    let older =
-        |writes| Survivor { older_version: Some([(id("c"), writes)].into()), ..survivor("b", 0, &[]) };
-    let (behind, step) = decide(&notices, 5, older(4));
-    let advice = behind.older_peers(&id("a")).pop_first().expect("b is named");
-    assert!(advice.contains("peers reseed a") && advice.contains("peers seal c"), "{advice}");
-    assert_eq!(step, Some(Step::Seal));
-
-    let (ahead, step) = decide(&notices, 5, older(6));
-    let obstacle = ahead.obstacles(|_| true).pop_first().expect("b has more");
-    assert!(obstacle.contains("`tidewire peers reseed b --tree t` on a") && step.is_none(), "{obstacle}");
 }
 
 #[test]

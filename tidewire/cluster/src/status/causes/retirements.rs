@@ -69,11 +69,6 @@ causes! {
         remedy: "{peer} holds only some keys of the tree (interest), so it cannot forward them; read the values that you need \
             there, and write them again",
     }
-    /// A peer cannot forward the retired site's last writes.
-    HOLDER_OUTDATED = "retirement.holder_outdated", RETIRED_WRITES_MISSING {
-        message: NOT_FORWARDED.message,
-        remedy: "{peer} runs an older version, so run `tidewire peers reseed {peer} --tree {tree}` on {site}",
-    }
     /// Two sites have retired each other, and both accept writes.
     MUTUAL = "retirement.mutual", RETIREMENT_DISPUTED {
         message: "{peer} and this site have retired each other, so this site ignores its notice",

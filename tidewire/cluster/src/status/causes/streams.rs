@@ -59,17 +59,6 @@ causes! {
         message: "consumer {consumer} of tree {tree} has been stuck for {seconds} s: {error}",
         remedy: "see also `tidewire consumers show {consumer} --tree {tree}`",
     }
-    /// The consumer's home runs a release without webhooks and endless retries.
-    CONSUMER_HOME_OUTDATED = "consumer.home_outdated", CONSUMER_FAILING {
-        message: "consumer {consumer} of tree {tree} retries forever or is a webhook, but its home {home} runs an older version \
-            that supports neither",
-        remedy: "upgrade {home}, or run `tidewire consumers move {consumer} --to {site} --tree {tree}` there",
-    }
-    /// The consumer's home is outdated and unreachable.
-    CONSUMER_HOME_DOWN = "consumer.outdated_home_down", CONSUMER_FAILING {
-        message: CONSUMER_HOME_OUTDATED.message,
-        remedy: "upgrade {home} and reconnect it, or run `tidewire peers retire {home}` if it is lost",
-    }
     /// The consumer's home is sealed, so its items wait. See `docs/data/consumers.md`.
     CONSUMER_HOME_SEALED = "consumer.home_sealed", CONSUMER_HOME_SEALED {
         explains: &[kinds::CONSUMER_FAILING, kinds::CONSUMER_STALLED],

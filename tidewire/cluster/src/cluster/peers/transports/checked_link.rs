@@ -91,11 +91,6 @@ impl Outgoing {
     }
 }
 
-/// Returns whether a frame is a refusal that damage explains, on a link without checksums.
-fn blames_frame(frame: &Frame) -> bool {
-    matches!(refusal_kind(frame), Some(RefusalKind::Malformed | RefusalKind::Checksum))
-}
-
 fn refusal_kind(frame: &Frame) -> Option<RefusalKind> {
     let Some(Body::Refusal(refusal)) = &frame.body else { return None };
     RefusalKind::from_name(&refusal.kind)
@@ -110,9 +105,6 @@ struct CheckedSender {
 impl LinkSender for CheckedSender {
     async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
         let mut outgoing = self.outgoing.lock().await;
-        if blames_frame(&frame) && self.health.is_custom() && outgoing.checks.lock().is_peer_older() {
-            self.health.note_damage("a frame from an older release was invalid");
-        }
         outgoing.send(frame).await.inspect_err(|error| self.health.note_link_error(error))
     }
 
@@ -137,9 +129,9 @@ struct CheckedReceiver {
 impl CheckedReceiver {
     /// Returns the frame if the session may act on it.
     fn take(&mut self, mut frame: Frame) -> Option<Frame> {
-        let (is_first_of_caller, is_greeted, verdict, is_peer_older) = {
+        let (is_first_of_caller, verdict, is_peer_older) = {
             let mut checks = self.checks.lock();
-            (checks.is_stranger(), checks.is_greeted(), checks.check(&mut frame), checks.is_peer_older())
+            (checks.is_stranger(), checks.check(&mut frame), checks.is_peer_older())
         };
         match verdict {
             Verdict::Repeated => self.health.note_repeat(&self.peer),
@@ -151,17 +143,16 @@ impl CheckedReceiver {
                     "the first frame of a caller was damaged",
                 ));
             }
+            // Its link is being refused, and the transport is not to blame.
+            Verdict::Damaged if is_peer_older => {
+                self.failure = Some(LinkError::new(LinkErrorKind::Protocol, "the peer sends no checksums"));
+            }
             Verdict::Damaged => self.fail(&format!("a frame from {} was damaged", self.peer)),
             Verdict::Next if refusal_kind(&frame) == Some(RefusalKind::Damaged) => {
                 let finding = format!("frames to {} were damaged, missing or out of order", self.peer);
                 self.failure = Some(self.health.note_damage(&finding));
             }
             Verdict::Next => {
-                // An older release also calls a first frame malformed if it does not know its kind.
-                if is_peer_older && is_greeted && self.health.is_custom() && blames_frame(&frame) {
-                    let finding = format!("{}, an older release, refused a frame as invalid", self.peer);
-                    self.health.note_damage(&finding);
-                }
                 if is_first_of_caller
                     && let Some(Ok(name)) = hello_in(&mut frame).map(|hello| ClusterId::new(&hello.cluster))
                 {
@@ -180,10 +171,7 @@ impl CheckedReceiver {
 
     fn end_with(&mut self, error: LinkError) {
         self.failure = Some(error);
-        // An older release would conclude from a refusal that none of its forwarded appends was stored.
-        if !self.checks.lock().is_peer_older() {
-            self.farewell_until = Some(Instant::now() + extend_timeout(FAREWELL, self.inner.round_trip()));
-        }
+        self.farewell_until = Some(Instant::now() + extend_timeout(FAREWELL, self.inner.round_trip()));
     }
 
     /// Tells the remote end why the link ends, and waits for it to close. Dropping the link at once could fail the

@@ -1,13 +1,14 @@
 //! [`FrameChecks`]: puts a checksum on each frame that a link sends, and checks those that it receives.
 //!
 //! The checksum travels in the upper half of a frame's session number, mixed with the frame's position on the link.
-//! Older releases require session 0 in the caller's first frame, so its checksum is a capability of the Hello, which they
-//! ignore.
+//! The caller's first frame has session 0, so its checksum is a capability of the Hello.
 //!
+//! Release 0.3 and earlier use no checksums. Only their handshake passes, so that the link is refused with the upgrade step.
 //! The first frame in each direction says in two separate places that its sender uses checksums. A frame that has only
-//! one of them is damaged, so damage does not make a site look like an older release. `docs/internals/format.md` has the details.
+//! one of them is damaged, so damage does not make a site look like such a release. `docs/internals/format.md` has the details.
 
 use tidewire_core::transport::frame_checksum::frame_checksum;
+use tidewire_core::transport::is_older_release;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 
 /// The capability that offers checksums. In a Hello it is followed by the number of the link.
@@ -49,7 +50,7 @@ pub(super) struct FrameChecks {
     end: LinkEnd,
     /// The checksum of the caller's first frame. It seeds all later ones, so a frame of another link does not pass.
     seed: u32,
-    /// Whether the first frame of the remote end has shown that it uses no checksums.
+    /// Whether the first frame of the remote end has shown that it uses no checksums. No further frame passes.
     is_peer_older: bool,
     sent: u64,
     received: u64,
@@ -69,26 +70,16 @@ impl FrameChecks {
         self.end == LinkEnd::Callee && self.received == 0
     }
 
-    /// Returns whether the first frame of the remote end has arrived.
-    pub(super) fn is_greeted(&self) -> bool {
-        self.received > 0
-    }
-
     /// Prepares the next frame to send. Call [`count_sent`](Self::count_sent) once the transport has taken it.
     pub(super) fn protect(&mut self, frame: &mut Frame) {
         match (self.end, self.sent) {
             (LinkEnd::Caller(link), 0) => return self.offer(frame, link),
-            // If damage has hidden the offer, this marker tells the caller. An older caller ignores it in a Welcome.
-            (LinkEnd::Callee, 0) if !self.is_peer_older || matches!(frame.body, Some(Body::Welcome(_))) => {
-                add_marker(frame);
-            }
+            _ if self.is_peer_older => return,
+            (LinkEnd::Callee, 0) => add_marker(frame),
             _ => {}
         }
-        // A caller sends appends before it has a reply. Older releases do not look at their session number.
-        if !self.is_peer_older {
-            let sum = frame_checksum(self.seed_of(self.end == LinkEnd::Callee), frame);
-            frame.session |= stamp(sum, self.sent) << 32;
-        }
+        let sum = frame_checksum(self.seed_of(self.end == LinkEnd::Callee), frame);
+        frame.session |= stamp(sum, self.sent) << 32;
     }
 
     pub(super) fn count_sent(&mut self) {
@@ -100,11 +91,10 @@ impl FrameChecks {
         let found = frame.session >> 32;
         frame.session &= SESSION_BITS;
         let verdict = match (self.end, found) {
-            (_, 0) if self.is_peer_older => Verdict::Next,
             _ if self.is_peer_older => Verdict::Damaged,
             (LinkEnd::Callee, 0) => self.check_hello(frame),
             (LinkEnd::Callee, _) if self.received == 0 => Verdict::Damaged,
-            (LinkEnd::Caller(_), 0) if self.received == 0 && is_reply_without_marker(frame) => {
+            (LinkEnd::Caller(_), 0) if self.received == 0 && is_older_reply(frame) => {
                 self.is_peer_older = true;
                 Verdict::Next
             }
@@ -132,7 +122,7 @@ impl FrameChecks {
         let Some(hello) = hello_in(frame) else { return Verdict::Damaged };
         // The remains of either capability count as an offer.
         let is_offer = |name: &String| name.contains("checksum") || name.contains("crc32c");
-        if is_first && !hello.capabilities.iter().any(is_offer) {
+        if is_first && !hello.capabilities.iter().any(is_offer) && is_older_release(&hello.capabilities) {
             self.is_peer_older = true;
             return Verdict::Next;
         }
@@ -214,10 +204,16 @@ fn take_marker(frame: &mut Frame) -> Option<bool> {
     })
 }
 
-fn is_reply_without_marker(frame: &mut Frame) -> bool {
-    let is_consistent =
-        !matches!(&frame.body, Some(Body::Welcome(welcome)) if welcome.session != frame.session);
-    is_consistent && take_marker(frame) == Some(false)
+/// Returns whether a first reply without a checksum is the answer of an older release to a Hello.
+fn is_older_reply(frame: &mut Frame) -> bool {
+    let is_answer = match &frame.body {
+        Some(Body::Welcome(welcome)) => {
+            welcome.session == frame.session && is_older_release(&welcome.capabilities)
+        }
+        Some(Body::Refusal(_) | Body::Goodbye(_)) => true,
+        _ => false,
+    };
+    is_answer && take_marker(frame) == Some(false)
 }
 
 #[cfg(test)]

@@ -69,7 +69,7 @@ fn damaged(frame: &Frame) -> Vec<Frame> {
 fn a_first_frame_arrives_unchanged_and_no_damage_makes_it_pass() {
     for frame in first_frames() {
         let sent = send(&mut FrameChecks::new(LinkEnd::Caller(1)), &frame);
-        assert_eq!(sent.session, 0, "older releases require this");
+        assert_eq!(sent.session, 0);
         let (mut callee, mut received) = (FrameChecks::new(LinkEnd::Callee), sent.clone());
         assert_eq!((callee.check(&mut received), received), (Verdict::Next, frame));
         assert_eq!(callee.check(&mut sent.clone()), Verdict::Repeated);
@@ -117,23 +117,25 @@ fn a_frame_passes_only_at_its_own_position_on_its_own_link() {
 }
 
 #[test]
-fn an_older_release_gets_and_sends_frames_without_checksums() {
+fn only_the_handshake_of_an_older_release_passes_without_checksums() {
     for reply in first_replies() {
-        let (mut caller, mut received) = (greeted(1).0, reply.clone());
-        assert_eq!((caller.check(&mut received), &received), (Verdict::Next, &reply));
-        assert_eq!(send(&mut caller, &page(&["one"])), page(&["one"]));
-
-        let mut callee = FrameChecks::new(LinkEnd::Callee);
-        assert_eq!(callee.check(&mut first_frames()[0]), Verdict::Next);
-        assert!(send(&mut callee, &reply) == reply || reply == welcome());
-        assert_eq!(callee.check(&mut page(&["one"])), Verdict::Next);
+        let is_answer = matches!(reply.body, Some(Body::Welcome(_) | Body::Refusal(_) | Body::Goodbye(_)));
+        let mut caller = greeted(1).0;
+        assert_eq!(caller.check(&mut reply.clone()) == Verdict::Next, is_answer, "{reply:?}");
+        assert_eq!(caller.check(&mut page(&["one"])), Verdict::Damaged);
     }
+    let (mut callee, refusal) = (FrameChecks::new(LinkEnd::Callee), &first_replies()[0]);
+    assert_eq!(callee.check(&mut first_frames()[0]), Verdict::Next);
+    assert_eq!(&send(&mut callee, refusal), refusal);
+    assert_eq!(callee.check(&mut page(&["one"])), Verdict::Damaged);
 }
 
 #[test]
-fn a_link_whose_offer_was_lost_entirely_does_not_continue_without_checksums() {
-    let (mut caller, mut callee) = (greeted(1).0, FrameChecks::new(LinkEnd::Callee));
-    assert_eq!(callee.check(&mut first_frames()[0]), Verdict::Next);
-    assert_eq!(callee.check(&mut send(&mut caller, &first_frames()[2])), Verdict::Damaged);
-    assert_eq!(caller.check(&mut send(&mut callee, &welcome())), Verdict::Damaged);
+fn a_current_release_whose_offer_or_marker_was_lost_entirely_is_not_taken_for_an_older_one() {
+    let capabilities = vec![wire::RECEIPTS.to_owned()];
+    let hello = wire::Hello { capabilities: capabilities.clone(), ..hello() };
+    let verdict = FrameChecks::new(LinkEnd::Callee).check(&mut Frame::new(0, Body::Hello(hello)));
+    assert_eq!(verdict, Verdict::Damaged);
+    let welcome = wire::Welcome { session: 3, capabilities, ..Default::default() };
+    assert_eq!(greeted(1).0.check(&mut Frame::new(3, Body::Welcome(welcome))), Verdict::Damaged);
 }
