@@ -1,7 +1,7 @@
-//! What released versions say on a link is understood, and nothing is said to them that they do not know.
+//! What the last release says on a link is understood, and nothing is said to it that it does not know.
 //!
-//! `golden/frames` has a file for each released version: the frames of a link between two of its clusters. Before a version is
-//! released, `TIDEWIRE_RELEASE=NAME cargo test -p tidewire-tests frames` writes its own.
+//! `golden/frames` has the frames of a link between two sites of that release. Before a version is released,
+//! `TIDEWIRE_RELEASE=NAME cargo test -p tidewire-tests frames` writes its own file.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files of the source tree")]
 
 use std::path::{Path, PathBuf};
@@ -149,7 +149,7 @@ fn read(mut file: &[u8]) -> Vec<(bool, Vec<u8>)> {
     frames
 }
 
-/// The files of all released versions, and a link of today.
+/// The file of the last release, and a link of today.
 async fn links() -> Vec<(String, Vec<(bool, Vec<u8>)>)> {
     let today = record().await;
     if let Ok(name) = std::env::var("TIDEWIRE_RELEASE") {
@@ -251,22 +251,18 @@ fn a_released_version_gets_no_more_than_it_can_read() {
             let hello = link.receiver.receive().await.expect(&name).expect("a hello");
             let Some(Body::Hello(hello)) = hello.body else { panic!("{name}: {hello:?}") };
             assert!((hello.protocol_min..=hello.protocol_max).contains(&1), "{name} speaks version 1");
-            link.sender.send(welcome.clone()).await.expect(&name);
-            let Some(Body::Welcome(welcome)) = welcome.body else { unreachable!("it was looked for") };
-            let packs = welcome.capabilities.iter().any(|capability| capability == "zstd");
-            let reports = welcome.capabilities.iter().any(|capability| capability == "reports");
-            let holdings = welcome.capabilities.iter().any(|capability| capability == "holdings");
-            let page = loop {
+            let Some(Body::Welcome(expected)) = &welcome.body else { unreachable!("it was looked for") };
+            let is_listed = |it: &String| hello.capabilities.contains(it) || it.starts_with("home-starts:");
+            assert!(expected.capabilities.iter().all(is_listed), "{name} expects more than {hello:?}");
+            link.sender.send(welcome).await.expect(&name);
+            loop {
                 let frame = link.receiver.receive().await.expect(&name).expect("the link goes on");
                 match frame.body {
-                    Some(Body::Page(page)) => break page,
-                    Some(Body::Heartbeat(_)) => {}
-                    Some(Body::Reports(_)) if reports => {}
-                    Some(Body::Holdings(_)) if holdings => {}
+                    Some(Body::Page(_)) => break,
+                    Some(Body::Heartbeat(_) | Body::Reports(_) | Body::Holdings(_)) => {}
                     other => panic!("{name} does not know {other:?} here"),
                 }
-            };
-            assert!(packs || page.packed.is_empty(), "{name}");
+            }
             here.abort().await;
         }
     });

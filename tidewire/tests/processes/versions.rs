@@ -1,10 +1,10 @@
 //! Servers are upgraded one at a time, in any order, under load, and set back. A peer of either version counts as a
-//! replica.
+//! replica. A release before the previous one is refused until it is upgraded.
 #![expect(clippy::disallowed_methods, reason = "real servers have real files and the real clock")]
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tidewire::Hlc;
 
@@ -26,6 +26,29 @@ pub(super) fn start(server: &mut Server, binary: &PathBuf) {
     server.start_with(command);
 }
 
+/// Starts two sites that are peers of each other.
+fn pair(binaries: [&PathBuf; 2]) -> [Server; 2] {
+    let mut servers = ["a", "b"].map(Server::new);
+    let ports = servers.each_ref().map(|server| (server.id(), server.replication_port()));
+    servers[0].configure(&ports[1..], "");
+    servers[1].configure(&ports[..1], "");
+    servers.iter_mut().zip(binaries).for_each(|(server, binary)| start(server, binary));
+    servers
+}
+
+fn restart(server: &mut Server, binary: &PathBuf) {
+    server.terminate();
+    assert_eq!(server.ended(60).code(), Some(0));
+    start(server, binary);
+}
+
+/// Runs a command that must succeed, and returns its output.
+fn run(server: &Server, line: &str) -> String {
+    let (code, output) = server.tidewire(&line.split(' ').collect::<Vec<_>>());
+    assert_eq!(code, Some(0), "{line} on {}: {output}", server.id());
+    output
+}
+
 /// Writes a key that asks for two replicas, and returns the command's exit code and output.
 fn put_with_replicas(server: &Server, key: &str, wait: &str) -> (Option<i32>, String) {
     server.tidewire(&["put", TREE, key, "1", "--replicas", "2", "--wait", wait])
@@ -41,13 +64,8 @@ fn check_counts_as_replica(writer: &Server, peer: &Server, key: &str) {
 #[test]
 fn neighbouring_versions_work_together_under_load_in_any_order_of_upgrades() {
     let (versions, random) = ([other(), PathBuf::from(OWN)], random("versions"));
-    let mut servers = ["a", "b"].map(Server::new);
-    let ports = servers.each_ref().map(|server| (server.id(), server.replication_port()));
-    servers[0].configure(&ports[1..], "");
-    servers[1].configure(&ports[..1], "");
-    let mut runs = [0, 0];
-    servers.iter_mut().for_each(|server| start(server, &versions[0]));
-    let (stream, mut counted) = (Stream::default(), 0);
+    let (mut servers, mut runs) = (pair([&versions[0]; 2]), [0, 0]);
+    let stream = Stream::default();
     for change in 0..sized(4, 24) {
         // The first changes go through all four pairs of versions.
         let at = if change < 4 { change % 2 } else { usize::from(random.chance(0.5)) };
@@ -57,7 +75,7 @@ fn neighbouring_versions_work_together_under_load_in_any_order_of_upgrades() {
             let enough = stream.count() + more;
             eventually("writes are acknowledged", 60, || (stream.count() >= enough).then_some(()));
         };
-        let alone = std::thread::scope(|scope| {
+        let (code, output) = std::thread::scope(|scope| {
             let writers = stream.start(scope, stays);
             enough(200);
             if random.chance(0.5) {
@@ -66,7 +84,7 @@ fn neighbouring_versions_work_together_under_load_in_any_order_of_upgrades() {
             } else {
                 changed.kill();
             }
-            let alone = (runs[1 - at] == 1).then(|| put_with_replicas(stays, "alone", "100ms"));
+            let alone = put_with_replicas(stays, "alone", "100ms");
             runs[at] = 1 - runs[at];
             start(changed, &versions[runs[at]]);
             enough(200);
@@ -74,30 +92,94 @@ fn neighbouring_versions_work_together_under_load_in_any_order_of_upgrades() {
             writers.into_iter().for_each(|writer| writer.join().expect("no writer panics"));
             alone
         });
-        if let Some((code, output)) = alone {
-            assert!(
-                code == Some(1) && output.contains("only 1 of 2 sites"),
-                "a stopped peer counted: {output}"
-            );
-        }
-        // Only this version is sure to know the header.
-        for (writer, peer, side) in [(&*changed, &*stays, at), (&*stays, &*changed, 1 - at)] {
-            if runs[side] == 1 {
-                check_counts_as_replica(writer, peer, &format!("replicated-{change}-{side}"));
-                counted += usize::from(runs[1 - side] == 0);
-            }
-        }
+        assert!(code == Some(1) && output.contains("only 1 of 2 sites"), "a stopped peer counted: {output}");
+        check_counts_as_replica(changed, stays, &format!("replicated-{change}-changed"));
+        check_counts_as_replica(stays, changed, &format!("replicated-{change}-stays"));
         eventually("both hold the same", 60, || {
             let digests = [changed.api().digest()?, stays.api().digest()?];
             (digests[0] == digests[1]).then_some(())
         });
         stream.assert_kept(changed);
     }
-    assert!(counted >= 2, "the other version was a replica for each of the two servers");
-    println!(
-        "{} writes acknowledged, all kept on both; the other version counted as a replica {counted} times",
-        stream.count()
-    );
+    println!("{} writes acknowledged, all kept on both", stream.count());
+}
+
+/// Waits until a link is refused with the upgrade step, and health says so too.
+fn await_refusal(server: &Server, peer: &str, direction: &str) {
+    const ADVICE: &str = "upgrade every site to 0.6 first, or stop all sites and upgrade them together";
+    eventually(&format!("{} shows the upgrade step for its {direction} link", server.id()), 60, || {
+        let status = server.api().json("/v1/status")?;
+        let link = server.api().peer(peer, direction)?;
+        let is_refused = link["state"] == "refused" && link["reason"].as_str()?.contains(ADVICE);
+        (is_refused && status["problems"].to_string().contains(ADVICE)).then_some(())
+    });
+}
+
+/// Does nothing unless `TIDEWIRE_TOO_OLD` names the binary of release 0.5.
+#[test]
+fn release_0_5_is_refused_in_both_directions_until_it_is_upgraded() {
+    let Some(too_old) = std::env::var_os("TIDEWIRE_TOO_OLD").map(PathBuf::from) else { return };
+    let own = PathBuf::from(OWN);
+    for has_linked in [false, true] {
+        let [mut a, mut b] = pair([if has_linked { &too_old } else { &own }, &too_old]);
+        if has_linked {
+            for (writer, reader) in [(&a, &b), (&b, &a)] {
+                assert!(writer.api().wrote(&format!("early-{}", writer.id()), "1"));
+                eventually("release 0.5 links", 60, || reader.api().value(&format!("early-{}", writer.id())));
+            }
+            restart(&mut a, &own);
+        }
+        let before = [&a, &b].map(|server| {
+            let mut expected = server.api().scan();
+            eventually("the site accepts writes", 60, || server.api().wrote(server.id(), "1").then_some(()));
+            expected.insert(server.id().to_owned(), "1".to_owned());
+            expected
+        });
+        await_refusal(&a, "b", "send");
+        await_refusal(&a, "b", "receive");
+        await_refusal(&b, "a", "send");
+        assert_eq!([&a, &b].map(|server| server.api().scan()), before, "a refused link has changed data");
+
+        restart(&mut b, &other());
+        for (writer, reader) in [(&a, &b), (&b, &a)] {
+            eventually("the link resumes by itself", 90, || reader.api().value(writer.id()));
+        }
+        assert_eq!(a.api().digest(), b.api().digest());
+    }
+}
+
+#[test]
+fn neighbouring_versions_merge_deadlines_without_a_notice() {
+    let (old, new) = (other(), PathBuf::from(OWN));
+    for binaries in [[&old, &new], [&new, &old]].into_iter().take(sized(1, 2)) {
+        let [a, b] = &pair(binaries);
+        let exchange = |key: &str| {
+            check_counts_as_replica(a, b, &format!("{key}-a"));
+            check_counts_as_replica(b, a, &format!("{key}-b"));
+        };
+        let statuses = || [a, b].map(|server| server.api().json("/v1/status").expect("a status"));
+        exchange("linked");
+        // Release 0.6 merges deadlines only once it has the report of its peer.
+        eventually("no site awaits an upgrade", 60, || {
+            statuses().iter().all(|status| status.get("awaited_upgrades").is_none()).then_some(())
+        });
+        run(a, "increment t hits --replicas 2 --wait 30s");
+        run(a, "peers pause b");
+        run(b, "expire t hits 1h");
+        run(b, "increment t hits");
+        run(a, "expire t hits 5s");
+        let shortened_at = Instant::now();
+        run(a, "peers resume b");
+        exchange("merged");
+        std::thread::sleep(Duration::from_secs(6).saturating_sub(shortened_at.elapsed()));
+        for (server, status) in [a, b].into_iter().zip(statuses()) {
+            assert_eq!(server.api().value("hits").as_deref(), Some("2"), "the longer deadline applies");
+            let features = status["trees"][0]["features"].as_array().expect("the tree has features");
+            assert!(features.contains(&"deadlines".into()), "{status}");
+            let problems = status["problems"].to_string();
+            assert!(!problems.contains("deadline") && !problems.contains("older_release"), "{problems}");
+        }
+    }
 }
 
 /// Starts three sites in a row, of which the middle one relays.

@@ -3,7 +3,7 @@
 use super::add_redis_port;
 use super::client::RespClient;
 use crate::processes::server::Server;
-use crate::processes::{TREE, eventually, random, versions};
+use crate::processes::{eventually, random, versions};
 
 /// Copies a list of random items in one write of nearly 24 MiB, and returns the digest of the tree.
 pub(in crate::processes) fn write_largest(server: &Server, port: u16) -> (String, u64) {
@@ -32,9 +32,6 @@ fn the_largest_write_reaches_a_neighbouring_version_with_a_small_buffer_and_surv
     let port = add_redis_port(&a, "");
     a.start();
     versions::start(&mut b, &versions::other());
-    // A list that is written before release 0.3 has answered would use a feature that it lacks.
-    let (code, output) = a.tidewire(&["put", TREE, "first", "1", "--replicas", "2", "--wait", "60s"]);
-    assert_eq!(code, Some(0), "{output}");
     let digest = write_largest(&a, port);
     await_digest(&b, &digest);
     a.kill();
