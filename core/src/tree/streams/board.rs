@@ -428,6 +428,4 @@ impl Streams {
     pub(in crate::tree) fn is_incomplete(&self) -> bool {
         self.catch_up.get().is_some_and(|check| (check.0)())
     }
-
-    }
 }
