@@ -24,6 +24,8 @@ pub use tidewire_connectors_base::http;
 #[cfg(feature = "jsonl")]
 pub use tidewire_connectors_base::jsonl;
 // Like `accept` and `text_file`, `proxy` is public only so that the `tidewire` crate can use it.
+#[cfg(feature = "json")]
+pub use tidewire_connectors_base::format;
 #[cfg(feature = "tls")]
 #[doc(hidden)]
 pub use tidewire_connectors_base::proxy;
@@ -32,5 +34,3 @@ pub use tidewire_connectors_base::tls;
 pub use tidewire_connectors_base::{InvalidSettings, KeyPrefixes, transports};
 #[doc(hidden)]
 pub use tidewire_connectors_base::{accept, settings, text_file};
-#[cfg(feature = "json")]
-pub use tidewire_connectors_base::{format, json};

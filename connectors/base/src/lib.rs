@@ -41,7 +41,5 @@ pub mod text_file;
 pub mod tls;
 pub mod transports;
 
-#[cfg(feature = "json")]
-pub use format::json;
 pub use invalid::InvalidSettings;
 pub use key_prefixes::KeyPrefixes;

@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
 use serde_json::value::RawValue;
 use tidewire_cluster::record_text::version_text;
-use tidewire_connectors::json::{self, text_or_base64};
+use tidewire_connectors::format::json::{self, text_or_base64};
 use tidewire_core::causal::VersionVector;
 use tidewire_core::error::Error;
 use tidewire_core::id::Version;

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt};
 use serde::Serialize;
 use tidewire_cluster::record_text::version_text;
-use tidewire_connectors::json::{text_or_base64, write_change};
+use tidewire_connectors::format::json::{text_or_base64, write_change};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts, NamedStart, ResolvedMark, Start, Tree};
 use tokio::sync::OwnedSemaphorePermit;

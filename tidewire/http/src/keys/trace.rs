@@ -3,7 +3,7 @@
 use axum::response::Response;
 use serde::Serialize;
 use tidewire_cluster::trace::KeyTrace;
-use tidewire_connectors::json::text_or_base64;
+use tidewire_connectors::format::json::text_or_base64;
 use tidewire_core::error::Error;
 use tidewire_core::tree::Tree;
 

@@ -1,7 +1,7 @@
 //! The JSON representation of subscriptions and their items.
 
 use serde_json::{Value, json};
-use tidewire_connectors::json::text_or_base64;
+use tidewire_connectors::format::json::text_or_base64;
 use tidewire_core::error::Error;
 use tidewire_core::tree::{
     Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, SkippedItem,

@@ -125,7 +125,7 @@ impl Cluster {
         let appended = if append { stream.append_left_out().await? } else { Vec::new() };
         let appended: Vec<String> = appended.iter().map(ToString::to_string).collect();
         let shown = items.iter().map(|item| {
-            let (text, value_base64) = tidewire_connectors::json::text_or_base64(&item.value);
+            let (text, value_base64) = tidewire_connectors::format::json::text_or_base64(&item.value);
             RolledBackItem { offset: item.position.to_string(), value: text.map(str::to_owned), value_base64 }
         });
         let exists = !matches!(stream.local_info(), Ok(None));

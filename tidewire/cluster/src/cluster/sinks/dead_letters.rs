@@ -8,7 +8,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tidewire_connectors::format::RowRedactor;
-use tidewire_connectors::json::text_or_base64;
+use tidewire_connectors::format::json::text_or_base64;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::sink::DeadLetter;
 use tidewire_core::tree::{ChangeView, Tree};

@@ -144,7 +144,8 @@ impl Cluster {
         let resent = self.sink_handle(tree, name)?.resend(keys).await;
         let resent = resent.map_err(|error| of_sink(name, &error))?;
         let next = resent.rest.as_ref().and_then(KeyRange::behind);
-        let (next, next_base64) = next.map_or((None, None), tidewire_connectors::json::text_or_base64);
+        let (next, next_base64) =
+            next.map_or((None, None), tidewire_connectors::format::json::text_or_base64);
         let next = next.map(str::to_owned);
         Ok(ResentKeys { sink: name.to_owned(), tree: tree.to_owned(), keys: resent.keys, next, next_base64 })
     }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tidewire_connectors::json::text_or_base64;
+use tidewire_connectors::format::json::text_or_base64;
 use tidewire_core::error::Error;
 use tidewire_core::tree::{ElementRecord, ValueType};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidewire_connectors::json::text_or_base64;
+use tidewire_connectors::format::json::text_or_base64;
 use tidewire_core::causal::VersionVector;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Version;
