@@ -242,6 +242,7 @@ impl Writer {
         let expires = expires && value.is_some();
         let vanishing = (expires || value.is_none()).then(|| self.unanswered.begin(&keys, None));
         let answer = self.tally.count(tree.commit(Batch::from_iter(keys.iter().map(operation)))).await;
+        let answer = answer.map(|committed| committed.version);
         Asked { keys, end_key: None, value, expires, vanishing, answer }
     }
 

@@ -194,7 +194,7 @@ async fn write(tree: &Tree, salt: u64) -> Result<Token, Error> {
         // All sites write the same keys, but each starts at a different offset.
         let from = first + salt * KEYS / 3;
         let set = |at: u64| Operation::Set(format!("key-{:09}", at % KEYS).into(), value.clone());
-        last = Ok(tree.token(tree.commit_strictly((from..from + BATCH).map(set).collect()).await?));
+        last = Ok(tree.token(tree.commit_strictly((from..from + BATCH).map(set).collect()).await?.version));
     }
     last
 }

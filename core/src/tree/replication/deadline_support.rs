@@ -4,7 +4,6 @@
 
 use super::features::Upgrades;
 use crate::error::Error;
-use crate::id::ClusterId;
 use crate::reports::attachments;
 
 const ATTACHMENT: &str = attachments::DEADLINES.name;
@@ -27,21 +26,5 @@ impl Upgrades<'_> {
     /// Returns `TooLarge` if the report has no room for it.
     pub fn announce_deadline_support(self) -> Result<(), Error> {
         self.reports.attach(ATTACHMENT, &SupportReport { is_supported: true, has_release_0_5: true })
-    }
-
-    /// Returns whether a site is newer than release 0.3, or `None` if it has not reported.
-    pub fn is_site_upgraded(self, site: &ClusterId) -> Option<bool> {
-        if *site == self.identity.cluster {
-            return Some(true);
-        }
-        let report = self.reports.site(site)?.report?;
-        Some(report.attachment::<SupportReport>(ATTACHMENT).is_some_and(|support| support.is_supported))
-    }
-
-    /// Returns whether no site has reported a release before 0.5.
-    pub fn do_all_sites_have_release_0_5(self) -> bool {
-        self.reports.sites().into_iter().filter_map(|view| view.report).all(|report| {
-            report.attachment::<SupportReport>(ATTACHMENT).is_some_and(|support| support.has_release_0_5)
-        })
     }
 }

@@ -22,7 +22,6 @@ use crate::limits::{DiskUse, MAX_KNOWN_CLUSTERS};
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
 use crate::reports::ReportBoard;
 use crate::tree::handle::Tree;
-use crate::tree::streams::CreationChecks;
 use crate::tree::{SeedReader, SeedWish, Staging};
 use crate::wal::Chain;
 

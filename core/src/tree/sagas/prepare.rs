@@ -30,8 +30,8 @@ impl Saga {
     /// # Errors
     /// - `Invalid` if a batch is invalid, appends or pops, or if this site holds only some keys of a tree.
     /// - `NotFound` if a tree is not open.
-    /// - `Conflict` if the saga has ended or belongs to another site, if the step exists with other batches, or if a
-    ///   peer does not support sagas. Also if another site is the home of a tree.
+    /// - `Conflict` if the saga has ended or belongs to another site, if the step exists with other batches, or if
+    ///   another site is the home of a tree.
     /// - `TooLarge` if a batch exceeds `max_record_bytes`, or all steps together exceed the limits of one batch.
     /// - `Busy` if a tree has too many open sagas, and otherwise the errors of [`Tree::put`].
     pub async fn prepare<N: Into<String>>(

@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::id::Version;
-use tidewire_core::tree::{Operation, PutOptions, Token, Tree, ValueType};
+use tidewire_core::tree::{Batch, Operation, PutOptions, Token, Tree, ValueType};
 
 pub(super) use self::scan::scanned_prefix;
 use super::api::Api;

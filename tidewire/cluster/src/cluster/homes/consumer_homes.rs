@@ -28,9 +28,7 @@ impl OwnedWork for ConsumerHomes {
     }
 
     fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
-        cluster.check_can_be_home(tree, heir)?;
-        // The lost site is one of the others.
-        check_options(tree, heir.as_str(), |home, _| home != cluster.id().as_str() && home != heir.as_str())
+        cluster.check_can_be_home(tree, heir)
     }
 
     async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
