@@ -63,7 +63,6 @@ pub use protocol::certificates::RefusedCaller;
 pub use protocol::rights::PeerRights;
 pub use settings::Settings;
 
-#[doc(hidden)]
 pub use {
     apply::levelling::LevellingRequest,
     links::clients::{ClientHandler, ClientPermit, REDIS_CONNECTION},

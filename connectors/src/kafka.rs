@@ -3,7 +3,6 @@
 //! Delivery is at least once or exactly once. The messages for each key are in log order, and none is skipped. Writes
 //! that lost a conflict produce no message. `docs/connect/kafka.md` explains what this means for consumers of the topic.
 
-#[doc(hidden)]
 pub use tidewire_connectors_kafka::causes;
 /// The Kafka client library, re-exported with the version and features that the sink uses.
 pub use tidewire_connectors_kafka::rdkafka;

@@ -14,10 +14,8 @@ mod missing_feature;
 pub mod postgres;
 pub mod stores;
 
-#[doc(hidden)]
 pub use missing_feature::missing_feature;
 #[cfg(feature = "json")]
-#[doc(hidden)]
 pub use tidewire_connectors_base::event_sink;
 #[cfg(feature = "http")]
 pub use tidewire_connectors_base::http;
@@ -27,10 +25,8 @@ pub use tidewire_connectors_base::jsonl;
 #[cfg(feature = "json")]
 pub use tidewire_connectors_base::format;
 #[cfg(feature = "tls")]
-#[doc(hidden)]
 pub use tidewire_connectors_base::proxy;
 #[cfg(feature = "tls")]
 pub use tidewire_connectors_base::tls;
 pub use tidewire_connectors_base::{InvalidSettings, KeyPrefixes, transports};
-#[doc(hidden)]
 pub use tidewire_connectors_base::{accept, settings, text_file};

@@ -2,9 +2,7 @@
 //!
 //! The store in PostgreSQL is opened with [`stores::open`](crate::stores::open).
 
-#[doc(hidden)]
 pub use tidewire_connectors_postgres::causes;
-#[doc(hidden)]
 pub use tidewire_connectors_postgres::files_in_url;
 pub use tidewire_connectors_postgres::{
     FirstCopy, OnLargeRow, OnMigration, OnTransientRow, PostgresSink, PostgresSinkConfig, PostgresSource,

@@ -46,5 +46,4 @@ pub use tidewire_core_log::{
     backoff, causal, clock, dead_letters, disk, error, health, id, latest, limits, meta, metrics, random,
     record, tasks, units, wal,
 };
-#[doc(hidden)]
 pub use tidewire_core_log::{heap, logging, opaque, ownership, rarely_set, small_map};

@@ -214,7 +214,6 @@ impl ShipError {
     }
 
     /// Returns the kind of the refusal, if this is one and this version knows the kind.
-    #[doc(hidden)]
     pub fn refusal_kind(&self) -> Option<RefusalKind> {
         let Self::Refused { kind, .. } = self else { return None };
         RefusalKind::from_name(kind)
@@ -226,14 +225,12 @@ impl ShipError {
     }
 
     /// Returns whether the peer refuses the link because it has no such tree.
-    #[doc(hidden)]
     pub fn is_tree_missing(&self) -> bool {
         self.refusal_kind() == Some(RefusalKind::UnknownTree)
             && matches!(self.refusal_cause(), Some(RefusalCause::NoSuchTree(_)))
     }
 
     /// Returns whether the peer refuses the log of the site `me`, because it knows an earlier log of that site.
-    #[doc(hidden)]
     pub fn is_log_recreated(&self, me: &ClusterId) -> bool {
         match self.refusal_kind() {
             // The kind is also used for the logs of third sites.
@@ -245,7 +242,6 @@ impl ShipError {
     }
 
     /// Returns whether the peer refuses this site, because a second process has connected to it with the same ID.
-    #[doc(hidden)]
     pub fn is_site_duplicate(&self) -> bool {
         self.refusal_kind() == Some(RefusalKind::TwoCopies)
             && self.refusal_cause() == Some(RefusalCause::TwoProcesses)

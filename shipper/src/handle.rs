@@ -72,7 +72,6 @@ impl ShipperHandle {
 
     /// Declares that the shipper's links end at `intermediary` instead of the peer. The returned handle includes it in
     /// the status and stops it with the shipper. Requests that need an answer from the peer are refused.
-    #[doc(hidden)]
     #[must_use]
     pub fn through(self, intermediary: Arc<dyn Intermediary>) -> Self {
         self.peer.refuse_requests();
@@ -105,7 +104,6 @@ impl ShipperHandle {
     }
 
     /// Returns how often the peer has acknowledged more records since this shipper was created.
-    #[doc(hidden)]
     pub fn advances(&self) -> u64 {
         self.board.advances()
     }
@@ -119,19 +117,16 @@ impl ShipperHandle {
 
     /// Returns whether, when the last session opened, the peer had received writes that this site lost in a restore, and
     /// had not applied them. Call it after [`status`](Self::status), so that it describes that session or a later one.
-    #[doc(hidden)]
     pub fn peer_holds_lost_writes(&self) -> bool {
         self.board.holds_lost_writes()
     }
 
     /// Describes each third site whose writes are not forwarded, because the peer has another history of its log.
-    #[doc(hidden)]
     pub fn conflicting_origins(&self) -> Vec<String> {
         self.conflicts.lock().clone()
     }
 
     /// Returns a client for the peer's copy of the tree, for comparing it with the local one.
-    #[doc(hidden)]
     pub fn replica(&self) -> Arc<dyn Replica> {
         self.peer.clone()
     }

@@ -91,7 +91,6 @@ pub use compression::Compression;
 pub use error::ShipError;
 pub use forward::Forward;
 pub use handle::{ShipperHandle, spawn};
-#[doc(hidden)]
 pub use intermediary::Intermediary;
 pub use metrics::ShipperMetrics;
 pub use rate::RateLimit;

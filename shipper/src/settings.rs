@@ -57,10 +57,8 @@ pub struct Settings {
     pub readable: Interest,
     /// Signalled whenever the peer refuses the link because it has sealed or retired this site, or has another history
     /// of its log.
-    #[doc(hidden)]
     pub sealed: Option<Arc<Latest<()>>>,
     /// Set when the peer refuses the link because it has paused this site, and cleared when it accepts a link.
-    #[doc(hidden)]
     pub paused: Option<Arc<AtomicBool>>,
     /// The settings of the pump that drives the shipper. By default, an error that needs a change to the settings or to
     /// the peer is retried every 30 s.

@@ -145,7 +145,6 @@ impl Applier {
 
     /// Applies nothing until the result is dropped, and then ends all sessions and drops their unapplied pages. Returns
     /// `None` if the applier has stopped.
-    #[doc(hidden)]
     pub async fn pause(&self) -> Option<oneshot::Sender<()>> {
         let (paused, guard) = oneshot::channel();
         let _done = self.schedule_exclusive(Work::Pause(paused)).await?;

@@ -58,7 +58,6 @@ impl Applier {
 
     /// Returns a flag for the shipper to `peer` to set while that peer has paused this site. The peer's writes are not
     /// requested from relays until the flag is cleared or dropped.
-    #[doc(hidden)]
     pub fn pause_flag(&self, peer: &ClusterId) -> Arc<AtomicBool> {
         let flag = Arc::new(AtomicBool::new(false));
         self.gaps().watch_pause(peer.tag(), Arc::downgrade(&flag));
@@ -66,7 +65,6 @@ impl Applier {
     }
 
     /// Sets the peers that have said that they do not have this tree. A partial seed does not wait for their links.
-    #[doc(hidden)]
     pub fn set_peers_without_tree(&self, peers: BTreeSet<OriginTag>) {
         *self.0.peers_without_tree.lock() = peers;
     }
@@ -77,26 +75,22 @@ impl Applier {
 
     /// Sets whether the site has a new data directory that has not caught up yet. Such a site fetches everything that
     /// its peers have, with a seed if necessary. Call this before any peer is allowed.
-    #[doc(hidden)]
     pub fn set_site_is_new(&self, is_new: bool) {
         self.gaps().set_site_is_new(is_new);
     }
 
     /// Sets the signal that announces each new link from a peer. Only the first call counts.
-    #[doc(hidden)]
     pub fn announce_links_to(&self, signal: Arc<Latest<()>>) {
         _ = self.0.connections.set(signal);
     }
 
     /// Returns whether `peer` has a link that sends the tree here, or had one a moment ago.
-    #[doc(hidden)]
     pub fn is_linked_with(&self, peer: &ClusterId) -> bool {
         self.gaps().sources().any(|(id, source)| id == peer && source.is_connected(Instant::now()))
     }
 
     /// Returns how many of the records that `peer` had when it first connected are still missing here, or `None` if it
     /// has not connected since this applier started.
-    #[doc(hidden)]
     pub fn initial_backlog(&self, peer: &ClusterId) -> Option<u64> {
         let here = self.target().progress();
         self.gaps().initial_backlog(peer, &here)
@@ -104,7 +98,6 @@ impl Applier {
 
     /// Returns whether this site has caught up with `origin` through a relay that always forwards its writes. With
     /// `on_demand`, any peer that knows the origin counts.
-    #[doc(hidden)]
     pub fn has_caught_up_through_relay(&self, origin: &ClusterId, on_demand: bool) -> bool {
         let (here, origin) = (self.target().progress(), origin.tag());
         let gaps = self.gaps();

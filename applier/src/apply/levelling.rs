@@ -47,7 +47,6 @@ impl Applier {
     ///
     /// Peers comply even if they have `forward = false`, and the writes are accepted even if `origin` is sealed. Rights
     /// apply as usual.
-    #[doc(hidden)]
     pub fn level(&self, origin: &ClusterId) -> LevellingRequest {
         *self.0.levelled.0.lock().entry(origin.tag()).or_default() += 1;
         LevellingRequest { applier: self.clone(), origin: origin.tag() }
@@ -57,7 +56,6 @@ impl Applier {
     /// tree, up to which the parts of that site's batches no longer wait for this one.
     ///
     /// Later parts keep waiting, because the site may have been readmitted without this one knowing yet.
-    #[doc(hidden)]
     pub fn set_exhausted(&self, origin: &ClusterId, shown: Option<Arc<SmallMap<TreeTag, Hlc>>>) {
         let mut exhausted = self.0.exhausted.lock();
         if let Some(shown) = shown {

@@ -46,7 +46,6 @@ impl Applier {
     ///
     /// # Errors
     /// Returns `Invalid` if the settings fail [validation](Settings::validate).
-    #[doc(hidden)]
     pub fn spawn_with_partners(
         tree: &Tree,
         settings: Settings,

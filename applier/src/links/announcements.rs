@@ -147,7 +147,6 @@ impl Enrolled {
 
 impl Server {
     /// Returns how many records of `origin` each peer that sends `tree` has announced.
-    #[doc(hidden)]
     pub fn peer_holdings(&self, tree: &TreeName, origin: OriginTag) -> Vec<(ClusterId, u64)> {
         let Some(applier) = self.inner.state.lock().trees.get(tree).cloned() else { return Vec::new() };
         let gaps = applier.gaps();
@@ -156,7 +155,6 @@ impl Server {
     }
 
     /// Returns whether `tree` is meant to get the records of `origin` that its peers have, regardless of a seal.
-    #[doc(hidden)]
     pub fn expects_writes(&self, tree: &TreeName, origin: OriginTag) -> bool {
         let Some(applier) = self.inner.state.lock().trees.get(tree).cloned() else { return false };
         let here = applier.target().progress().watermarks;

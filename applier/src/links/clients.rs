@@ -57,7 +57,6 @@ impl ClientPermit {
 
 impl Server {
     /// Sets the handler for the Redis connections that peers pass on. Without one, they are refused.
-    #[doc(hidden)]
     pub fn serve_clients(&self, handler: ClientHandler) {
         *self.inner.clients.lock() = Some(handler);
     }

@@ -41,7 +41,6 @@ pub type ReadableTree = Arc<dyn Fn(&ClusterId, &TreeName, &Interest) -> Result<T
 impl Server {
     /// Allows peers to compare the trees that `readable` returns for them. Until this is called, comparisons are
     /// refused.
-    #[doc(hidden)]
     pub fn let_compare(&self, readable: ReadableTree) {
         *self.inner.readable.lock() = Some(readable);
     }

@@ -25,19 +25,16 @@ pub struct OfferingPeer {
 
 impl Server {
     /// Sets the peers that may offer links. They may be paused or sealed, because that is checked when a link is used.
-    #[doc(hidden)]
     pub fn expect_offers(&self, peers: SmallMap<ClusterId, OfferingPeer>) {
         self.inner.state.lock().offering = peers;
     }
 
     /// Ends every link that is not an offer without a reply, as if the site were not running yet.
-    #[doc(hidden)]
     pub fn accept_only_offers(&self) {
         self.inner.state.lock().accepts_only_offers = true;
     }
 
     /// Serves a link that this site has offered, and that the peer has begun to use.
-    #[doc(hidden)]
     pub fn serve_offered(&self, link: Link) {
         start(link, (), Opener::ThisSite, &self.inner);
     }

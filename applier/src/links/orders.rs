@@ -93,7 +93,6 @@ impl Server {
     /// Sets the retired sites, each with the message that refuses its links. Relays may still forward their writes.
     ///
     /// Once this returns, nothing that such a site sent directly is applied any more.
-    #[doc(hidden)]
     pub async fn refuse_retired(&self, retired: SmallMap<ClusterId, String>) {
         let (new, appliers) = {
             let mut state = self.inner.state.lock();

@@ -117,7 +117,6 @@ impl ServerInner {
 
 impl Server {
     /// Returns why `peer` cannot seed `tree`, if its last Hello showed that.
-    #[doc(hidden)]
     pub fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
         self.inner.state.lock().peers.get(peer)?.slots.get(tree)?.unfit()
     }

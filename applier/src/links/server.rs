@@ -167,7 +167,6 @@ impl Server {
     }
 
     /// Sets the trees that are not open because their files are damaged. Their links are refused, and keep retrying.
-    #[doc(hidden)]
     pub fn set_damaged_trees(&self, trees: BTreeSet<TreeName>) {
         self.inner.state.lock().damaged = trees;
     }
@@ -225,7 +224,6 @@ impl Server {
     }
 
     /// Returns the other sites that have recently proven their name, and are neither peers, sealed nor retired.
-    #[doc(hidden)]
     pub fn unknown_callers(&self) -> BTreeSet<ClusterId> {
         let (state, me) = (self.inner.state.lock(), &self.inner.config.cluster);
         let callers = state.unknown.recent();

@@ -59,7 +59,6 @@ impl Applier {
 
     /// Returns whether more writes of `origin` can reach this tree: it is another site that is not sealed and may write,
     /// and some peer sends the tree.
-    #[doc(hidden)]
     pub fn expects_writes_of(&self, origin: OriginTag) -> bool {
         let is_own = origin == self.identity().origin();
         let gaps = self.gaps();
@@ -99,7 +98,6 @@ impl Server {
 
     /// Returns a number that rises while a link advances in a way that [`delivered_records`](Self::delivered_records)
     /// does not show yet: a large page is arriving on a slow line, or the link waits for a seed that advances.
-    #[doc(hidden)]
     pub fn unfinished_progress(&self, peer: &ClusterId, tree: &TreeName) -> u64 {
         let state = self.inner.state.lock();
         let slot = state.peers.get(peer).and_then(|peer| peer.slots.get(tree));

@@ -143,7 +143,6 @@ impl Enrolled {
 impl Server {
     /// Describes the writes of `tree` that this site has been missing for at least `least`, either because other writes
     /// depend on them or because a peer has them. Each description says what to do.
-    #[doc(hidden)]
     pub fn long_waits(&self, tree: &TreeName, least: Duration) -> Vec<LongWait> {
         let state = self.inner.state.lock();
         let Some(applier) = state.trees.get(tree) else { return Vec::new() };

@@ -47,7 +47,6 @@ impl<S: Sink> KeyPrefixes<S> {
 
     /// Guards the hidden columns of a plugin, as the built-in sinks do themselves.
     #[cfg(feature = "json")]
-    #[doc(hidden)]
     #[must_use]
     pub fn with_hidden_fields(self, settings: FormatSettings) -> Self {
         Self { guarded: settings.hides_fields().then(|| (settings, ColumnGuard::default())), ..self }

@@ -158,7 +158,6 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for IfPresent<T> {
 }
 
 /// Declares a struct of settings. The documentation of this module has the syntax.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! settings {
     (
@@ -275,7 +274,6 @@ macro_rules! settings {
 }
 
 /// The description of a format option that several sinks have. Use it as `#[doc = format_option!(columns)]`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! format_option {
     (format) => {

@@ -28,5 +28,4 @@ pub use source::{
     PostgresSourceMode,
 };
 // Public only so that `tidewire-connectors` can validate and open a store, and the server can check files.
-#[doc(hidden)]
 pub use {connection::ConnectionSettings, store::PostgresStore, tls::files_in_url};

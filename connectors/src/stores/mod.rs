@@ -28,7 +28,6 @@ use tidewire_site::store::{DirStore, Store};
 /// Whether requests to a bucket contain a token. Access keys only sign requests, and are never sent themselves.
 ///
 /// This reads the credentials. If that fails, the store cannot be opened either.
-#[doc(hidden)]
 pub fn sends_token(config: &StoreConfig) -> bool {
     #[cfg(feature = "buckets")]
     if bucket::has_token(config) {

@@ -167,7 +167,6 @@ impl HybridClock {
     }
 
     /// Returns when the clock was opened. All trees of the site count the pulses of their links from then.
-    #[doc(hidden)]
     pub fn opened_at(&self) -> tokio::time::Instant {
         self.opened_at
     }
@@ -247,14 +246,12 @@ impl HybridClock {
     }
 
     /// Lets a site write after a downtime of up to `longest` without a peer's confirmation. Zero restores the usual rule.
-    #[doc(hidden)]
     pub fn allow_downtime(&self, longest: Duration) {
         self.watch.allow_downtime(longest, self.look());
     }
 
     /// Records whether the clock of a standby agrees with the site's time. While one does, a jump of the wall clock is
     /// distrusted, even without peers.
-    #[doc(hidden)]
     pub fn set_standby_agrees(&self, agrees: bool) {
         self.watch.set_standby_agrees(agrees);
     }

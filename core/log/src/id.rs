@@ -9,7 +9,6 @@ use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_NAME_BYTES;
 
 /// Implements `Serialize` and `Deserialize` through a type's text form.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! serde_as_text {
     ($name:ty) => {

@@ -11,7 +11,6 @@ mod round_trip;
 use std::sync::Arc;
 use std::time::Duration;
 
-#[doc(hidden)]
 pub use disk_space::{DiskNeeds, DiskSpace, DiskUse, UnfinishedSnapshot};
 pub use memory_bound::{HeldMemory, MemoryBound};
 pub use overrides::LimitOverrides;
@@ -67,15 +66,12 @@ pub const MAX_GROUP_FRAMES: usize = 60_000;
 /// be as large as the limit on pending writes.
 pub const MAX_GROUPS_IN_FLIGHT: usize = 16;
 /// The default of `snapshot_log_bytes`. It bounds the replay of a tree that gains no disk space from a snapshot.
-#[doc(hidden)]
 pub const DEFAULT_SNAPSHOT_LOG_BYTES: u64 = 256 * 1024 * 1024;
 /// The least disk space in bytes for which a tree writes a snapshot. Below it, a small tree would write snapshots
 /// constantly, and keep almost no history for readers.
-#[doc(hidden)]
 pub const SNAPSHOT_MIN_GAIN_BYTES: u64 = 4 * 1024 * 1024;
 /// The least age at which a snapshot is replaced to free disk space. Two snapshots then fit between two passes of the
 /// collector, and more would free nothing sooner.
-#[doc(hidden)]
 pub const SNAPSHOT_MIN_AGE: Duration = Duration::from_secs(15);
 
 /// The configurable limits.

@@ -11,7 +11,6 @@ use tracing::Level;
 pub const WARN_AFTER: Duration = Duration::from_secs(30);
 
 /// Logs a line at `info`, at `warn` or not at all, as in `log_at!(retries.failed(), %error, "cannot sync; retrying")`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! log_at {
     ($level:expr, $($line:tt)+) => {{

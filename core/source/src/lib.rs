@@ -30,20 +30,16 @@ pub mod testing;
 mod tests;
 
 pub use batch::{BatchLimits, SourceBatch};
-#[doc(hidden)]
 pub use blocks::{BlockLimits, BlockWriter};
 pub use context::{SourceContext, StoredValue};
 pub use error::{SourceError, SourceErrorKind};
-#[doc(hidden)]
 pub use finding::SourceFinding;
 pub use host::SourceHost;
-#[doc(hidden)]
 pub use observer::SourceObserver;
 pub use ownership::SourceOwner;
 pub use progress::{Confirmed, SourceLag, SourcePhase, SourceReporter};
 pub use runner::{SourceHandle, SourceReport, SourceState};
 pub use settings::SourceSettings;
-#[doc(hidden)]
 pub use slot::{ReplicationSlot, StoredSource};
 pub use source::Source;
 pub use table::{SourceTable, TableEventCounts};

@@ -15,7 +15,6 @@ use crate::slot::StoredSource;
 /// The number of marks that one write deletes when a source is removed.
 const MARKS_AT_ONCE: usize = 500;
 
-#[doc(hidden)]
 impl SourceHost {
     /// Returns the stored state of a source whose `owner` setting is `configured`.
     ///

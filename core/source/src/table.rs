@@ -1,7 +1,6 @@
 //! [`SourceTable`]: the status of one table of a source that reads a database.
 
 /// The status of one table.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SourceTable {
     /// The name that `sources resync` takes.
@@ -19,7 +18,6 @@ pub struct SourceTable {
 }
 
 /// The numbers of a table's change events, by operation.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TableEventCounts {
     /// Rows that copies have read.

@@ -59,7 +59,6 @@ pub(super) fn in_tree(tree: &Tree, error: Error) -> Error {
 }
 
 /// One tree's share of [`Coordinator::transact`].
-#[doc(hidden)]
 pub struct PartTransaction {
     /// The tree.
     pub tree: Tree,
@@ -142,7 +141,6 @@ impl Coordinator {
     ///
     /// # Errors
     /// Returns the first error of a transaction. Otherwise fails like [`commit`](Self::commit).
-    #[doc(hidden)]
     pub async fn transact(&self, parts: Vec<PartTransaction>) -> Result<CommittedBatch, Error> {
         check_trees(parts.iter().map(|part| &part.tree))?;
         let (began, written) = (Instant::now(), parts.iter().map(|part| part.tree.clone()).collect());

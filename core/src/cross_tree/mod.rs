@@ -37,5 +37,4 @@ pub use recovery::read_intents;
 pub use redo::redo_intents;
 
 pub use crate::limits::MAX_BATCH_TREES;
-#[doc(hidden)]
 pub use crate::tree::DecidePart;

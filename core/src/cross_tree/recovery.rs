@@ -68,7 +68,6 @@ impl Coordinator {
     ///
     /// # Errors
     /// Fails like [`open_tree`](Self::open_tree).
-    #[doc(hidden)]
     pub async fn open_tree_with(
         &self,
         config: TreeConfig,

@@ -22,7 +22,6 @@ impl Coordinator {
     ///
     /// # Errors
     /// Returns `Unavailable` if the parts cannot be stored.
-    #[doc(hidden)]
     pub async fn set_aside(&self, tree: &TreeName) -> Result<(), Error> {
         // Only one task at a time may rewrite the file.
         let _recovery = self.0.recovery.lock().await;
@@ -62,7 +61,6 @@ impl Coordinator {
     ///
     /// # Errors
     /// Returns `Unavailable` if the disk fails.
-    #[doc(hidden)]
     pub async fn remove_set_aside(&self, tree: &TreeName) -> Result<(), Error> {
         let (file, name) = (self.0.file.clone(), tree.clone());
         let remove = move || {

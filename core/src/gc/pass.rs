@@ -131,7 +131,6 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
 }
 
 /// Returns what a pass would keep of a log if it had enough snapshots.
-#[doc(hidden)]
 pub fn wanted_retention(tree: &Tree, consumers: Vec<Consumer>, wal_retention: Option<Duration>) -> Retention {
     let (bounds, aged) = (tree.bounds(), wal_retention.map_or(Lsn::ZERO, |age| tree.first_younger(age)));
     let mut wanted = Retention::of_consumers(consumers, tree.identity().incarnation, &bounds)

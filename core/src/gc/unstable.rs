@@ -7,7 +7,6 @@ use crate::tree::Tree;
 impl Retention {
     /// Extends the retention to the writes of other origins that some site lacks, except those below `aged`. The holder
     /// is then called `site NAME`. Returns the position at which the log may be trimmed.
-    #[doc(hidden)]
     pub fn keep_unstable(&mut self, tree: &Tree, aged: Lsn) -> Lsn {
         let Some((first, site)) = tree.stability().first_unstable() else { return self.keep };
         let (from, holder) = if aged > first {

@@ -84,13 +84,11 @@ impl TreeMetrics {
     }
 
     /// Returns the monitor that replays report to.
-    #[doc(hidden)]
     pub fn replay_monitor(&self) -> &ReplayMonitor {
         &self.replays
     }
 
     /// Like [`new`](Self::new), but replays report to `replays`, which may use another registry.
-    #[doc(hidden)]
     pub fn with_replay_monitor(metrics: &Metrics, replays: ReplayMonitor) -> Self {
         Self { registry: metrics.clone(), replays }
     }

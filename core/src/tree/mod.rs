@@ -53,7 +53,6 @@ mod values;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use crate::contract::stream_keys::is_ordinary_key;
 pub use crate::contract::{
     Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
@@ -88,7 +87,6 @@ pub use read::filtered_feed::{FilteredFeed, PartitionPage};
 pub use read::keys::Page;
 pub use read::named_changes::{NamedChanges, NamedStart};
 pub use read::token::Token;
-#[doc(hidden)]
 #[cfg(any(test, feature = "test-util"))]
 pub use replication::mem_target::MemTarget;
 pub use replication::members::Members;
@@ -105,7 +103,6 @@ pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, KeyGap, KeySource, OldestTrim, Stream, StreamEpoch,
     StreamInfo, StreamItem, StreamOptions, StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
-#[doc(hidden)]
 pub use typed::AddSink;
 pub use typed::{Destination, DestinationSink, Feed, Step, Typed, Update};
 pub use values::ValueUsage;
@@ -118,7 +115,6 @@ pub use write::operation::{Operation, PutOptions};
 pub use crate::record::merged::Number;
 pub use crate::record::{MergeMode, ReadyGroup};
 
-#[doc(hidden)]
 pub use {
     crate::contract::item_name,
     crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind},

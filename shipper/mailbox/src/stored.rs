@@ -23,7 +23,6 @@ pub(crate) async fn load<M: Message + Default>(meta: &dyn MetaStore, key: &str) 
 ///
 /// # Errors
 /// Fails if the metadata store cannot be read.
-#[doc(hidden)]
 pub async fn damaged_keys(meta: &dyn MetaStore, tree: &TreeName) -> Result<Vec<String>, Error> {
     let mut entries = meta.list(&keys::MAILBOX_SENDER.of(tree)).await?;
     entries.retain(|(key, value)| is_damaged(key, value));
@@ -83,7 +82,6 @@ pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&Cluster
 ///
 /// # Errors
 /// Fails if the metadata store cannot be read.
-#[doc(hidden)]
 pub async fn was_used(meta: &dyn MetaStore) -> Result<bool, Error> {
     Ok(!meta.list(keys::MAILBOX_SENDER.prefix()).await?.is_empty())
 }
@@ -93,7 +91,6 @@ pub async fn was_used(meta: &dyn MetaStore) -> Result<bool, Error> {
 ///
 /// # Errors
 /// Fails if the metadata store cannot be read or written.
-#[doc(hidden)]
 pub async fn begin_restore(meta: &dyn MetaStore) -> Result<(), Error> {
     let keys = meta.list(keys::MAILBOX_SENDER.prefix()).await?.into_iter().map(|(key, _)| key);
     let earlier: Vec<_> =

@@ -35,18 +35,15 @@ pub(crate) mod table;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use columns::{Cell, Column, Columns, Decimal, rfc3339};
 pub use columns::{ColumnType, ScalarType};
 pub use contract::Format;
 pub use encoder::Encoder;
 pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, POSITION, TREE, TX, TX_TREES};
-#[doc(hidden)]
 pub use hidden::RowRedactor;
 pub use hidden::{OnNewColumn, TableRules};
 pub use message::Message;
 pub use redaction::Redaction;
 #[cfg(feature = "avro")]
-#[doc(hidden)]
 pub use registry::check_schema_file;
 pub use settings::{FormatName, FormatSettings, HeaderName, SetOp};

@@ -24,7 +24,6 @@ mod tests;
 pub use config::HttpConfig;
 pub use sink::HttpSink;
 
-#[doc(hidden)]
 pub use {
     headers::check_headers_file, secrets::check_secret_file, service::ServiceClient, signing_keys::SigningKey,
 };

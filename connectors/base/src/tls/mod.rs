@@ -30,7 +30,6 @@ pub use credentials::{Credentials, TlsFiles, cryptography};
 pub use renewal::{Renewable, keep_current};
 pub use server_certificate::ServerCertificate;
 // Public only so that the `tidewire` crate can use them.
-#[doc(hidden)]
 pub use {
     channel_binding::server_end_point,
     client::{BlockingTlsStream, ServerCheck, TlsClient},

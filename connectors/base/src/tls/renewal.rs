@@ -31,7 +31,6 @@ pub trait Renewable: Send + Sync {
     fn identity(&self) -> PeerIdentity;
 
     /// Reports on all certificates in use. The default implementation returns an empty report.
-    #[doc(hidden)]
     fn report(&self) -> CertificateReport {
         CertificateReport::default()
     }

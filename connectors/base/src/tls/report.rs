@@ -14,7 +14,6 @@ pub struct CertificateReport {
 }
 
 /// The end of one certificate's validity.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expiry {
     /// The file that the certificate was read from.

@@ -86,7 +86,6 @@ impl PostgresSinkConfig {
     }
 
     /// Returns whether `url` names a Unix socket, where the server may trust the operating system's user.
-    #[doc(hidden)]
     pub fn uses_unix_socket(&self) -> bool {
         let is_socket = |host: &_| matches!(host, tokio_postgres::config::Host::Unix(_));
         self.connection().parse_url().is_ok_and(|url| url.get_hosts().iter().any(is_socket))
@@ -96,7 +95,6 @@ impl PostgresSinkConfig {
     ///
     /// # Errors
     /// Fails if the server is unreachable or refuses the login.
-    #[doc(hidden)]
     pub async fn connect(&self) -> Result<impl Deref<Target = Client> + use<>, SinkError> {
         self.open_connection().await
     }

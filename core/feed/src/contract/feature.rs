@@ -82,7 +82,6 @@ impl Feature {
 }
 
 /// A set of features, with one bit for each. The bits are never stored or sent.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FeatureSet(pub u32);
 

@@ -43,7 +43,6 @@ impl Outlook {
 
     /// Asks the other sites for fresh timestamps if `batch` has changes, so that a mark soon closes their time. Without
     /// changes, the marks of a sink follow the pulses of links.
-    #[doc(hidden)]
     pub fn request_after(batch: &Batch, log: &dyn LogView) {
         if (!batch.groups().is_empty() || batch.snapshot().is_some())
             && let Some(board) = log.report_board()

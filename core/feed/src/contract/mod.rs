@@ -32,7 +32,6 @@ pub use start::Start;
 pub use target::{Applied, ApplyTarget, Applying, Parking, Progress};
 pub use value_type::ValueType;
 
-#[doc(hidden)]
 pub use {
     change::{decode_block, decode_block_with_merged, decode_records, decode_rows},
     marks::{MarkTracker, Outlook, ResolvedMark, Writers},

@@ -103,11 +103,9 @@ pub trait SeedReader: Send {
     }
 
     /// Names the receiver, so that this seed replaces an interrupted one for the same site. Call it before the first piece.
-    #[doc(hidden)]
     fn set_receiver(&mut self, _receiver: OriginTag) {}
 
     /// Declares that the seed will not resume, so that its file is removed when this reader is dropped.
-    #[doc(hidden)]
     fn discard(&mut self) {}
 
     /// Returns the pin that keeps this seed resumable, or `None` if it cannot resume.

@@ -101,7 +101,6 @@ pub trait ApplyTarget: Send + Sync + 'static {
     }
 
     /// Returns what this site knows about the other copies of the tree, or `None` if it keeps no reports.
-    #[doc(hidden)]
     fn report_board(&self) -> Option<Arc<ReportBoard>> {
         None
     }
@@ -225,7 +224,6 @@ pub trait ApplyTarget: Send + Sync + 'static {
     }
 
     /// Returns a number that rises while the seed that is being received is merged, and is 0 before that.
-    #[doc(hidden)]
     fn import_progress(&self) -> u64 {
         0
     }

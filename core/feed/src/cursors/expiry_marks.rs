@@ -13,7 +13,6 @@ use crate::meta::{MetaChange, MetaStore, keys};
 ///
 /// A sink's destination has no value whose deadline is at or before the mark. The tree must keep values with a later
 /// deadline, even if they have expired, because the sink has yet to learn their keys.
-#[doc(hidden)]
 pub struct ExpiryMarks {
     meta: Arc<dyn MetaStore>,
     prefix: String,

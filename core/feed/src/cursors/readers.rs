@@ -218,7 +218,6 @@ impl Readers {
     /// # Errors
     /// Also returns `Conflict` if the read would resume with keys that the previous one has skipped, `TooLarge` if
     /// the prefix is longer than any key, and `Refused` if the reader belongs to another token.
-    #[doc(hidden)]
     pub async fn enter_with_prefix(
         self: &Arc<Self>,
         name: &ReaderName,
@@ -414,7 +413,6 @@ impl Readers {
     }
 
     /// Returns whether a reader was last opened with exactly this prefix, or `None` if it is unknown.
-    #[doc(hidden)]
     pub fn has_prefix(&self, name: &ReaderName, key_prefix: &[u8]) -> Option<bool> {
         Some(self.known.lock().get(name)?.stored.key_prefix == key_prefix.escape_ascii().to_string())
     }

@@ -345,7 +345,6 @@ impl Registry {
     }
 
     /// Returns how far each sink has deleted expired values.
-    #[doc(hidden)]
     pub fn expiry_marks(&self) -> &ExpiryMarks {
         &self.expiry_marks
     }

@@ -107,7 +107,6 @@ impl ReportBoard {
     }
 
     /// Makes the links of this tree pulse together with those of the site's other trees.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_pulse(self, pulse: Pulse) -> Self {
         Self { pulse, ..self }
@@ -118,7 +117,6 @@ impl ReportBoard {
     }
 
     /// Returns the requests for progress that cannot wait for a pulse.
-    #[doc(hidden)]
     pub fn freshness(&self) -> &Freshness {
         &self.freshness
     }
@@ -127,7 +125,6 @@ impl ReportBoard {
     /// `replicas` sites with the writes of `origins`.
     ///
     /// Peers acknowledge this site's own writes at once, so a confirmed write on a distant line needs no request.
-    #[doc(hidden)]
     pub async fn request_replicas(
         &self,
         since: Instant,
@@ -155,7 +152,6 @@ impl ReportBoard {
     }
 
     /// Returns the check that each link of the tree makes in its handshake.
-    #[doc(hidden)]
     pub fn home_check(&self) -> &HomeCheck {
         &self.home_check
     }
@@ -195,14 +191,12 @@ impl ReportBoard {
     }
 
     /// Sets the peers that may read only some keys. Their reports lack the positions of change events.
-    #[doc(hidden)]
     pub fn declare_limited(&self, peers: BTreeSet<ClusterId>) {
         self.state.lock().limited = peers;
     }
 
     /// Sets the edge sites that only read the tree. They get no reports, which would grow with the number of such sites,
     /// and requests for fresh progress pass neither to them nor from them. This applies to links that open later.
-    #[doc(hidden)]
     pub fn declare_edge_readers(&self, peers: BTreeSet<ClusterId>) {
         self.state.lock().edge_readers = peers;
     }
@@ -337,7 +331,6 @@ impl ReportBoard {
     }
 
     /// Returns what follows `key` and a tab in a line of an attachment to the report of `site`.
-    #[doc(hidden)]
     pub fn attached_line(&self, site: &ClusterId, name: &str, key: &str) -> Option<String> {
         let report = self.received().into_iter().find(|received| received.report.site == *site)?.report;
         let (text, start) = (String::from_utf8_lossy(report.attachments.get(name)?), format!("{key}\t"));
@@ -353,7 +346,6 @@ impl ReportBoard {
     }
 
     /// Tells the other sites which links this site has, so that they can leave out the reports that it does not need.
-    #[doc(hidden)]
     pub fn set_neighbors(&self, mut neighbors: Neighbors) {
         let mut state = self.state.lock();
         for site in &state.suspected {
@@ -366,7 +358,6 @@ impl ReportBoard {
     }
 
     /// Tells the other sites that this one will keep only these prefixes. An empty list withdraws that.
-    #[doc(hidden)]
     pub fn announce_interest(&self, prefixes: &[String]) {
         let mut state = self.state.lock();
         state.announcements += 1;
@@ -378,32 +369,27 @@ impl ReportBoard {
     }
 
     /// Returns whether this site has announced an interest that the site of `report` has not confirmed.
-    #[doc(hidden)]
     pub fn is_interest_unconfirmed(&self, report: &SiteReport) -> bool {
         let id = self.state.lock().narrowing.id;
         id.is_some_and(|id| Narrowing::of(report).is_none_or(|theirs| !theirs.seen.contains(&id)))
     }
 
     /// Marks the next report as this site's last one. If the mark does not fit, the stop looks like a crash.
-    #[doc(hidden)]
     pub fn announce_stop(&self) {
         self.attach_line(clean_stops::ATTACHMENT, clean_stops::STOPPED, Some(""), MAX_ATTACHMENT_BYTES);
     }
 
     /// Returns whether this site has made such a report, which a link must send before it closes.
-    #[doc(hidden)]
     pub fn has_announced_stop(&self) -> bool {
         self.own_report().is_some_and(|report| report.is_last())
     }
 
     /// Returns the stops that other sites have announced. The owner of the tree stores them.
-    #[doc(hidden)]
     pub fn clean_stops(&self) -> CleanStops {
         self.state.lock().stops.clone()
     }
 
     /// Restores the stops that were stored in an earlier run, unless some are known already.
-    #[doc(hidden)]
     pub fn recall_clean_stops(&self, stops: CleanStops) {
         let known = &mut self.state.lock().stops;
         if *known == CleanStops::default() {

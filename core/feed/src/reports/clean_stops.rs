@@ -16,7 +16,6 @@ pub(super) const ATTACHMENT: &str = attachments::SINK_STATES.name;
 pub(super) const STOPPED: &str = "/stopped";
 
 /// The latest known run of each site that has ever announced a clean stop.
-#[doc(hidden)]
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct CleanStops {
     #[prost(btree_map = "string, message", tag = "1")]

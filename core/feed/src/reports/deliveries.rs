@@ -76,7 +76,6 @@ pub(super) fn without_deliveries(report: &Arc<SiteReport>) -> Arc<SiteReport> {
 
 impl ReportBoard {
     /// Reports the progress of a sink that this site owns in `epoch`. Returns false if the report has no room for it.
-    #[doc(hidden)]
     pub fn report_delivery(&self, sink: &SinkName, source: &str, epoch: u64, progress: &str) -> bool {
         let line = format!("{source} {epoch} {progress}");
         self.attach_line(ATTACHMENT, &format!("{sink}{KEY_SUFFIX}"), Some(&line), MAX_ATTACHMENT_BYTES)
@@ -87,7 +86,6 @@ impl ReportBoard {
     }
 
     /// Returns the reports of all sites about the sinks of `source`. That of this site is always current.
-    #[doc(hidden)]
     pub fn deliveries(&self, source: &str) -> Vec<DeliveryReport> {
         let mut found = Vec::new();
         for (site, attachment) in self.attachment_of_each_site(ATTACHMENT) {

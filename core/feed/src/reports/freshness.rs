@@ -22,7 +22,6 @@ const ECHO_TOLERANCE: Duration = Duration::from_secs(15);
 const HOP_COST: Duration = Duration::from_secs(1);
 
 /// The requests for fresh progress in one tree, from this site and from others.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Freshness {
     until: Latest<Option<Instant>>,

@@ -29,20 +29,15 @@ mod table;
 mod tests;
 
 pub use board::ReportBoard;
-#[doc(hidden)]
 pub use clean_stops::CleanStops;
-#[doc(hidden)]
 pub use deliveries::{DeliveryReport, EventNeeds};
-#[doc(hidden)]
 pub use freshness::Freshness;
 pub(crate) use freshness::FreshnessLink;
-#[doc(hidden)]
 pub use home_check::{HomeCheck, HomeJudge};
 pub use neighbors::Neighbors;
 pub(crate) use neighbors::ProgressNeeds;
 pub use own_report::LocalProgress;
 pub use policy::{PeerRole, ReportPolicy};
-#[doc(hidden)]
 pub use pulse::Pulse;
 pub use report::{Presence, ReceivedReport, SiteCopy, SiteReport, SiteView};
 pub use table::StableOrigin;

@@ -28,7 +28,6 @@ impl Narrowing {
 
 impl SiteReport {
     /// Returns the keys that the site will keep of those that it has, or `None` if its announcement cannot be read.
-    #[doc(hidden)]
     pub fn announced_interest(&self) -> Option<Interest> {
         if !self.attachments.contains_key(ATTACHMENT) {
             return Some(Interest::all());

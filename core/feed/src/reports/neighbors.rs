@@ -22,7 +22,6 @@ pub(super) const ATTACHMENT: &str = attachments::NEIGHBORS.name;
 const MAX_DELAY_SECONDS: usize = 10;
 
 /// The sites with which one site has an open link.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Neighbors(SmallMap<OriginTag, bool>);
 
@@ -108,7 +107,6 @@ impl<'a> ProgressNeeds<'a> {
 
 impl SiteReport {
     /// Returns whether the site that made this report had a working connection on which it sent to `site`.
-    #[doc(hidden)]
     pub fn is_connected_to(&self, site: &ClusterId) -> bool {
         Neighbors::of(self).is_acknowledged_by(site)
     }

@@ -6,7 +6,6 @@ use tokio::time::Instant;
 
 /// The pulses of a site. All its links use the same moments. The frames of its trees then share packets, and if the site
 /// dies, all its peers have nearly the same last timestamp from it.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Pulse {
     start: Instant,

@@ -50,7 +50,6 @@ impl SinkMetrics {
     }
 
     /// The series of a sink, at zero if they are new.
-    #[doc(hidden)]
     pub fn sink(&self, tree: &TreeName, sink: &SinkName) -> SinkSeries {
         let handles = SeriesHandles::new(&self.0, [tree.as_str(), sink.as_str()]);
         SinkSeries { metrics: self.0.clone(), tree: tree.clone(), sink: sink.clone(), handles }

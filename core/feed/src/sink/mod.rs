@@ -69,7 +69,6 @@ pub use testing::mem_transactions::{DestinationCopy, TransactionalDestination, T
 
 pub use crate::backoff::{Backoff, BackoffSettings};
 
-#[doc(hidden)]
 pub use {
     backlog::Backlog,
     blocks::{BlockFollower, BlockProgress, EventBlock, block_source},

@@ -53,7 +53,6 @@ impl Publication {
     }
 
     /// Returns how long the destination has been silent, if the pump has been waiting for it since `since`.
-    #[doc(hidden)]
     pub fn silence(&self, since: Instant) -> Duration {
         self.0.lock().responded.map_or(since, |responded| responded.max(since)).elapsed()
     }

@@ -36,7 +36,6 @@ impl RetrySignal {
     }
 
     /// Signals that a link with `peer` has opened.
-    #[doc(hidden)]
     pub fn tell_of(&self, peer: &ClusterId) {
         self.signal(Some(peer.clone()));
     }
@@ -52,7 +51,6 @@ impl RetrySignal {
     /// Waits until a destination other than `peer` is reached after this call.
     ///
     /// The links of many trees to one peer open one after another, so one of them says nothing about a slower one.
-    #[doc(hidden)]
     pub fn other_than(&self, peer: ClusterId) -> impl Future<Output = ()> + use<> {
         let mut reached = self.reached_peer.follow();
         async move {

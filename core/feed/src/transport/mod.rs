@@ -55,21 +55,17 @@ pub use decoders::DECODERS;
 pub use identity::{CertificateNames, PeerIdentity};
 pub use link::{Link, LinkReceiver, LinkSender};
 pub use memory::{MemNetwork, MemTransport};
-#[doc(hidden)]
 pub use message::names_lost_message;
 #[cfg(any(test, feature = "test-util"))]
 pub use message::{MediumFaults, MemMedium};
 pub use message::{MessageLinks, MessageSocket};
 pub use packing::{Packer, ZSTD};
 pub use protocol::{PROTOCOLS, Protocols, common_capabilities};
-#[doc(hidden)]
 pub use protocol::{is_older_release, upgrade_advice};
-#[doc(hidden)]
 pub use reports::{PeerPace, ReportLink};
 pub use seam::{DialTarget, Listener, Transport};
 pub use stream::StreamLinks;
 #[cfg(any(test, feature = "test-util"))]
 pub use suite::TransportSuite;
 #[cfg(any(test, feature = "test-util"))]
-#[doc(hidden)]
 pub use tapped::TappedTransport;

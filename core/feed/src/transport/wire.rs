@@ -64,7 +64,6 @@ pub const RECEIPTS: &str = "receipts";
 pub const PULSE: &str = "pulse";
 
 /// Tells a shipper or an applier that its link ends at a mailbox on the same site. It never reaches a peer.
-#[doc(hidden)]
 pub const MAILBOX: &str = "mailbox";
 
 /// Says in a Welcome that another site is seeding the tree, and is the kind of the pause that shows how far it is. It

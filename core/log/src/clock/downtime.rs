@@ -21,13 +21,11 @@ pub(super) struct DowntimeGuard {
 
 impl HybridClock {
     /// Holds readings back after a gap of more than a day, until the wall clock is supported. Writes are not refused.
-    #[doc(hidden)]
     pub fn guard_downtime(&self) {
         self.downtime.is_enabled.store(true, Ordering::Relaxed);
     }
 
     /// Records what the clock of a peer showed at some earlier time, in milliseconds since the Unix epoch.
-    #[doc(hidden)]
     pub fn note_reached(&self, millis: u64) {
         self.downtime.reached.fetch_max(millis, Ordering::Relaxed);
     }

@@ -31,7 +31,6 @@ const SPAN_BYTES: usize = 24;
 
 /// One entry of the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Dropped<'a> {
     /// One write of a key.
     Write(Version, &'a [u8]),
@@ -41,7 +40,6 @@ pub enum Dropped<'a> {
 
 /// A bounded list of dropped writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct DroppedWrites {
     /// The writes of a batch share a version.
     writes: BTreeSet<(Version, Bytes)>,

@@ -18,9 +18,7 @@ mod parked;
 mod store;
 mod tree_letters;
 
-#[doc(hidden)]
 pub use dropped::{Dropped, DroppedWrites};
-#[doc(hidden)]
 pub use dropped_store::DroppedStore;
 pub use fault::RecordFault;
 pub use letter::{Fate, Letter, Stretch};

@@ -50,7 +50,6 @@ impl Parked {
     }
 
     /// Returns a copy in which `letters` no longer limit what may be claimed.
-    #[doc(hidden)]
     #[must_use]
     pub fn without(&self, letters: &[Letter]) -> Self {
         let start = |stretches: &[Stretch]| stretches.first().map(|first| (first.partition, first.first));
@@ -118,7 +117,6 @@ impl Parked {
     }
 
     /// Returns whether a record belongs to a dropped dead letter that is still stored.
-    #[doc(hidden)]
     pub fn is_dropped(&self, Dot { origin, partition, offset, .. }: Dot) -> bool {
         let mut earlier = self.dropped.range((origin, partition, Offset::ZERO)..=(origin, partition, offset));
         earlier.next_back().is_some_and(|(_, end)| offset < *end)

@@ -88,7 +88,6 @@ impl LetterStore {
     ///
     /// # Errors
     /// Fails if the metadata store cannot be read.
-    #[doc(hidden)]
     pub async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
         Ok(self.meta.get(&self.key(name)).await?)
     }

@@ -57,25 +57,21 @@ impl TreeLetters {
     }
 
     /// Returns the store of writes that count as seen but were never applied.
-    #[doc(hidden)]
     pub fn dropped(&self) -> &DroppedStore {
         &self.dropped
     }
 
     /// Returns the store of keys that have outlived a dropped delete. Sinks need them, and seeds pass them on.
-    #[doc(hidden)]
     pub fn dropped_deletes(&self) -> &DroppedStore {
         &self.dropped_deletes
     }
 
     /// Returns the store of stale writes that an operator has dropped. Only health uses it.
-    #[doc(hidden)]
     pub fn dropped_stale(&self) -> &DroppedStore {
         &self.dropped_stale
     }
 
     /// Returns the store of dropped writes and deletes whose loss an operator has accepted. Only health uses it.
-    #[doc(hidden)]
     pub fn accepted_drops(&self) -> &DroppedStore {
         &self.accepted_drops
     }
@@ -122,7 +118,6 @@ impl TreeLetters {
     ///
     /// # Errors
     /// Fails if the metadata store fails.
-    #[doc(hidden)]
     pub async fn settle_all(&self, letters: &[Letter], fate: Fate) -> Result<(), Error> {
         let settle = |letter: &Letter| {
             let bytes = if let Fate::Dropped(_) = fate { Bytes::new() } else { letter.bytes.clone() };
@@ -137,7 +132,6 @@ impl TreeLetters {
     }
 
     /// Returns whether a dead letter is still waiting for an operator's decision.
-    #[doc(hidden)]
     pub fn is_waiting(&self, letter: &Letter) -> bool {
         self.letters.lock().get(&letter.name()).is_some_and(|stored| stored.fate == Fate::Parked)
     }

@@ -50,5 +50,4 @@ pub use mem_disk::MemDisk;
 pub use real_disk::RealDisk;
 pub(crate) use removed::Removed;
 pub use removed::remove_all;
-#[doc(hidden)]
 pub use tree_files::TreeFileKind;

@@ -31,7 +31,6 @@ const SEGMENT_SHARE: u64 = 16;
 type Probe = Box<dyn Fn() -> Option<u64> + Send>;
 
 /// A kind of write, which determines how much of the disk it may use.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskUse {
     /// A value that is written on this site.
@@ -45,7 +44,6 @@ pub enum DiskUse {
 }
 
 /// What the trees of a site need, in bytes.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DiskNeeds {
     /// The uncompressed size of the largest snapshot.
@@ -68,7 +66,6 @@ struct Watch {
 }
 
 /// The free space of a site's disk, and the part of it that is reserved. Until it is watched, it refuses nothing.
-#[doc(hidden)]
 pub struct DiskSpace {
     /// Held during a measurement, which may block. Everything that health reads is therefore outside of it.
     watch: Mutex<Watch>,
@@ -275,7 +272,6 @@ impl DiskSpace {
 }
 
 /// Counts the file of a snapshot as free space until it is dropped.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct UnfinishedSnapshot {
     space: Arc<DiskSpace>,

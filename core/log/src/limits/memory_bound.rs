@@ -30,7 +30,6 @@ pub struct MemoryBound {
 }
 
 /// The memory that one tree cannot free until a peer has caught up.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct HeldMemory {
     peer: ClusterId,

@@ -30,12 +30,10 @@ pub use ceiling::StoredCeiling;
 #[cfg(any(test, feature = "test-util"))]
 pub use conformance::conformance;
 pub use contract::{MetaChange, MetaStore};
-#[doc(hidden)]
 pub use family::{BackupRule, KeyFamily};
 #[cfg(any(test, feature = "test-util"))]
 pub use faulty_meta::FaultyMeta;
 #[cfg(any(test, feature = "test-util"))]
 pub use mem_meta::MemMeta;
 pub use redb_meta::RedbMeta;
-#[doc(hidden)]
 pub use stored_value::{Codec, StoredValue};

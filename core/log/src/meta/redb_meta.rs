@@ -90,7 +90,6 @@ impl RedbMeta {
     }
 
     /// Starts to close the file without waiting, and drops `guard` once it is closed. Needs no runtime.
-    #[doc(hidden)]
     pub fn close_in_background(&self, guard: impl Send + 'static) {
         if let Some(place) = self.last_request.lock().take() {
             place.send(Request::Close(Box::new(guard)));

@@ -27,7 +27,6 @@ use super::{Labels, Metrics};
 /// - After the name, `by reason` adds a label whose value is chosen later, and makes the field a [`ByLabel`].
 ///   `with direction = "send"` adds a label with a fixed value. A label with an empty value is left out.
 /// - Components share a metric by declaring it with the same name and help text.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! metrics {
     (@handle $kind:ident) => { $crate::metrics::series::$kind };

@@ -69,7 +69,6 @@ impl BlockBuilder {
     }
 
     /// Like [`push`](Self::push), for a record that borrows its keys and value.
-    #[doc(hidden)]
     pub fn push_record(&mut self, record: &RecordView<'_>, offset: Offset) {
         let RecordView { partition, hlc, .. } = *record;
         assert!(hlc >= self.last_hlc, "within a block HLCs do not fall");

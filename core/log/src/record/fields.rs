@@ -5,7 +5,6 @@ use super::FormatError;
 
 /// The unread part of a structure. A read that needs more bytes than are left fails with [`FormatError::Short`].
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Fields<'a> {
     rest: &'a [u8],
     /// The name of the structure, for error messages.

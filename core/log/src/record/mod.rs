@@ -31,7 +31,6 @@ mod cross_tree_tests;
 mod tests;
 
 pub use block::FILTERED_RECORD_BYTES;
-#[doc(hidden)]
 pub use block::FIXED_BYTES as BLOCK_HEADER_BYTES;
 pub use block::{Block, Checked, PartitionRun, Records, Runs};
 pub use builder::BlockBuilder;
@@ -41,7 +40,6 @@ pub use cross_tree::{CrossTree, TreeTags};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 #[cfg(any(test, feature = "test-util"))]
-#[doc(hidden)]
 pub use decoders::sample_blocks;
 pub use error::FormatError;
 pub use frame::{FRAME_BYTES, Frame};
@@ -52,7 +50,6 @@ pub use mutation::{Kind, Mutation};
 pub use ready::ReadyGroup;
 pub use view::{RECORD_HEADER_BYTES, RecordView};
 
-#[doc(hidden)]
 pub use {
     buffer::RecordBuffer,
     cross_tree::{SAGA_KEYS, is_saga_key},

@@ -130,7 +130,6 @@ impl BackgroundLoop {
     }
 
     /// Returns the level at which to log a failed round, as `RetryLog::failed` does.
-    #[doc(hidden)]
     pub fn log_level(&self) -> Option<tracing::Level> {
         self.retries.failed()
     }

@@ -26,13 +26,11 @@ impl std::fmt::Debug for Decoder {
 
 impl Decoder {
     /// Converts a result to the return type of `decode`.
-    #[doc(hidden)]
     pub fn said<T, E: std::fmt::Display>(result: Result<T, E>) -> Result<(), String> {
         result.map(drop).map_err(|error| error.to_string())
     }
 
     /// Replaces the last four bytes with the checksum of the preceding bytes.
-    #[doc(hidden)]
     pub fn seal_end(bytes: &mut [u8], checksum: impl Fn(&[u8]) -> u32) {
         if let Some((body, end)) = bytes.split_last_chunk_mut::<4>() {
             *end = checksum(body).to_le_bytes();

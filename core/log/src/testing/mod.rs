@@ -7,10 +7,8 @@ mod mutation;
 mod seeds;
 mod waiting;
 
-#[doc(hidden)]
 pub use clock::TestClock;
 pub use decoder::Decoder;
 pub use mutation::mutate;
 pub use seeds::Seeds;
-#[doc(hidden)]
 pub use waiting::eventually;

@@ -36,7 +36,6 @@ pub use read::{Filter, GroupReader, Log, LogSelector, PartitionExtent, Partition
 
 pub use source::{FoundLog, LogSource, LogStart, Visitor};
 
-#[doc(hidden)]
 pub use {
     commit::{
         ClosedLog, Decider, DraftGroup, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup,

@@ -203,7 +203,6 @@ impl Node {
 
     /// Returns the nodes that could not check that the store has kept what they saw earlier, until they restart. Only
     /// the owner knows about the others.
-    #[doc(hidden)]
     pub fn nodes_with_skipped_check(&self) -> BTreeSet<String> {
         let (context, is_owner) = (&self.0.context, self.view().role == Role::Owner);
         let own = context.skipped_check.load(Ordering::Relaxed).then_some(&context.config.name);
@@ -265,7 +264,6 @@ impl Node {
     }
 
     /// Unlocks the directory of a node whose tasks have ended.
-    #[doc(hidden)]
     pub async fn unlock(&self) -> Result<(), Error> {
         let Some(directory) = self.0.directory.get() else { return Ok(()) };
         directory.unlock().await

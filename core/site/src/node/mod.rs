@@ -37,7 +37,6 @@ pub use config::{NodeConfig, SiteStores};
 pub use directory::NODE_LAYOUT;
 pub use handle::Node;
 pub use ownership::Ownership;
-#[doc(hidden)]
 pub use revocable_disk::RevocableDisk;
 pub use view::{
     CheckpointStatus, ClusterSummary, NodeView, OwnerAddress, Role, StandbyNote, TakeoverPhases,

@@ -116,7 +116,6 @@ impl SourceHandle {
     ///
     /// # Errors
     /// Returns `Conflict` on a standby. Also fails if the tree takes no writes.
-    #[doc(hidden)]
     pub async fn accept(&self, id: &str) -> Result<bool, Error> {
         match self.send(Command::Accept(id.to_owned())).await {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),

@@ -80,10 +80,8 @@ pub struct SourceReport {
     /// Set if the source has found that the tree differs from the other system. It keeps running.
     pub divergence: Option<String>,
     /// The divergences and the notices.
-    #[doc(hidden)]
     pub findings: Vec<HealthProblem>,
     /// The tables, if the source reads a database.
-    #[doc(hidden)]
     pub tables: Vec<SourceTable>,
     /// The owner, if the source has one.
     pub owner: Option<SourceOwner>,
@@ -284,7 +282,6 @@ impl StatusBoard {
 
 impl SourceReport {
     /// Joins the findings of one kind, without the name of the source that each starts with.
-    #[doc(hidden)]
     pub fn text_of(&self, kind: ProblemKind) -> Option<String> {
         let texts = self.findings.iter().filter(|problem| problem.is(kind)).map(ToString::to_string);
         let texts = texts.map(|text| text.split_once("): ").map_or(&*text, |(_, rest)| rest).to_owned());

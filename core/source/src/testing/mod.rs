@@ -5,7 +5,6 @@ pub mod conformance;
 pub(crate) mod memory;
 mod rig;
 
-#[doc(hidden)]
 pub use blocks::{BlockSink, write_block};
 pub use memory::MemoryUpstream;
 pub use rig::SourceRig;

@@ -147,7 +147,6 @@ impl TreeConfig {
     ///
     /// # Errors
     /// Fails if the tree's files cannot be read.
-    #[doc(hidden)]
     pub async fn stored_interest(&self) -> Result<Interest, Error> {
         let Some(found) = self.log.find(&self.name).await? else { return Ok(Interest::all()) };
         let (disk, dir, incarnation) = (self.disk.clone(), self.dir.clone(), found.identity.incarnation);

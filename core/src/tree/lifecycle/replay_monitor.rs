@@ -43,7 +43,6 @@ impl Default for ReplayMonitor {
 
 impl ReplayMonitor {
     /// Creates a monitor whose metrics are registered in `metrics`.
-    #[doc(hidden)]
     pub fn new(metrics: &Metrics) -> Self {
         Self { metrics: metrics.clone(), interrupt: CancellationToken::new() }
     }
@@ -61,7 +60,6 @@ impl ReplayMonitor {
     }
 
     /// Returns the token that [`interrupt`](Self::interrupt) cancels.
-    #[doc(hidden)]
     pub fn interruption(&self) -> &CancellationToken {
         &self.interrupt
     }
@@ -75,7 +73,6 @@ impl ReplayMonitor {
     }
 
     /// Removes the gauges of a deleted tree.
-    #[doc(hidden)]
     pub fn forget(&self, tree: &str) {
         ReplaySeries::GROUP.remove(&self.metrics, [tree]);
     }

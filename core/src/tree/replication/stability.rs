@@ -30,7 +30,6 @@ pub struct OriginStability {
 }
 
 /// Writes of another origin that the log keeps because a site lacks them.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnstableWrites {
     /// The name of their origin.

@@ -138,7 +138,6 @@ impl OwnedSink {
 
 impl ReportBoard {
     /// Removes the state of a sink from this site's report.
-    #[doc(hidden)]
     pub fn withdraw_sink_state(&self, sink: &SinkName) {
         self.attach_line(ATTACHMENT, sink.as_str(), None, MAX_ATTACHMENT_BYTES);
         self.attach_line(ATTACHMENT, &start_key(sink), None, MAX_ATTACHMENT_BYTES);

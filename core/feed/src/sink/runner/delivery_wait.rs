@@ -37,7 +37,6 @@ impl SinkHandle {
 
     /// Like [`drain`](Self::drain), for a long budget. It retries failed runs without their backoff, and gives up once the
     /// sink has stalled or keeps failing.
-    #[doc(hidden)]
     pub async fn drain_with_retries(&self, budget: Duration) -> bool {
         let began = Instant::now();
         let (mut retries, mut retry_at) = (0, began);
@@ -65,7 +64,6 @@ impl SinkHandle {
 
     /// Waits until readers of the destination can see the current contents of the tree. Returns false if the sink is
     /// stopped first. Cancel-safe.
-    #[doc(hidden)]
     pub async fn wait_until_visible(&self) -> bool {
         let contents @ (end, _) = self.tree_contents();
         let is_visible = || {

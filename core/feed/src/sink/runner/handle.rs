@@ -40,19 +40,16 @@ impl SinkHandle {
     }
 
     /// Returns how long the sink has been waiting for a response from its destination, if it is waiting.
-    #[doc(hidden)]
     pub fn unanswered_for(&self) -> Option<Duration> {
         Some(self.board.publication.silence(self.board.pump()?.status().waiting_since?))
     }
 
     /// Returns why the destination is slow, if the sink knows and the cause is not routine work.
-    #[doc(hidden)]
     pub fn delay_cause(&self) -> Option<String> {
         self.board.delay.get().filter(|_| !self.board.delay.is_routine())
     }
 
     /// Returns what is known to be wrong in the sink's destination.
-    #[doc(hidden)]
     pub fn findings(&self) -> &Findings {
         &self.board.findings
     }
@@ -69,19 +66,16 @@ impl SinkHandle {
     }
 
     /// Returns the items that the sink delivers, or `None` if it delivers keys.
-    #[doc(hidden)]
     pub fn stream_items(&self) -> Option<&dyn StreamItems> {
         self.board.sharing.items()
     }
 
     /// Returns the source whose change events the sink delivers, if it does.
-    #[doc(hidden)]
     pub fn block_source(&self) -> Option<&str> {
         self.board.sharing.owned.as_ref()?.block_source()
     }
 
     /// Returns the patterns of the streams whose items the sink delivers. A sink of keys has none.
-    #[doc(hidden)]
     pub fn stream_patterns(&self) -> &[String] {
         &self.board.stream_patterns
     }
@@ -91,7 +85,6 @@ impl SinkHandle {
     ///
     /// # Errors
     /// Fails if the decision cannot be stored.
-    #[doc(hidden)]
     pub async fn accept_item_gaps(&self, sink: StoredSink) -> Result<bool, Error> {
         let Some(owned) = &self.board.sharing.owned else { return Ok(false) };
         owned.accept_item_gaps(sink).await
@@ -105,21 +98,18 @@ impl SinkHandle {
 
     /// Returns the position from which changes are staged in the destination, but not visible. 0 stands for snapshot
     /// rows.
-    #[doc(hidden)]
     pub fn unpublished_from(&self) -> Option<Lsn> {
         self.board.publication.unpublished_from()
     }
 
     /// Returns whether the sink may have staged changes that this site does not know of, because another site delivers
     /// or no run has started yet.
-    #[doc(hidden)]
     pub fn has_unknown_stage(&self) -> bool {
         let is_elsewhere = || self.ownership().is_some_and(|status| status.role != SinkRole::Owner);
         self.board.stages_changes && (!self.board.publication.is_known() || is_elsewhere())
     }
 
     /// Returns the number of log records that the sink has delivered or left out since this process started.
-    #[doc(hidden)]
     pub fn passed_records(&self) -> u64 {
         self.board.passed_records()
     }
@@ -150,7 +140,6 @@ impl SinkHandle {
     }
 
     /// Returns the reasons why the destination may differ from the tree after a change of the owner.
-    #[doc(hidden)]
     pub fn doubts(&self) -> Vec<HealthProblem> {
         self.board.sharing.owned.as_ref().map(|owned| owned.describe_doubts()).unwrap_or_default()
     }
@@ -159,7 +148,6 @@ impl SinkHandle {
     ///
     /// # Errors
     /// Fails if the metadata store does.
-    #[doc(hidden)]
     pub async fn accept_doubt(&self, id: &str) -> Result<bool, Error> {
         let Some(owned) = &self.board.sharing.owned else { return Ok(false) };
         owned.accept_doubt(id).await
@@ -167,7 +155,6 @@ impl SinkHandle {
 
     /// Returns the owner, and why this standby has not taken over although that owner has been silent for
     /// `failover_after`.
-    #[doc(hidden)]
     pub fn failover_obstacle(&self) -> Option<(ClusterId, String)> {
         let (owner, reason) = self.board.sharing.owned.as_ref()?.failover_obstacle()?;
         Some((owner.site, reason))

@@ -45,7 +45,6 @@ impl Leases {
 
     /// Like [`new`](Self::new), with a TTL that follows reloads of `limits`. With [`Others::MayLive`], the TTL must
     /// not be lowered, because other processes renew their leases at the pace of their own.
-    #[doc(hidden)]
     pub fn with_limits(meta: Arc<dyn MetaStore>, boot: BootId, others: Others, limits: Limits) -> Self {
         Self { meta, boot, others, limits: Arc::new(limits) }
     }

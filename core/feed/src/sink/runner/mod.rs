@@ -171,7 +171,6 @@ impl SinkRunner {
     }
 
     /// Like [`spawn`](Self::spawn), for a sink that may involve other sites.
-    #[doc(hidden)]
     pub fn spawn_shared(
         mut self,
         tasks: &Tasks,

@@ -174,7 +174,6 @@ impl Writer {
     ///
     /// # Errors
     /// Fails like [`append`](Self::append) if the log does not accept writes.
-    #[doc(hidden)]
     pub async fn close(&self) -> Result<ClosedLog, Error> {
         let shared = self.shared();
         let owes_turn = shared.state.lock().closure.owes_turn;
@@ -198,13 +197,11 @@ impl Writer {
     }
 
     /// Returns the error that writers get because the owner of the closed log is stuck.
-    #[doc(hidden)]
     pub fn closure_refusal(&self) -> Option<Error> {
         self.shared().state.lock().closure.refusal.clone()
     }
 
     /// Waits until the log is open or stopping.
-    #[doc(hidden)]
     pub async fn opened(&self) {
         self.shared()
             .wait_until(|state| (state.stopping || state.closure.admits_write()).then_some(()))
@@ -213,7 +210,6 @@ impl Writer {
 
     /// Like [`step_above`](Self::step_above), but waits while the log is closed. The records of its owner may have HLCs
     /// that are too low for the new offsets.
-    #[doc(hidden)]
     pub async fn step_above_when_open(&self, offsets: &[(PartitionId, Offset)], observed: &VersionVector) {
         let step = |state: &mut WriterState| {
             state.closure.admits_write().then(|| state.step_above(offsets, observed))

@@ -65,7 +65,6 @@ impl SubmittedJob {
 impl Writer {
     /// Queues a job after all writes that were queued before. Waits only for the clock and for room, unless the job
     /// may lead.
-    #[doc(hidden)]
     pub async fn submit(&self, job: Job) -> SubmittedJob {
         let (shared, may_lead) = (self.shared(), job.may_lead);
         let (queued, waiter) = Queued::new(Write::Job(job));

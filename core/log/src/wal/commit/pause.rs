@@ -18,14 +18,12 @@ impl Drop for WritePause {
 
 impl Writer {
     /// Makes local and replicated writes wait. Several pauses may overlap. The owner of a closed log is not affected.
-    #[doc(hidden)]
     pub fn pause(&self) -> WritePause {
         self.shared().pauses.fetch_add(1, Ordering::SeqCst);
         WritePause(self.shared().clone())
     }
 
     /// Waits until there is no pause.
-    #[doc(hidden)]
     pub async fn unpaused(&self) {
         let _infallible = self.shared().with_room(|| Ok(Some(()))).await;
     }

@@ -61,7 +61,6 @@ pub struct Conditional {
 
 impl Conditional {
     /// Combines several writes into one atomic write. They must write distinct keys.
-    #[doc(hidden)]
     pub fn all(parts: Vec<Self>) -> Self {
         let sum = |of: fn(&Self) -> usize| parts.iter().map(of).sum();
         Self {

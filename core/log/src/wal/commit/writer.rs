@@ -42,7 +42,6 @@ pub trait DurableGroups: Send + Sync + 'static {
     }
 
     /// Like [`show`](Self::show), for a round with jobs. Required only if jobs are submitted.
-    #[doc(hidden)]
     fn show_with_decider(&self, _read: &mut dyn FnMut(Lookup<'_>, &mut dyn Decider)) {}
 
     /// Returns `true` if all readers of the log need only the latest value of this key. A round of conditional writes
@@ -169,7 +168,6 @@ impl Writer {
     }
 
     /// Returns the tag of the local site.
-    #[doc(hidden)]
     #[inline]
     pub fn origin(&self) -> OriginTag {
         self.0.origin
@@ -191,7 +189,6 @@ impl Writer {
 
     /// Like [`append`](Self::append), but writes nothing and returns `None` unless `guard` returns `true`. It is called
     /// under the lock that assigns the positions, and must not block.
-    #[doc(hidden)]
     pub async fn append_guarded(
         &self,
         mutations: &[Mutation],
@@ -287,7 +284,6 @@ impl Writer {
     }
 
     /// Returns an HLC that covers every local write that has passed its guard or is being decided.
-    #[doc(hidden)]
     pub fn last_issued(&self) -> Hlc {
         let _positions = self.0.state.lock();
         self.0.clock.last()
@@ -347,7 +343,6 @@ impl Writer {
     }
 
     /// Updates the gauge of failing writes, which also covers those that are refused for lack of disk space.
-    #[doc(hidden)]
     pub fn show_failing(&self) {
         let state = self.0.state.lock();
         let is_failing = state.failure.is_some() || state.halted.is_some() || self.0.limits.disk.is_full();

@@ -37,7 +37,6 @@ impl ReadBuffers {
     }
 
     /// Returns the total size of the buffers that are waiting to be used again.
-    #[doc(hidden)]
     pub fn unused_bytes(&self) -> usize {
         self.0.lock().iter().map(Vec::len).sum()
     }
@@ -46,7 +45,6 @@ impl ReadBuffers {
     ///
     /// # Errors
     /// Fails if the file cannot be read.
-    #[doc(hidden)]
     pub fn read_up_to(&self, file: &dyn DiskFile, offset: u64, length: usize) -> io::Result<Bytes> {
         let (mut buffer, mut filled) = (self.take(length), 0);
         while filled < length {

@@ -42,7 +42,6 @@ pub use buffers::ReadBuffers;
 pub use decoders::DECODERS;
 pub use offline::checkup::{Checkup, Damage, Lost, OriginRange, SegmentReport};
 pub use offline::log_files::{CheckProgress, LogFiles};
-#[doc(hidden)]
 pub use recovery::estimate::estimate_bytes_after;
 pub use source::FileSource;
 pub use storage::{FileStorage, OpenedLog};

@@ -151,7 +151,6 @@ impl FileStorage {
     ///
     /// # Errors
     /// Returns `Unsupported` if the origin is known with another incarnation, and `Io` if the manifest cannot be written.
-    #[doc(hidden)]
     pub fn enroll_blocking(&self, origin: ClusterId, incarnation: Incarnation) -> Result<(), StorageError> {
         let guard = self.enrolling.lock();
         let mut manifest = self.manifest().as_ref().clone();

@@ -49,7 +49,6 @@ impl FileStorage {
     ///
     /// # Errors
     /// Fails if the new start cannot be made durable.
-    #[doc(hidden)]
     pub fn trim_blocking(&self, before: Lsn) -> Result<(), StorageError> {
         let _alone = self.trimming.lock();
         let largest = self.largest_spare(&self.segments.read());

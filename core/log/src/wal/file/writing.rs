@@ -168,7 +168,6 @@ impl FileStorage {
     ///
     /// # Errors
     /// Fails if the group is out of order, cannot be written, or was abandoned. Append nothing more in that case.
-    #[doc(hidden)]
     pub fn append_copy(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
         let place = self.place(group)?;
         write_unsynced(place.file.as_ref(), group, place.at, place.seed)
@@ -181,7 +180,6 @@ impl FileStorage {
     }
 
     /// Returns the number of the group that must be appended next.
-    #[doc(hidden)]
     pub fn next_group(&self) -> GroupSequence {
         self.segments.read().next_group
     }

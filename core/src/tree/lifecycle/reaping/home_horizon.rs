@@ -11,7 +11,6 @@ use crate::tree::{Tree, TreeHome};
 const BACKLOG_AGE_MS: u64 = 2_000;
 
 /// The facts about the other sites from which reaping can tell that no older write will arrive.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct HomeHorizon {
     /// The home for which `until` was determined. It says nothing about another one.

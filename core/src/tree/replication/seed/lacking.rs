@@ -44,7 +44,6 @@ pub struct SeedLack {
 
 impl SeedLack {
     /// Returns whether a refusal by this process means that only a newer seed can help. The protocol has no kind for that.
-    #[doc(hidden)]
     pub fn is_cause_of(detail: &str) -> bool {
         detail.contains("has not yet received writes from")
     }

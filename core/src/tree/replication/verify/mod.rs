@@ -38,7 +38,6 @@ use crate::tree::write::applied_state::AppliedState;
 pub use difference::Difference;
 pub use listing::{DeletedRange, ListedKey, Listing, Reach};
 pub use repair::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
-#[doc(hidden)]
 pub use run::Comparison;
 pub(in crate::tree) use run::ComparisonState;
 pub use run::{KeyDifference, Replica, Verified};

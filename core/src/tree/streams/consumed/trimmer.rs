@@ -40,7 +40,6 @@ enum Step {
 }
 
 /// The trim of finished items that has been waiting longest for other sites.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct OldestTrim {
     /// The path of the stream.

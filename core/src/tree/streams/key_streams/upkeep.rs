@@ -22,7 +22,6 @@ use crate::tree::streams::records::{StreamState, WriteRecord};
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// A missing key that keeps the readers of a key stream from the keys after it.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyGap {
     /// The path of the stream.

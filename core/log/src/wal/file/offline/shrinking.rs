@@ -12,7 +12,6 @@ impl LogFiles {
     ///
     /// # Errors
     /// Fails if a segment is missing, or a file cannot be read or changed.
-    #[doc(hidden)]
     pub fn shrink(&self, wanted: u64) -> Result<(), StorageError> {
         let (recovery, io) = (self.recovery(), |error| failed(self.dir.display(), error));
         let chain = recovery.find_chain()?;
