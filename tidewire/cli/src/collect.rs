@@ -112,7 +112,7 @@ fn input_lines(report: &Collected) -> Vec<String> {
     lines.extend(
         report.dead_letters_from.iter().map(|from| format!("dead letters need it from position {from}")),
     );
-    let Some(limits) = &report.limits else { return lines };
+    let limits = &report.limits;
     lines.push(match (limits.wal_retention_seconds, &limits.aged_before) {
         (Some(seconds), Some(position)) => {
             let age = HumanDuration::from(Duration::from_secs(seconds));
@@ -191,12 +191,12 @@ mod tests {
             ],
             stable: [("e".into(), StableStatus { held_by: Some("c".into()), ..StableStatus::default() })]
                 .into(),
-            limits: Some(CollectedLimits {
+            limits: CollectedLimits {
                 wal_retention_seconds: Some(3_600),
                 aged_before: Some("400".into()),
                 wal_max_bytes: Some(1 << 19),
                 collector_off: true,
-            }),
+            },
             dead_letters_from: Some("700".into()),
             reaped: Reaped { tombstones: 7, expired: 1, left, ..Reaped::default() },
         };

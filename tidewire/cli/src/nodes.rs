@@ -187,12 +187,12 @@ mod tests {
             "owner": {"name": "a", "url": null},
             "standbys": [{"name": "b", "settings_differ": true}, {"name": "c"}],
         });
-        let older: NodeList = serde_json::from_value(answer.clone()).expect("the answer of release 0.3");
+        let fit: NodeList = serde_json::from_value(answer.clone()).expect("an answer");
         answer["unfit"] = json!({"a": "its clock is wrong", "b": "it lacks a tree"});
-        let newer: NodeList = serde_json::from_value(answer).expect("an answer");
+        let unfit: NodeList = serde_json::from_value(answer).expect("an answer");
         for (report, problems) in [
-            (older, ["-", "different settings", "-"]),
-            (newer, ["unfit: its clock is wrong", "unfit: it lacks a tree", "-"]),
+            (fit, ["-", "different settings", "-"]),
+            (unfit, ["unfit: its clock is wrong", "unfit: it lacks a tree", "-"]),
         ] {
             let text = table(report.owner.as_ref(), None, &report.standbys, &report.unfit).to_string();
             assert_eq!(text.lines().count(), 4, "{text}");

@@ -112,12 +112,9 @@ pub struct Collected {
     /// The number of snapshots that the pass took first, so that it could trim more.
     pub snapshots: u32,
     pub consumers: Vec<CollectedConsumer>,
-    /// The stable frontier of each origin. Older servers do not report it.
-    #[serde(default)]
+    /// The stable frontier of each origin.
     pub stable: BTreeMap<String, StableStatus>,
-    /// Older servers do not report the limits.
-    #[serde(default)]
-    pub limits: Option<CollectedLimits>,
+    pub limits: CollectedLimits,
     /// The position of the first dead letter, from which the log is kept.
     #[serde(default)]
     pub dead_letters_from: Option<String>,
@@ -148,7 +145,7 @@ impl From<&GcReport> for Collected {
             checkpoint: report.checkpoint.to_string(),
             snapshots: report.snapshots,
             stable: StableStatus::by_origin(&report.stable),
-            limits: Some(CollectedLimits::from(&report.inputs)),
+            limits: CollectedLimits::from(&report.inputs),
             dead_letters_from: report.inputs.dead_letters_from.map(|lsn| lsn.to_string()),
             reaped: Reaped::from(&report.reaping),
             consumers: report

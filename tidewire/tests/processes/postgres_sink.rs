@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tidewire::connectors::postgres::PostgresSinkConfig;
+use tidewire_connectors::postgres::PostgresSinkConfig;
 use tidewire_core::random::Random;
 use tokio::runtime::Runtime;
 use tokio_postgres::{Client, SimpleQueryMessage};

@@ -70,11 +70,13 @@ pub trait LogView: Send + Sync + 'static {
     fn meet(&self, _peer: &ClusterId) {}
 
     /// Records which features a peer supports.
+    #[doc(hidden)]
     fn note_peer_support(&self, _peer: &ClusterId, _supported: &[Feature]) {}
 
     /// Returns whether the tree uses a feature, so that it must not be sent to a peer that does not support it.
     ///
     /// This becomes true before the first such record or row can be read, and then stays true.
+    #[doc(hidden)]
     fn has_feature(&self, _feature: Feature) -> bool {
         false
     }

@@ -276,11 +276,6 @@ impl ReportBoard {
         state.table.replicas(self.site.tag(), interest).into_iter().map(|(site, _)| site.clone()).collect()
     }
 
-    /// Returns how many sites can hold a write to any key of `interest`, including this one.
-    pub fn possible_replicas(&self, interest: &Interest) -> usize {
-        1 + self.possible_holders(interest).len()
-    }
-
     /// Returns, for each origin in this site's frontier `own`, the HLC up to which at least `sites` sites have its
     /// writes. This site is one of them, and the others must hold all keys of `interest`.
     ///

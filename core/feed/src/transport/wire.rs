@@ -11,8 +11,6 @@
 
 include!("../../proto/replication.rs");
 
-/// The full name of the gRPC service.
-pub const SERVICE: &str = "tidewire.replication.v1.Replication";
 /// The path of the service's only method.
 pub const REPLICATE: &str = "/tidewire.replication.v1.Replication/Replicate";
 

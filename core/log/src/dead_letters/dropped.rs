@@ -110,6 +110,7 @@ impl DroppedWrites {
         self.writes.len() + self.spans.len()
     }
 
+    /// Returns whether the list has no entries.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -12,11 +12,13 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
+    /// Starts at the front of `bytes`. Errors call the structure `what`.
     #[inline]
     pub fn new(what: &'static str, bytes: &'a [u8]) -> Self {
         Self { rest: bytes, what }
     }
 
+    /// Reads the next `N` bytes without copying them.
     #[inline]
     pub fn array<const N: usize>(&mut self) -> Result<&'a [u8; N], FormatError> {
         let (head, rest) = self.rest.split_first_chunk().ok_or(FormatError::Short(self.what))?;
@@ -24,21 +26,25 @@ impl<'a> Fields<'a> {
         Ok(head)
     }
 
+    /// Reads one byte.
     #[inline]
     pub fn u8(&mut self) -> Result<u8, FormatError> {
         self.array().map(|[byte]| *byte)
     }
 
+    /// Reads a 16-bit number.
     #[inline]
     pub fn u16(&mut self) -> Result<u16, FormatError> {
         self.array().map(|bytes| u16::from_le_bytes(*bytes))
     }
 
+    /// Reads a 32-bit number.
     #[inline]
     pub fn u32(&mut self) -> Result<u32, FormatError> {
         self.array().map(|bytes| u32::from_le_bytes(*bytes))
     }
 
+    /// Reads a 64-bit number.
     #[inline]
     pub fn u64(&mut self) -> Result<u64, FormatError> {
         self.array().map(|bytes| u64::from_le_bytes(*bytes))
@@ -73,6 +79,7 @@ impl<'a> Fields<'a> {
         self.rest
     }
 
+    /// Returns whether all bytes have been read.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.rest.is_empty()

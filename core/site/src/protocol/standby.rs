@@ -68,11 +68,6 @@ impl Standby {
         }
     }
 
-    /// Makes [`poll`](Self::poll) refuse descriptors below `revision`, which this node has seen earlier.
-    pub fn require_revision(&mut self, revision: u64) {
-        self.memory.revision = self.memory.revision.max(revision);
-    }
-
     /// Starts from what the node has saved earlier.
     pub(crate) fn recall(&mut self, memory: Memory) {
         (self.memory, self.knows_site) = (memory, true);

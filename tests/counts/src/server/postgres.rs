@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use bytes::BufMut;
-use tidewire::connectors::postgres::{PostgresSource, PostgresSourceConfig};
+use tidewire_connectors::postgres::{PostgresSource, PostgresSourceConfig};
 use tokio::io::AsyncWriteExt;
 
 use super::fake_postgres::{self, COLUMNS, FIRST_LSN, TABLE_OID, message};

@@ -91,11 +91,9 @@ impl Servers {
         })
     }
 
-    /// Selects a database at both ends. The site gets a new connection, because in release 0.4 one that has moved to
-    /// a home cannot select another.
+    /// Selects a database at both ends.
     pub(super) fn select(&mut self, database: &Database) -> Result<(), CommandFailure> {
         self.source.select(database.source)?;
-        self.target = RedisConnection::open(&self.target_address, "--token-file")?;
         self.target.select(database.target)?;
         // This moves the connection, so that the clock and the limits are those of the home.
         self.target.query::<u64>(&cmd("DBSIZE"))?;

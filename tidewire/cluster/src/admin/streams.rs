@@ -123,7 +123,6 @@ responses! {
         #[serde(default)]
         pub appended: Vec<String>,
         /// False if this site has no such stream.
-        #[serde(default = "assume_existence")]
         pub exists: bool,
     }
 
@@ -137,9 +136,4 @@ responses! {
         /// The item in base64, if it is not valid UTF-8.
         pub value_base64: Option<String>,
     }
-}
-
-/// Older servers do not report whether the stream exists.
-fn assume_existence() -> bool {
-    true
 }

@@ -25,7 +25,7 @@ mod handle;
 
 mod health;
 
-mod peers;
+pub(crate) mod peers;
 
 mod sinks;
 
@@ -59,8 +59,6 @@ mod sources;
 mod stopping;
 
 pub use handle::Cluster;
-#[cfg(feature = "server")]
-pub use peers::transports::with_checksums;
 pub use reloaded::Reloaded;
 pub use sinks::SinkOptions;
 pub use site::ClusterBuilder;

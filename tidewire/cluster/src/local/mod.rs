@@ -8,7 +8,7 @@ pub mod quantile;
 mod quartiles;
 mod site;
 
-pub use crate::cluster::with_checksums;
+pub use crate::cluster::peers::transports::with_checksums;
 pub use latencies::{Latencies, millis};
 pub use loopback::loopback_transport;
 pub use probes::{PREFIX as PROBE_PREFIX, Probes};

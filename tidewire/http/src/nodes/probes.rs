@@ -106,7 +106,6 @@ impl NodeApi {
             Ok(OwnerReadiness { ready: true, .. }) => Vec::new(),
             Ok(OwnerReadiness { reasons, problems, .. }) => {
                 let problem = unavailable(format!("the owner is not ready: {}", reasons.join("; ")));
-                // An owner of an older version sends no problems.
                 vec![problem.since(problems.iter().map(|cause| cause.since_ms).min().unwrap_or(0))]
             }
             Err(error) => vec![unavailable(error.to_string())],

@@ -78,7 +78,7 @@ impl Connection {
             && self.executor.session.placement.parked.iter().any(is_watching);
         let changes_session = matches!(name, "auth" | "hello" | "select" | "reset" | "client|setname");
         let is_ready: fn(&HomeLink) -> bool = match changes_session || ends_watches {
-            true => |link| link.is_settled() || (!link.has_reports && link.has_room()),
+            true => HomeLink::is_settled,
             false => HomeLink::has_room,
         };
         if !self.executor.session.placement.link.as_deref().is_none_or(is_ready) {
@@ -91,10 +91,7 @@ impl Connection {
         let report = session.placement.link.as_ref().map(|link| link.report).unwrap_or_default();
         let is_in_multi = session.queued.is_some() || report.has(Report::IN_MULTI);
         // Only the home could check the watches of a parked link, and dropping that link ends them.
-        if ends_watches
-            && name == "exec"
-            && (is_in_multi || session.placement.link.as_ref().is_some_and(|link| !link.has_reports))
-        {
+        if ends_watches && name == "exec" && is_in_multi {
             return Box::pin(self.close_with(&WATCHES_ELSEWHERE, close)).await.map(|()| true);
         } else if ends_watches && is_in_multi != (name == "unwatch") {
             session.placement.parked.retain(|link| !is_watching(link));
@@ -110,7 +107,7 @@ impl Connection {
                     && (report.has(Report::RESP3) || !report.has(Report::SUBSCRIBED))
             }
         };
-        if (runs_here && link.has_reports) || (command.is_some() && link.needs_replacing()) {
+        if runs_here || (command.is_some() && link.needs_replacing()) {
             session.placement.park(&mut self.executor.reply.protocol);
             return Ok(false);
         }

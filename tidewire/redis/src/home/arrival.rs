@@ -75,7 +75,6 @@ fn admit(
     session.placement.origin = Some(ConnectionOrigin {
         database: greeting.database,
         has_written: greeting.has_written,
-        reported: greeting.wants_reports.then_some(0),
         ..ConnectionOrigin::default()
     });
     Ok((session, greeting.protocol))

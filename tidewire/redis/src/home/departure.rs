@@ -124,9 +124,10 @@ impl Departure {
         let mut link = dialled.map_err(|error| error.to_string())?;
         let answer = link.receiver.receive().await.map_err(|error| error.to_string())?;
         let reason = match answer.and_then(|frame| frame.body) {
+            Some(Body::AppendAnswer(answer)) if answer.outcome == ACCEPTED && answer.flag => return Ok(link),
+            // Without the flag, the home would send its replies without reports.
             Some(Body::AppendAnswer(answer)) if answer.outcome == ACCEPTED => {
-                self.greeting.wants_reports = answer.flag;
-                return Ok(link);
+                "it needs an upgrade".to_owned()
             }
             Some(Body::AppendAnswer(answer)) => answer.message,
             Some(Body::Refusal(refusal)) => refusal.detail,

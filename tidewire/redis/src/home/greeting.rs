@@ -12,6 +12,8 @@ use crate::session::Session;
 
 /// The name of a command without a reply, whose arguments are a new greeting. It cannot change rights or the database.
 pub(super) const UPDATE: &str = "tidewire.greeting";
+/// The last item of a greeting. Without it, a home with release 0.6 would send no [reports](super::report).
+const WANTS_REPORTS: &str = "true";
 
 /// The items in the first frame of a link, which `docs/internals/format.md` describes.
 #[derive(Clone, PartialEq, Eq)]
@@ -24,7 +26,6 @@ pub(crate) struct Greeting {
     pub(super) has_written: bool,
     pub(super) name: String,
     pub(super) address: Option<SocketAddr>,
-    pub(super) wants_reports: bool,
 }
 
 impl Greeting {
@@ -38,7 +39,6 @@ impl Greeting {
                 || session.placement.written.iter().any(|(database, _)| *database != session.database),
             name: String::from_utf8_lossy(&session.name).into_owned(),
             address: session.listing.remote(),
-            wants_reports: true,
         })
     }
 
@@ -58,13 +58,14 @@ impl Greeting {
             self.has_written.to_string(),
             self.name.clone(),
             self.address.map(|address| address.to_string()).unwrap_or_default(),
-            self.wants_reports.to_string(),
+            WANTS_REPORTS.to_owned(),
         ];
         items.map(Bytes::from).into()
     }
 
     pub(super) fn decode(items: &[impl AsRef<[u8]>]) -> Option<Self> {
         let text = |index: usize| str::from_utf8(items.get(index)?.as_ref()).ok();
+        text(6).filter(|last| *last == WANTS_REPORTS)?;
         Some(Self {
             protocol: match text(0)? {
                 "2" => Protocol::Resp2,
@@ -76,7 +77,6 @@ impl Greeting {
             has_written: text(3)?.parse().ok()?,
             name: text(4).filter(|name| check_name(name.as_bytes()).is_ok())?.to_owned(),
             address: text(5)?.parse().ok(),
-            wants_reports: text(6) == Some("true"),
         })
     }
 }

@@ -30,8 +30,6 @@ pub(crate) struct HomeLink {
     pub(super) home: ClusterId,
     /// The session as the home knows it.
     pub(super) greeting: Greeting,
-    /// Whether the home sends reports. Release 0.4 does not, so it keeps the connection.
-    pub(crate) has_reports: bool,
     /// The last report, whose length counts down as the replies arrive.
     pub(crate) report: Report,
     /// Whether one of the unanswered commands can block.
@@ -63,7 +61,6 @@ impl HomeLink {
     ) -> Self {
         Self {
             home,
-            has_reports: greeting.wants_reports,
             greeting,
             report: Report::default(),
             may_block: false,
@@ -84,7 +81,7 @@ impl HomeLink {
     /// Whether every command has its reply, so that the report is current.
     pub(crate) fn is_settled(&self) -> bool {
         let Report { length, answered, .. } = self.report;
-        self.has_reports && length == 0 && answered == self.sent && self.outgoing.as_bytes().is_empty()
+        length == 0 && answered == self.sent && self.outgoing.as_bytes().is_empty()
     }
 
     pub(crate) fn has_room(&self) -> bool {
@@ -162,9 +159,6 @@ impl HomeLink {
             Poll::Ready(Ok(1..)) => {}
             Poll::Ready(_) => return Poll::Ready(Err(LinkEnd::Closed)),
             Poll::Pending => return self.poll_silence(cx).map(Err),
-        }
-        if !self.has_reports {
-            self.report.length = self.incoming.len();
         }
         loop {
             let length = self.report.length.min(self.incoming.len());

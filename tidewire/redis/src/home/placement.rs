@@ -35,8 +35,8 @@ pub(crate) struct ConnectionOrigin {
     pub(super) wants_other_database: bool,
     /// The total size of the commands that have their replies.
     pub(crate) answered: u64,
-    /// The same number in the last report, or `None` if the client's site reads no reports.
-    pub(super) reported: Option<u64>,
+    /// The same number in the last report.
+    pub(super) reported: u64,
 }
 
 fn not_after_move(action: &str) -> CommandError {
@@ -103,7 +103,7 @@ impl Placement {
     pub(crate) fn enter(&mut self, mut link: HomeLink, greeting: Option<Greeting>) {
         let mut greeting = greeting.unwrap_or_else(|| link.greeting.clone());
         greeting.has_written |= self.written.iter().any(|(_, home)| *home != link.home);
-        if link.has_reports && greeting != link.greeting {
+        if greeting != link.greeting {
             link.queue([vec![UPDATE.into()], greeting.encode()].concat().iter());
             link.greeting = greeting;
         }

@@ -27,11 +27,11 @@ impl Report {
     pub(crate) const STATEFUL: u64 =
         Self::IN_MULTI | Self::WATCHING | Self::SUBSCRIBED | Self::REFUSED_SELECT;
 
-    /// Returns the header for `length` bytes of replies, if the client's site expects one.
+    /// Returns the header for `length` bytes of replies, if the client is on another site.
     pub(crate) fn encode(session: &mut Session, protocol: Protocol, length: usize) -> Option<Vec<u8>> {
         let has_written = session.has_written();
         let origin = session.placement.origin.as_mut()?;
-        if std::mem::replace(origin.reported.as_mut()?, origin.answered) == origin.answered && length == 0 {
+        if std::mem::replace(&mut origin.reported, origin.answered) == origin.answered && length == 0 {
             return None;
         }
         let flags = u64::from(session.queued.is_some()) * Self::IN_MULTI

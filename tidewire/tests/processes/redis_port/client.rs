@@ -32,7 +32,7 @@ impl RespClient {
     pub(crate) fn connect_tls(port: u16, ca: &Path) -> Self {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(ca).expect("a PEM file")).expect("a certificate");
-        let provider = Arc::new(tidewire::connectors::tls::cryptography());
+        let provider = Arc::new(tidewire_connectors::tls::cryptography());
         let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let config = config.expect("versions").with_root_certificates(roots).with_no_client_auth();
         let tls = ClientConnection::new(Arc::new(config), "127.0.0.1".try_into().expect("an address"));

@@ -68,8 +68,7 @@ impl Site {
         nodes.iter().enumerate().for_each(|(index, node)| configure(node, index, &settings));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let config = toml::from_str(&settings).expect("the settings of a store");
-        let store =
-            runtime.block_on(async { tidewire::connectors::stores::open(&config) }).expect("it opens");
+        let store = runtime.block_on(async { tidewire_connectors::stores::open(&config) }).expect("it opens");
         let mut site = Self { nodes, store, runtime };
         succeed(&site.nodes[0], &["site", "init"]);
         serve(&mut site.nodes[0]);

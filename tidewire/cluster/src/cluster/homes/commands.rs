@@ -226,7 +226,7 @@ impl TreeHomes {
         self.all().iter().any(|keeper| keeper.tree.home() != TreeHome::None).then(|| {
             format!(
                 "if {site} was the home of a tree, its heir stays the home, and a copy with writes that the heir lacks \
-                 has to rejoin. Sites of release 0.4 merge those writes instead, which can bring back jobs and locks"
+                 has to rejoin"
             )
         })
     }

@@ -13,7 +13,7 @@ use super::messages::{HomeBulletin, HomeRecord};
 pub(super) enum SiteVoice {
     /// No report has arrived since this site started.
     Unheard,
-    /// The site runs an older release or may not read the tree, so it never learns of a home.
+    /// The site may not read the tree, so it never learns of a home.
     Unaware,
     Bulletin(Box<HomeBulletin>),
 }

@@ -25,5 +25,5 @@ mod seals;
 mod settings;
 mod shutdown;
 pub(super) mod site_links;
-pub(super) mod transports;
+pub(crate) mod transports;
 mod updates;

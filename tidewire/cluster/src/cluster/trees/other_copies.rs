@@ -17,7 +17,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
-/// How long the report of a connected site may take. Older releases and sites that withhold the tree send none.
+/// How long the report of a connected site may take. Sites that withhold the tree send none.
 pub(super) const REPORT_DELAY: Duration = Duration::from_secs(3);
 /// The number of rows and bytes that are read under one lock.
 const PAGE: (usize, usize) = (1_000, 1024 * 1024);

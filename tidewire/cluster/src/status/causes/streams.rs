@@ -34,7 +34,7 @@ causes! {
     TRIM_STALLED = "stream.trim_stalled", STREAM_TRIM_STALLED {
         message: "tree {tree}: the finished items of the stream {path} are not trimmed, because trim_consumed has waited \
             {seconds} s for a confirmation from {sites}",
-        remedy: "check that writes get there and back, upgrade a site that runs an older release, or retire one that is lost",
+        remedy: "check that writes get there and back, or retire a site that is lost",
     }
     /// The consumer hands out no items. See `docs/data/consumers.md`.
     CONSUMER_PAUSED = "consumer.paused", CONSUMER_PAUSED {

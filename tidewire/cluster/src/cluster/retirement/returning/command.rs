@@ -208,8 +208,6 @@ fn no_answer(other: &ClusterId, site: &ClusterId) -> Wait {
     } else {
         format!("start {other} or restore its links, or retire it if it is lost")
     };
-    let advice =
-        format!("{advice}. If it runs an older version, follow the advice in `tidewire status` there");
     Wait::new(format!("{other} has not answered"), advice)
 }
 

@@ -24,8 +24,7 @@ impl Cluster {
     /// - Any error of [`Tree::verify`].
     /// - `Refused` if this site does not accept the peer's writes to the tree, or the writes that it forwards.
     /// - `Conflict` if more than 1,000 keys would change and [`force`](RepairOptions::force) is not set.
-    /// - `Unavailable` if memory is full, the tree accepts no writes, the snapshot cannot be written, or the peer runs
-    ///   an older version.
+    /// - `Unavailable` if memory is full, the tree accepts no writes, or the snapshot cannot be written.
     ///
     /// # Examples
     ///
