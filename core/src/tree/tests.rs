@@ -227,7 +227,7 @@ async fn f27_a_tail_torn_by_a_crash_is_cut_and_everything_acknowledged_is_there(
             tree.put(format!("k{round}"), vec![3; 700]).await.expect("put");
         }
         faults.fail_all(DiskOperation::Sync);
-        let sets = (0..4).map(|n| Operation::Set(format!("half-{n}").into(), vec![5; 600].into())).collect();
+        let sets = (0..4).map(|n| Operation::Set(format!("half-{n}").into(), vec![5; 600].into()));
         tree.commit(Batch::from_iter(sets)).await.expect_err("nothing is synced any more");
         let tree = site
             .open(Arc::new(memory.crash(seed)))
@@ -284,7 +284,7 @@ async fn a_page_written_back_is_the_same_bytes_and_a_second_cluster_holds_the_sa
 async fn changes_resume_inside_a_batch_and_leave_out_what_lost() {
     let (mut site, disk) = (Site::new("a", 12), MemDisk::new());
     let tree = site.open(Arc::new(disk)).await.expect("opens");
-    let sets = (0..10).map(|n| Operation::Set(format!("k{n}").into(), "v".into())).collect();
+    let sets = (0..10).map(|n| Operation::Set(format!("k{n}").into(), "v".into()));
     tree.commit(Batch::from_iter(sets)).await.expect("batch");
     let mut seen = Vec::new();
     let mut cursor = None;

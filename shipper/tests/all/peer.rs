@@ -66,11 +66,6 @@ impl Peer {
         }
     }
 
-    /// Accepts the next link without reading from it.
-    pub(crate) async fn link(&mut self) -> Link {
-        self.listener.accept().await.unwrap()
-    }
-
     /// What it says in a welcome.
     pub(crate) fn welcome(&self, credit: u64) -> wire::Welcome {
         wire::Welcome {

@@ -4,10 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
-use tidewire::{
-    BoxError, Cluster, ClusterConfig, ConsumerOptions, ConsumerState, Effects, Error, ErrorKind, Handling,
-    Outcome, Peer, Source, TestSites, Tree,
-};
+use tidewire::consumers::{ConsumerOptions, ConsumerState, Handling, Outcome};
+use tidewire::{BoxError, Cluster, ClusterConfig, Effects, Error, ErrorKind, Peer, Source, TestSites, Tree};
 use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);

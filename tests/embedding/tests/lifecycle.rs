@@ -8,12 +8,13 @@ use std::time::Duration;
 use futures::future::{BoxFuture, join_all};
 use futures::{FutureExt, StreamExt};
 use tempfile::{TempDir, tempdir};
+use tidewire::changes::Cursor;
 use tidewire::config::TreeConfig;
 use tidewire::plugin::testing::MemNetwork;
 use tidewire::plugin::{self, Random, Sink, SinkContext, SinkError, SinkErrorKind, async_trait};
 use tidewire::{
-    Cluster, ClusterBuilder, ClusterConfig, ClusterId, Cursor, Error, ErrorKind, Peer, Source, Start,
-    StreamStart, Token, Tree,
+    Cluster, ClusterBuilder, ClusterConfig, ClusterId, Error, ErrorKind, Peer, Source, Start, StreamStart,
+    Token, Tree,
 };
 use tokio::runtime::Runtime;
 use tokio::time::{Instant, sleep, timeout};

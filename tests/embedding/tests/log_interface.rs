@@ -3,10 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire::batches::Operation;
+use tidewire::changes::{ObservedWrite, Observer};
+use tidewire::keys::ValueFilter;
 use tidewire::plugin::{self, Cursor, Sink, SinkContext, SinkError, async_trait};
+use tidewire::replication::VersionVector;
 use tidewire::{
-    Batch, BoxError, Cluster, ClusterConfig, Condition, Error, ErrorDetail, Event, ObservedWrite, Observer,
-    Operation, Start, TestSites, ValueFilter, Version, VersionVector,
+    Batch, BoxError, Cluster, ClusterConfig, Condition, Error, ErrorDetail, Event, Start, TestSites, Version,
 };
 use tokio::sync::mpsc;
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use tidewire::changes::Cursor;
 use tidewire::plugin::testing::{DeliveredChange, SinkRig, sink_conformance, sink_range_deletes};
 use tidewire::plugin::{Batch, Sink, SinkContext, SinkError, async_trait};
-use tidewire::{Bytes, Change, Cursor, Kind};
+use tidewire::{Bytes, Change, Kind};
 use tokio::sync::Mutex;
 
 /// Chooses the keys that the sink deletes for a range.

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use tidewire::changes::Cursor;
 use tidewire::prelude::*;
-use tidewire::{Cursor, ErrorDetail, ErrorKind, Event, Start};
+use tidewire::{ErrorDetail, ErrorKind, Event, Start};
 use tokio::time::sleep;
 
 async fn shop() -> Result<(TestSites, Tree), BoxError> {

@@ -376,7 +376,7 @@ fn a_site_remembers_that_a_peer_has_answered_until_it_is_removed() {
                 sleep(SECOND).await;
             }
             world.kill_and_start(0).await;
-            assert_eq!(world.cluster(0).detailed_status().joined_peers.is_empty(), is_removed);
+            assert_eq!(world.cluster(0).status().joined_peers.is_empty(), is_removed);
         });
     }
 }

@@ -45,7 +45,7 @@ fn features_and_streams_work_at_once_and_the_silent_peer_does_not_count_as_joine
         world.tree(0).stream("s").append("item").await.expect("appended");
         sleep(10 * SECOND).await;
         assert!(!world.cluster(0).has_problem(DEADLINE_NOT_MERGED));
-        assert_eq!(world.cluster(0).detailed_status().joined_peers, ["b"]);
+        assert_eq!(world.cluster(0).status().joined_peers, ["b"]);
         world.start(2).await;
         world.demand_convergence(90 * SECOND).await;
     });
@@ -72,7 +72,7 @@ fn a_first_counter_and_a_first_stream_do_not_wait_for_a_known_peer_that_is_away(
             demand_features_at_once(&tree).await;
             tree.stream("s").append("item").await.expect("appended");
             assert!(began.elapsed() < SECOND);
-            assert_eq!(world.cluster(0).detailed_status().joined_peers, ["b", "c"]);
+            assert_eq!(world.cluster(0).status().joined_peers, ["b", "c"]);
             world.start(2).await;
             world.demand_convergence(90 * SECOND).await;
         });

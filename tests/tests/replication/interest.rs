@@ -229,7 +229,8 @@ fn a_site_writes_no_key_that_it_does_not_hold() {
                 Operation::Set("eu/2".into(), "v".into()),
                 Operation::Delete("x".into()),
             ]))
-            .await,
+            .await
+            .map(|committed| committed.version),
         ] {
             let said = refused.expect_err("it does not hold these").to_string();
             assert!(said.contains("eu/") && said.contains("widen interest"), "{said}");

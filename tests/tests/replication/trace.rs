@@ -68,7 +68,7 @@ fn a_trace_tells_live_deleted_expired_and_unknown_keys_apart() {
         here.put("range 1", "v").await.expect("written");
         let range = here.delete_range("range", "rangf").await.expect("deleted");
         let expiring = Operation::SetWith("short".into(), "v".into(), PutOptions { ttl: Some(SECOND) });
-        let expired = here.commit(Batch::from_iter([expiring])).await.expect("written");
+        let expired = here.commit(Batch::from_iter([expiring])).await.expect("written").version;
         sleep(2 * SECOND).await;
         for (key, state, version) in [
             ("live", KeyState::Live, live),

@@ -148,7 +148,7 @@ fn a_flipped_byte_is_found_among_a_million_keys_under_writes() {
         for first in (0..1_000_000).step_by(10_000) {
             let set = |number| Operation::Set(format!("still {number:06}").into(), "v".into());
             let version =
-                a.commit(Batch::from_iter((first..first + 10_000).map(set))).await.expect("written");
+                a.commit(Batch::from_iter((first..first + 10_000).map(set))).await.expect("written").version;
             b.wait_for(&a.token(version), 60 * SECOND).await.expect("it arrives");
         }
         let workload = Workload::start_slow(&world.sites, 40, Mix::Plain, &world.random);

@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_cluster::plugin::{
-    ChangeView, LogView, Source, SourceBatch, SourceContext, SourceError, SourceFinding, SourcePhase,
-    SourceSettings, async_trait,
+    ChangeView, LogView, Source, SourceBatch, SourceContext, SourceError, SourcePhase, SourceSettings,
+    async_trait,
 };
 use tidewire_cluster::status::{SourceStatus, causes};
 use tidewire_cluster::{Bytes, Cluster, ClusterId, Limits, Tree};
 use tidewire_core::feed::FeedSource;
 use tidewire_core::sink::causes::OTHER_LOSS;
 use tidewire_core::testing::eventually;
+use tidewire_source::SourceFinding;
 use tidewire_tests::World;
 use tokio::time::{Instant, sleep};
 

@@ -93,7 +93,9 @@ impl Write {
                     Some(value) => Operation::Set(key.into(), value.into()),
                     None => Operation::Delete(key.into()),
                 };
-                tree.commit(Batch::from_iter(operations.into_iter().map(one))).await
+                tree.commit(Batch::from_iter(operations.into_iter().map(one)))
+                    .await
+                    .map(|committed| committed.version)
             }
         }
         .map(|_| ())

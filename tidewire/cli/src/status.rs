@@ -218,7 +218,7 @@ fn parse(raw: &serde_json::Value) -> serde_json::Result<Status> {
     })
 }
 
-/// Names the homes of trees, their value files, the sites that evict, and the sites that have to be upgraded.
+/// Names the homes of trees, their value files, and the sites that evict.
 fn print_tree_notes(status: &Status, out: &mut dyn Write) -> std::io::Result<()> {
     for HomeStatus { tree, home, waiting, .. } in &status.homes {
         let note = waiting.as_ref().map(|reason| format!(", which is waiting: {reason}")).unwrap_or_default();

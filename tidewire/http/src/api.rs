@@ -312,7 +312,7 @@ impl Api {
 
     /// Returns the tree that holds the streams under `/v1/stream`.
     pub(super) fn streams_tree(&self) -> Result<String, Error> {
-        default_streams_tree(&*self.site, &self.config)
+        default_streams_tree(&self.site, &self.config)
     }
 
     pub(super) fn tree(&self, name: &str) -> Result<Tree, Error> {

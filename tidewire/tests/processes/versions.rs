@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use tidewire::Hlc;
+use tidewire::replication::Hlc;
 
 use super::load::Stream;
 use super::server::Server;

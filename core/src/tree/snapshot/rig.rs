@@ -85,7 +85,9 @@ async fn write_once(tree: &Tree, random: &Random, value: &str) {
         2 => {
             let first = random.below(39);
             let set = |at: u64| Operation::Set(format!("k{at:02}").into(), value.clone().into());
-            tree.commit(Batch::from_iter([set(first), set(first + 1)])).await
+            tree.commit(Batch::from_iter([set(first), set(first + 1)]))
+                .await
+                .map(|committed| committed.version)
         }
         3 => tree.put_with(key(), value, PutOptions { ttl: Some(Duration::from_secs(3_600)) }).await,
         _ => tree.put(key(), value).await,

@@ -144,7 +144,9 @@ async fn streams_are_no_keys_to_whoever_does_not_ask_for_them() {
     assert_eq!(kept.len(), 3, "epoch, state and item are there for who asks");
     let refused = [
         tree.put(kept[0].key.clone(), "x").await,
-        tree.commit(Batch::from_iter([Operation::Delete(kept[1].key.clone())])).await,
+        tree.commit(Batch::from_iter([Operation::Delete(kept[1].key.clone())]))
+            .await
+            .map(|committed| committed.version),
         tree.delete_range(prefix, kept[2].key.clone()).await,
     ];
     for refused in refused {

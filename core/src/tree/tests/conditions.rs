@@ -6,7 +6,7 @@ use crate::id::Version;
 
 const ABSENT: Condition = Condition::Absent;
 
-fn has_failed(written: &Result<Version, Error>) -> bool {
+fn has_failed<T>(written: &Result<T, Error>) -> bool {
     written.as_ref().is_err_and(|error| error.detail() == Some(ErrorDetail::ConditionFailed))
 }
 

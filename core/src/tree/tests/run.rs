@@ -95,7 +95,9 @@ impl Write {
 
     async fn on(self, tree: &Tree) -> Result<Version, Error> {
         match self {
-            Self::Batch(operations) => tree.commit(Batch::from_iter(operations)).await,
+            Self::Batch(operations) => {
+                tree.commit(Batch::from_iter(operations)).await.map(|committed| committed.version)
+            }
             Self::One(Operation::Set(key, value)) => tree.put(key, value).await,
             Self::One(Operation::SetWith(key, value, options)) => tree.put_with(key, value, options).await,
             Self::One(Operation::Delete(key)) => tree.delete(key).await,

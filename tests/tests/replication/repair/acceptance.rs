@@ -64,7 +64,7 @@ async fn damage_and_repair(seed: u64, keys: u64) {
     let (a, b, stride) = (world.tree(0), world.tree(1), keys / DAMAGED);
     for first in (0..keys).step_by(BATCH) {
         let sets = (first..keys).take(BATCH).map(|number| Operation::Set(key(number).into(), "value".into()));
-        let version = a.commit(Batch::from_iter(sets)).await.expect("written");
+        let version = a.commit(Batch::from_iter(sets)).await.expect("written").version;
         b.wait_for(&a.token(version), 60 * SECOND).await.expect("it arrives");
     }
     damage(&world, stride).await;

@@ -36,6 +36,12 @@ pub trait ClientLinks: Send + Sync {
     /// Fails if `home` is not a peer that can be dialled, is paused, or may not read the whole tree.
     fn check(&self, tree: &TreeName, home: &ClusterId) -> Result<Duration, Error>;
 
+    /// Checks that `peer` may pass the clients of a tree to this site.
+    ///
+    /// # Errors
+    /// Fails if the tree's link with `peer` is refused because that site runs release 0.5 or earlier.
+    fn check_caller(&self, tree: &TreeName, peer: &ClusterId) -> Result<(), Error>;
+
     /// Opens a link for one connection, and sends its first frame.
     ///
     /// # Errors

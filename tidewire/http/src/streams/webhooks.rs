@@ -88,7 +88,7 @@ impl Api {
     /// Adds to the description of a webhook how its requests are verified.
     pub(super) fn with_signing(&self, mut json: Value, tree: &str, source: &Source) -> Value {
         if let (Some(_), Some(key)) = (source.webhook_url(), self.config.webhooks.keys.first()) {
-            let root = stream_root(&*self.site, &self.config, tree, source.has_default_root());
+            let root = stream_root(&self.site, &self.config, tree, source.has_default_root());
             json["webhook"]["signing"] =
                 json!({"alg": "ed25519", "kid": key.id(), "jwks_url": format!("{root}/{PUBLIC_KEYS}")});
         }
@@ -145,7 +145,7 @@ impl SigningSender {
 
     fn body(&self, wake: &WebhookWake, key: &SigningKey) -> Result<String, String> {
         let site = self.site.upgrade().ok_or("the HTTP server has stopped")?;
-        let root = stream_root(&*site, &self.config, &wake.tree, wake.has_default_root);
+        let root = stream_root(&site, &self.config, &wake.tree, wake.has_default_root);
         let body = json!({
             "subscription_id": wake.consumer,
             "wake_id": wake_of(wake.epoch),

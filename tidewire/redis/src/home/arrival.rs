@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_cluster::config::Role;
-use tidewire_cluster::frontend::client_links::{ClientPermit, RedisFrontend};
+use tidewire_cluster::frontend::client_links::{ClientLinks, ClientPermit, RedisFrontend};
 use tidewire_cluster::frontend::drain::Drain;
 use tidewire_cluster::status::HealthProblem;
 use tidewire_core::error::ErrorKind;
@@ -55,6 +55,8 @@ fn admit(
 ) -> Result<(Session, Protocol), String> {
     let greeting = Greeting::decode(greeting).ok_or("it does not understand the request; upgrade it")?;
     let (name, peer) = (&permit.tree.identity().tree, permit.peer());
+    let site = server.site().map_err(|_| "it is not ready")?;
+    site.check_caller(name, peer).map_err(|error| error.to_string())?;
     match permit.tree.home() {
         TreeHome::Here => {}
         TreeHome::Waiting(reason) => return Err(reason),

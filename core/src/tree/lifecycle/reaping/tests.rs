@@ -67,7 +67,7 @@ async fn memory_of_what_was_deleted_comes_back() {
     const KEYS: usize = 100_000;
     let names: Vec<String> = (0..KEYS).map(|at| format!("key-{at:06}")).collect();
     for part in names.chunks(1_000) {
-        let sets = part.iter().map(|key| Operation::Set(key.clone().into(), vec![7; 100].into())).collect();
+        let sets = part.iter().map(|key| Operation::Set(key.clone().into(), vec![7; 100].into()));
         tree.commit(Batch::from_iter(sets)).await.expect("written");
     }
     tree.put("stays", "here").await.expect("written");

@@ -57,7 +57,7 @@ async fn a_seed_that_does_not_fit_changes_nothing_and_is_taken_once_the_sender_h
         tree.seeds().seed_memory_shortage().is_some_and(|reason| reason.contains("limits.max_memory_bytes"))
     );
     assert!(
-        tree.seeds().stage_seed(&giver.0.identity.cluster, &[]).await.is_err(),
+        tree.seeds().stage_seed(&sender.identity().cluster, &[]).await.is_err(),
         "the next transfer does not start at once"
     );
 

@@ -27,7 +27,7 @@ async fn open(site: &mut Site) -> Tree {
 /// Writes the same value to `count` keys, which consist of the prefix and four digits.
 async fn fill(tree: &Tree, prefix: &str, count: usize, value: &'static str) -> Version {
     let sets = (0..count).map(|number| Operation::Set(format!("{prefix}{number:04}").into(), value.into()));
-    tree.commit(Batch::from_iter(sets)).await.expect("written")
+    tree.commit(Batch::from_iter(sets)).await.expect("written").version
 }
 
 fn all_keys(tree: &Tree) -> Vec<Bytes> {

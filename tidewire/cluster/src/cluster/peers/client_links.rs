@@ -9,7 +9,8 @@ use tidewire_applier::REDIS_CONNECTION;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Transport};
+use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Transport, upgrade_advice};
+use tidewire_shipper::ShipError;
 
 use super::links::Links;
 use crate::cluster::handle::Cluster;
@@ -26,7 +27,20 @@ fn unavailable(reason: impl ToString) -> Error {
     Error::new(ErrorKind::Unavailable, reason.to_string())
 }
 
+/// Fails if the tree's shipper has found that a peer is too old. The first frame of a Redis connection does not show that.
+fn check_release(links: &Links, tree: &TreeName, peer: &ClusterId) -> Result<(), Error> {
+    let key = (peer.clone(), tree.clone());
+    let failure = links.state.lock().shippers.get(&key).and_then(|shipper| shipper.failure());
+    match failure {
+        Some(ShipError::Refused { detail, .. }) if detail == upgrade_advice(&links.id, peer) => {
+            Err(unavailable(detail))
+        }
+        _ => Ok(()),
+    }
+}
+
 fn address_of(links: &Links, tree: &TreeName, home: &ClusterId) -> Result<PeerAddress, Error> {
+    check_release(links, tree, home)?;
     let (own, state) = (&links.id, links.state.lock());
     let indirect = || {
         unavailable(format!(
@@ -71,6 +85,10 @@ impl ClientLinks for Cluster {
 
     fn check(&self, tree: &TreeName, home: &ClusterId) -> Result<Duration, Error> {
         Ok(address_of(&self.0.links, tree, home)?.transport.round_trip())
+    }
+
+    fn check_caller(&self, tree: &TreeName, peer: &ClusterId) -> Result<(), Error> {
+        check_release(&self.0.links, tree, peer)
     }
 
     async fn dial(&self, tree: &TreeName, home: &ClusterId, greeting: Vec<Bytes>) -> Result<Link, Error> {

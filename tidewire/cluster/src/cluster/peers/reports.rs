@@ -15,7 +15,7 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::reports::{CleanStops, PeerRole, ReportPolicy};
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{LogView, Tree};
 
 use super::links::Links;
 use super::registry::PeerRegistry;
@@ -42,6 +42,11 @@ impl Links {
             joined.extend(
                 support.into_iter().filter(|(_, names)| !names.is_empty()).map(|(peer, _)| peer.to_string()),
             );
+            // A peer that only sends this tree never answers a shipper, but its first link has enrolled its log.
+            let roles = self.peer_roles(&enrolled.tree.identity().tree);
+            let origins = LogView::origins(&enrolled.tree).into_iter().map(|(origin, _)| origin);
+            let senders = origins.filter(|origin| roles.get(origin).is_some_and(|role| !role.is_sent_to));
+            joined.extend(senders.map(|peer| peer.to_string()));
         }
         joined.into_iter().collect()
     }

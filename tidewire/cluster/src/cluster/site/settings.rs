@@ -45,6 +45,7 @@ impl SiteNode {
         next.tokens.clone_from(&wanted.tokens);
         next.listen.token_file.clone_from(&wanted.listen.token_file);
         next.transports.clone_from(&wanted.transports);
+        next.ignored_release.clone_from(&wanted.ignored_release);
         let keys = needs_restart(&next, &wanted);
         // A setting that waits for a restart may name a tree that is gone. The next takeover must not fail on that.
         let next = next.validate_with(&template.types).map_err(|error| {
