@@ -9,6 +9,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tidewire::replication::Hlc;
 
 use super::load::Stream;
+use super::redis_port::add_redis_port;
+use super::redis_port::client::RespClient;
 use super::server::Server;
 use super::{TREE, eventually, random, sized, time_limit};
 
@@ -145,6 +147,31 @@ fn release_0_5_is_refused_in_both_directions_until_it_is_upgraded() {
             eventually("the link resumes by itself", 90, || reader.api().value(writer.id()));
         }
         assert_eq!(a.api().digest(), b.api().digest());
+    }
+}
+
+/// Does nothing unless `TIDEWIRE_TOO_OLD` names the binary of release 0.5.
+#[test]
+fn release_0_5_is_refused_as_a_home_and_as_its_caller() {
+    let Some(too_old) = std::env::var_os("TIDEWIRE_TOO_OLD").map(PathBuf::from) else { return };
+    for (home, caller) in [(0, 1), (1, 0)] {
+        let mut servers = pair([&too_old, &too_old]);
+        let ports = servers.each_ref().map(|server| add_redis_port(server, ""));
+        let tree = format!("[[trees]]\nname = \"{TREE}\"\n");
+        let with_home = format!("[redis]\ndatabases = ['{TREE}']\n{tree}home = '{}'\n", servers[home].id());
+        for server in &mut servers {
+            let text = std::fs::read_to_string(server.config()).expect("read");
+            std::fs::write(server.config(), text.replace(&tree, &with_home)).expect("written");
+            restart(server, &too_old);
+        }
+        let set = |key: &str| RespClient::connect(ports[caller]).call(&format!("SET {key} 1"));
+        eventually("release 0.5 passes writes to the home", 60, || set("early").contains("OK").then_some(()));
+
+        restart(&mut servers[0], &PathBuf::from(OWN));
+        await_refusal(&servers[0], "b", "send");
+        let reply = set("late");
+        assert!(reply.starts_with('-'), "{reply}");
+        assert!(servers.iter().all(|server| server.api().value("late").is_none()));
     }
 }
 
