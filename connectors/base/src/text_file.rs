@@ -80,8 +80,8 @@ fn to_text(raw: &[u8]) -> io::Result<Vec<u8>> {
     // The mark is invisible, and parsers of PEM silently skip a certificate that follows one.
     if let Some(index) = text.split(|byte| *byte == b'\n').position(|line| line.starts_with(UTF8_MARK)) {
         let message = format!(
-            "line {} starts with a byte order mark, probably because two files were joined; remove it: \
-             sed -i 's/^\\xef\\xbb\\xbf//' FILE",
+            "line {} starts with a byte order mark, probably because two files were joined; save the file as UTF-8, \
+             and remove the mark: sed -i 's/^\\xef\\xbb\\xbf//' FILE",
             index + 1
         );
         return Err(io::Error::new(io::ErrorKind::InvalidData, message));

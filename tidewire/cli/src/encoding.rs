@@ -9,8 +9,17 @@ use encoding_rs_rw::{DecodingReader, MalformedError};
 use crate::input;
 
 /// Advice for a JSON file with zero bytes.
-pub(crate) const WIDE_TEXT_ADVICE: &str =
-    "if it is UTF-16 without a byte order mark, convert it: iconv -f UTF-16LE -t UTF-8 FILE";
+pub(crate) const WIDE_TEXT_ADVICE: &str = "if it is UTF-16 without a byte order mark, convert it: iconv -f UTF-16LE -t UTF-8 FILE, or with UTF-16BE if it starts with a zero byte";
+
+/// Names the cause if a line cannot be parsed because of its encoding, which the parser's error would not show.
+pub(crate) fn encoding_problem(line: &[u8]) -> Option<&'static str> {
+    match str::from_utf8(line) {
+        Ok(text) => text.starts_with('\u{feff}').then_some(
+            "it starts with a byte order mark, probably because two files were joined; load each file by itself",
+        ),
+        Err(_) => Some("it is not UTF-8 text; if the file is in Latin-1, convert it: iconv -f latin1 -t utf8 FILE"),
+    }
+}
 
 /// Opens an input as [`input::open`] does, and decodes it. The length is known only for a plain file in UTF-8.
 pub(crate) fn open_text(

@@ -63,6 +63,7 @@ fn json_lines_may_be_in_utf16_with_a_byte_order_mark() {
     assert_eq!((code, server.api().value("k").as_deref()), (Some(0), Some("größe")), "{output}");
     for (text, expected) in [
         (line("a"), "iconv -f UTF-16LE"),
+        (format!("\u{feff}{}\u{feff}{}", line("a"), line("b")), "line 2: it starts with a byte order mark"),
         (format!("\u{feff}{}{}", line("a"), line("b")), "nothing was written"),
     ] {
         let (code, output) = load(text);

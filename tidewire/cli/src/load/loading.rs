@@ -16,6 +16,7 @@ use super::newest_lines::NewestLines;
 use super::replay::{FeedReplay, Writes};
 use crate::client::{Client, tree_path, wait};
 use crate::dump_marks::DumpMarks;
+use crate::encoding::encoding_problem;
 use crate::file_form::{CSV_ADVICE, form_of};
 use crate::table::counted;
 use crate::warning::warn;
@@ -142,8 +143,11 @@ impl<'a> Loading<'a> {
                     )));
                 }
                 let is_text = number == 1 && !text.trim_ascii().starts_with(b"{");
-                let problem =
-                    if is_text { format!("{problem} (if the file is CSV, {CSV_ADVICE})") } else { problem };
+                let problem = match encoding_problem(text) {
+                    Some(cause) => cause.to_owned(),
+                    None if is_text => format!("{problem} (if the file is CSV, {CSV_ADVICE})"),
+                    None => problem,
+                };
                 return Err(form.map_or_else(|| self.stop_at(number, &problem), CommandFailure::usage));
             }
         };

@@ -87,6 +87,9 @@ fn unreadable(plan: &RepairPlan<'_>, site: &ProfileSite, failure: &CommandFailur
         );
     }
     let fix = match survey.reports.first() {
+        _ if failure.is_missing() => {
+            "check its URL, and upgrade it if it runs a release before 0.6".to_owned()
+        }
         _ if !failure.is_servers() => {
             format!(
                 "check its entry in {}, and that TIDEWIRE_TOKEN_FILE is not set; after a rotation, copy the current \

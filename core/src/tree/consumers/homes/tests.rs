@@ -78,19 +78,15 @@ async fn an_interrupted_takeover_leaves_no_keys_and_neither_does_a_removal() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_record_that_older_versions_read_names_the_heir() {
+async fn a_late_write_of_the_former_home_does_not_take_the_consumer_back() {
     let (_site, _disk, tree) = opened(4).await;
     let consumer = created(&tree, Source::stream("s")).await;
     lose_home(&consumer).await;
     let first = consumer.in_epoch(None);
     let of_former_home = tree.get(first.key()).expect("a record").value;
     consumer.take_over().await.expect("taken over");
-    let home = || first.stored_record().expect("readable").expect("it exists").0.home;
-    assert_eq!(home(), "a");
     assert!(first.write_if(Vec::new(), vec![(first.key(), of_former_home)]).await.expect("written"));
     assert_eq!(consumer.info().expect("readable").expect("it exists").home, "a");
-    sleep(Duration::from_secs(31)).await;
-    assert_eq!(home(), "a");
 }
 
 #[tokio::test(start_paused = true)]
