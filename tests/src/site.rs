@@ -2,6 +2,7 @@
 
 mod backups;
 mod declared_keys;
+pub(crate) mod edited_frames;
 pub(crate) mod mailboxes;
 
 use std::sync::Arc;

@@ -203,6 +203,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "tidewire-site",
             "tidewire-source",
             "tidewire-connectors",
+            "tidewire-connectors-base",
             "tidewire-cluster",
             "tidewire-http",
             "tidewire-redis",
@@ -215,7 +216,14 @@ const CRATES: &[(&str, &[&str])] = &[
     ("examples", &["tidewire"]),
     (
         "tests/counts",
-        &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors-base"],
+        &[
+            "tidewire",
+            "tidewire-core",
+            "tidewire-shipper",
+            "tidewire-applier",
+            "tidewire-connectors",
+            "tidewire-connectors-base",
+        ],
     ),
     ("tests/embedding", &["tidewire"]),
     ("examples/plugin", &["tidewire"]),

@@ -86,6 +86,7 @@ pub const REDIS_STREAMS: &str = "redis-streams";
 
 impl Frame {
     /// Creates a frame for the given session.
+    #[doc(hidden)]
     pub fn new(session: u64, body: frame::Body) -> Self {
         Self { session, body: Some(body) }
     }
