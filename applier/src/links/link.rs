@@ -31,7 +31,7 @@ use crate::protocol::pause::{Pause, pause};
 use crate::protocol::receipts::Receipts;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::seed_front::SeedFront;
-use crate::protocol::session::{Event, Session, Standing, Terms};
+use crate::protocol::session::{AckContents, Event, Session, Terms};
 use crate::settings::{HELLO_TIMEOUT, REPEAT_ACK};
 use tidewire_core::latest::Follower;
 
@@ -243,7 +243,8 @@ fn begin(
         filters: !welcome.interest.is_empty(),
     };
     let pause = pause_of(applier, port, now);
-    let welcomed = Standing { credit: welcome.credit_bytes, ..standing(applier, port, now, pause.as_ref()) };
+    let welcomed =
+        AckContents { credit: welcome.credit_bytes, ..standing(applier, port, now, pause.as_ref()) };
     let mut session = Session::new(port.number, terms, applier.settings(), welcomed);
     if lists(&welcome.capabilities, wire::RECEIPTS) {
         session.accept_fragments(applier.settings());
@@ -463,7 +464,7 @@ impl Running {
         } else {
             self.pace.release(&view.progress, is_carried, Instant::now())
         };
-        let now = Standing { frontier, ..standing(&self.applier, &self.port, &view, pause.as_ref()) };
+        let now = AckContents { frontier, ..standing(&self.applier, &self.port, &view, pause.as_ref()) };
         match self.session.acknowledge(now, repeat) {
             Some(mut frame) => {
                 if let Some(Body::Ack(ack)) = &mut frame.body {
@@ -510,8 +511,8 @@ impl Running {
     }
 }
 
-fn standing<'a>(applier: &Applier, port: &Port, view: &'a View, pause: Option<&'a Pause>) -> Standing<'a> {
-    Standing {
+fn standing<'a>(applier: &Applier, port: &Port, view: &'a View, pause: Option<&'a Pause>) -> AckContents<'a> {
+    AckContents {
         marks: &view.progress.watermarks,
         frontier: &view.progress.frontier,
         credit: applier.credit(port, view),

@@ -69,7 +69,7 @@ pub(crate) enum Event {
 
 /// The contents of an acknowledgement.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Standing<'a> {
+pub(crate) struct AckContents<'a> {
     /// The watermarks of every origin.
     pub(crate) marks: &'a Watermarks,
     /// How far every origin is applied.
@@ -126,7 +126,7 @@ impl Session {
         number: SessionNumber,
         terms: Terms,
         settings: &Settings,
-        welcomed: Standing<'_>,
+        welcomed: AckContents<'_>,
     ) -> Self {
         let assembler = Assembler::new(terms.partitions, settings.max_page_bytes);
         let max_record_bytes = settings.max_record_bytes;
@@ -378,7 +378,7 @@ impl Session {
 
     /// Builds an acknowledgement with the changes since the last one. Returns `None` if there are none, unless `repeat`
     /// is set.
-    pub(crate) fn acknowledge(&mut self, now: Standing<'_>, repeat: bool) -> Option<Frame> {
+    pub(crate) fn acknowledge(&mut self, now: AckContents<'_>, repeat: bool) -> Option<Frame> {
         debug_assert!(
             !self.wanted.contains(&self.terms.peer.tag().get()),
             "a peer is no relay of its own writes"
@@ -413,7 +413,7 @@ impl Session {
 
     /// Builds the frames that end a session with a refusal. For a refused page, they include the position to resume
     /// from.
-    pub(crate) fn refuse(&self, refusal: &Refusal, now: Standing<'_>) -> Vec<Frame> {
+    pub(crate) fn refuse(&self, refusal: &Refusal, now: AckContents<'_>) -> Vec<Frame> {
         let page = refusal.to_page_wire().map(|refused| {
             self.frame(Body::Ack(wire::Ack {
                 watermarks: now

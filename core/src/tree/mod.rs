@@ -55,8 +55,8 @@ mod tests;
 
 pub use crate::contract::stream_keys::is_ordinary_key;
 pub use crate::contract::{
-    Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
-    SeedPartners, SeedReader, SeedWish, Staging, Standing, Start,
+    Applied, ApplyTarget, Applying, Imported, Located, LogProgress, LogView, Parking, Progress,
+    SEED_PIECE_BYTES, SeedPartners, SeedReader, SeedWish, Staging, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
 pub use crate::contract::{Consistency, Feature, TreeIdentity};

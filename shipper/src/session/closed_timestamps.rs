@@ -8,7 +8,7 @@
 use tidewire_core::causal::{OriginMarks, VersionVector};
 use tidewire_core::id::{Hlc, Lsn, OriginTag};
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::{Progress, Standing};
+use tidewire_core::tree::{LogProgress, Progress};
 
 /// A guarantee that all of an origin's writes up to `closed` lie before `tails`.
 #[derive(Clone, Debug)]
@@ -57,7 +57,7 @@ impl ClosedTimestamps {
     }
 
     /// Saves the timestamps at the end of the log. An earlier saved set is kept, because it will be reached sooner.
-    pub(crate) fn save(&mut self, standing: Standing) {
+    pub(crate) fn save(&mut self, standing: LogProgress) {
         self.standing.get_or_insert((standing.end.lsn, standing.progress));
     }
 

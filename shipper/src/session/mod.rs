@@ -33,7 +33,7 @@ use tidewire_core::transport::fragments::counted_bytes;
 use tidewire_core::transport::marks::{decode_origin, decode_vector, encode_offsets};
 use tidewire_core::transport::pages::split;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::{Standing, TreeIdentity};
+use tidewire_core::tree::{LogProgress, TreeIdentity};
 use tokio::time::Instant;
 
 use self::closed_timestamps::{ClosedTimestamp, ClosedTimestamps};
@@ -171,7 +171,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if they include an origin that the peer does not know. The session must then end.
-    pub(crate) fn note_log_end(&mut self, standing: Standing) -> Result<(), ShipError> {
+    pub(crate) fn note_log_end(&mut self, standing: LogProgress) -> Result<(), ShipError> {
         if self.forwards && self.asked.is_none() {
             self.demand_known(standing.progress.frontier.iter().map(|(origin, _)| origin))?;
         }

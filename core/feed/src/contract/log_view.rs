@@ -39,7 +39,7 @@ pub enum Located {
 
 /// The end of the applied log and the progress of each origin, captured at the same moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Standing {
+pub struct LogProgress {
     /// The end of the applied log.
     pub end: Cursor,
     /// The progress of each origin at that position.
@@ -159,12 +159,12 @@ pub trait LogView: Send + Sync + 'static {
 
     /// Returns the end of the applied log and the progress of each origin there.
     #[doc(hidden)]
-    fn standing(&self) -> Standing;
+    fn standing(&self) -> LogProgress;
 
     /// Like [`standing`](Self::standing), but with the newest closed timestamp that this site can promise for its own
     /// writes.
     #[doc(hidden)]
-    async fn outlook(&self) -> Standing;
+    async fn outlook(&self) -> LogProgress;
 
     /// Returns the sites that write to the tree, for `resolved` marks.
     #[doc(hidden)]

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{LogView, Standing};
+use super::{LogProgress, LogView};
 use crate::causal::VersionVector;
 use crate::feed::Batch;
 use crate::id::{ClusterId, Hlc, Lsn, OriginTag};
@@ -25,7 +25,7 @@ pub struct Writers {
 #[derive(Clone, Debug)]
 pub struct Outlook {
     writers: Writers,
-    standing: Standing,
+    standing: LogProgress,
 }
 
 impl Outlook {

@@ -22,7 +22,7 @@ mod value_type;
 pub use change::{BatchPart, Change, ChangeView};
 pub use feature::{Feature, FeatureSet};
 pub use identity::{Consistency, TreeIdentity};
-pub use log_view::{Located, LogView, Standing};
+pub use log_view::{Located, LogProgress, LogView};
 pub use merged::{ELEMENT_SEPARATOR, MergedChange};
 pub use seeding::{
     Imported, PartialSeed, ResumePoint, SEED_PIECE_BYTES, SeedPartners, SeedPin, SeedReader, SeedWish,

@@ -28,7 +28,7 @@ const READS_PER_QUESTION: usize = 4;
 /// The fields of a standby's note that say whether it should become the owner. Version 0.3 has none of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Standing {
+pub(super) struct StandbyFitness {
     /// The revision of the descriptor by which the node has judged itself.
     pub(super) revision: u64,
     /// Why the node is unfit, if it is.
@@ -50,9 +50,9 @@ pub(super) struct Standing {
 pub(super) struct Fitness {
     /// The trees in the node's configuration file.
     pub(super) trees: BTreeSet<String>,
-    pub(super) own: Standing,
+    pub(super) own: StandbyFitness,
     /// On the owner, the standing in each recent note.
-    pub(super) standbys: BTreeMap<String, Standing>,
+    pub(super) standbys: BTreeMap<String, StandbyFitness>,
     /// On a standby, the site's time minus that of the local clock in milliseconds, or zero if they agree.
     pub(super) clock_correction: i64,
     /// On the owner, the site's time and the steady clock at the last judgement, in milliseconds.
@@ -200,7 +200,7 @@ async fn ask_standbys(tenure: &Tenure, is_wanted: impl Fn(&StandbyNote) -> bool)
         let mut notes = refresh_standbys(context, &owner.place(), &owner.descriptor()).await.ok()?;
         let standings = context.fitness.lock().standbys.clone();
         notes.retain(|note| {
-            let is_fit = |standing: &Standing| {
+            let is_fit = |standing: &StandbyFitness| {
                 standing.revision >= asked && standing.unfit.is_none() && standing.downloaded
             };
             note.problem.is_none() && !note.has_namesake && standings.get(&note.name).is_some_and(is_fit)

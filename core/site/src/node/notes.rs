@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::context::NodeContext;
 use super::distance::measure_standby;
-use super::fitness::Standing;
+use super::fitness::StandbyFitness;
 use super::view::StandbyNote;
 use crate::checkpoint::retry;
 use crate::protocol::{Descriptor, Folder, Place};
@@ -43,7 +43,7 @@ struct StoredNote {
     #[serde(default)]
     features: Vec<String>,
     #[serde(flatten)]
-    standing: Standing,
+    standing: StandbyFitness,
 }
 
 /// Returns whether the node that wrote a note is probably still running.
@@ -116,7 +116,7 @@ pub(super) async fn write_note(context: &NodeContext, place: &Place, refuses: bo
         written_ms: context.site_millis(),
     };
     let round_trip_ms = context.distances.lock().own();
-    let standing = Standing { round_trip_ms, ..context.fitness.lock().own.clone() };
+    let standing = StandbyFitness { round_trip_ms, ..context.fitness.lock().own.clone() };
     let features = Feature::all().map(|feature| feature.name().to_owned()).collect();
     let bytes = serde_json::to_vec(&StoredNote { note, refuses, features, standing })
         .expect("a note contains only strings and numbers");
@@ -180,7 +180,7 @@ pub(super) async fn refresh_standbys(
         if refuses || is_recent(context, &note) {
             // A node that has exited no longer knows what time it is.
             let clock_agrees = standing.clock_agrees && !refuses;
-            standings.insert(note.name.clone(), Standing { clock_agrees, ..standing });
+            standings.insert(note.name.clone(), StandbyFitness { clock_agrees, ..standing });
             standbys.push(note);
         }
     }

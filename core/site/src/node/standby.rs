@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
-use super::fitness::{Standing, find_bar, judge_standby};
+use super::fitness::{StandbyFitness, find_bar, judge_standby};
 use super::last_copy::check_store_has_copy;
 use super::notes::{Namesake, write_notes};
 use super::rebuild::Checkpoint;
@@ -175,7 +175,7 @@ impl<'a> Watch<'a> {
         self.has_downloaded |= self.ready.is_some();
         let (downloaded, clock_agrees) = (self.has_downloaded, memory.clock_lead == 0);
         let skipped_check = context.skipped_check.load(Ordering::Relaxed);
-        let standing = Standing {
+        let standing = StandbyFitness {
             revision: descriptor.revision,
             unfit,
             downloaded,

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::late_removals::LateRemovals;
 use crate::causal::{OriginMarks, VersionVector, Watermarks};
 use crate::contract::{
-    Applied, ApplyTarget, Applying, Feature, Located, LogView, Parking, Progress, Standing, TreeIdentity,
+    Applied, ApplyTarget, Applying, Feature, Located, LogProgress, LogView, Parking, Progress, TreeIdentity,
     Writers,
 };
 use crate::dead_letters::Letter;
@@ -251,13 +251,13 @@ impl LogView for Tree {
         self.0.applied.read().expired_rows(deadlines, below, from, self.0.limits.reap_slots)
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> LogProgress {
         // Read both under one lock. A promise newer than the marks would claim records that are not available yet.
         let shown = self.0.applied.shown();
-        Standing { end: self.cursor_at(shown.next_lsn), progress: shown.claimed.clone() }
+        LogProgress { end: self.cursor_at(shown.next_lsn), progress: shown.claimed.clone() }
     }
 
-    async fn outlook(&self) -> Standing {
+    async fn outlook(&self) -> LogProgress {
         // Get the promise before reading the log. Any later write has a higher HLC.
         let closed = self.local_closed().await;
         let mut standing = self.standing();

@@ -19,7 +19,7 @@ use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeNam
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::{ChangeView, Located, LogView, Standing, Tree};
+use tidewire_core::tree::{ChangeView, Located, LogProgress, LogView, Tree};
 use tidewire_core::wal::LogIdentity;
 
 use super::cross_tree::{LastBatches, parse_pair};
@@ -53,7 +53,7 @@ struct LogEnd {
 }
 
 impl LogEnd {
-    fn at(standing: &Standing, site: OriginTag) -> Self {
+    fn at(standing: &LogProgress, site: OriginTag) -> Self {
         let watermarks = &standing.progress.watermarks;
         let own = watermarks.origin(site).into_iter().flat_map(OriginMarks::iter).map(|(_, mark)| mark);
         let others = watermarks.iter().filter(|(origin, _)| *origin != site);
@@ -210,7 +210,7 @@ impl Cluster {
     }
 
     /// Compares a tree with its stored end. `opened` is its state before it could write anything.
-    pub(super) async fn check_log_end(&self, tree: &Tree, opened: &Standing) -> Result<(), Error> {
+    pub(super) async fn check_log_end(&self, tree: &Tree, opened: &LogProgress) -> Result<(), Error> {
         if self.0.tenure.is_some() {
             return Ok(());
         }

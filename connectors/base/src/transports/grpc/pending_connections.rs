@@ -94,7 +94,7 @@ impl PendingConnections {
 }
 
 #[derive(Debug, Default)]
-struct Standing {
+struct ConnectionProgress {
     /// The number in the register and the time of entry, while the connection is pending.
     pending: Option<(u64, Instant)>,
     /// The number of streams that have sent a `Hello`, admitted or not.
@@ -118,7 +118,7 @@ pub(super) struct Visitor {
     pub(super) kill: CancellationToken,
     /// The names in its certificate.
     identity: OnceLock<PeerIdentity>,
-    standing: Mutex<Standing>,
+    standing: Mutex<ConnectionProgress>,
 }
 
 impl Visitor {

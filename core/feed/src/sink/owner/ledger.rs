@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::progress::{LeftOut, MAX_LEFT_OUT, MAX_UNSETTLED, SinkProgress, Span};
 use crate::causal::VersionVector;
-use crate::contract::Standing;
+use crate::contract::LogProgress;
 use crate::id::{Hlc, Incarnation, Lsn, SeedNumber};
 
 /// Writes that were passed to the sink and are not durable yet.
@@ -41,7 +41,7 @@ pub(super) struct ProgressLedger {
     /// The end of the log when the run started, or when snapshot rows became due. A sink that reaches it with all its
     /// rows has passed everything that the site had then, including the writes that are not in the log.
     /// [`end_rows`](Self::end_rows) moves the position past the writes that arrived during the snapshot.
-    ahead: Option<Standing>,
+    ahead: Option<LogProgress>,
     owes_rows: bool,
     /// The last seed that `ahead` includes.
     seed: SeedNumber,
@@ -78,7 +78,7 @@ impl ProgressLedger {
     }
 
     /// Starts a run, which repeats everything that is not durable.
-    pub(super) fn begin_run(&mut self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
+    pub(super) fn begin_run(&mut self, standing: LogProgress, seed: SeedNumber, owes_rows: bool) {
         self.steps.clear();
         self.commits.clear();
         self.look_ahead(standing, seed, owes_rows);
@@ -117,7 +117,7 @@ impl ProgressLedger {
     }
 
     /// Announces snapshot rows, which may contain any write that the site has at `standing`.
-    pub(super) fn begin_rows(&mut self, standing: Standing, seed: SeedNumber) {
+    pub(super) fn begin_rows(&mut self, standing: LogProgress, seed: SeedNumber) {
         let watermarks = standing.progress.watermarks.clone();
         self.look_ahead(standing, seed, true);
         self.progress.pass_all(&watermarks);
@@ -153,7 +153,7 @@ impl ProgressLedger {
         self.progress.expiry_mark
     }
 
-    fn look_ahead(&mut self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
+    fn look_ahead(&mut self, standing: LogProgress, seed: SeedNumber, owes_rows: bool) {
         self.progress = self.passed_at(self.durable);
         (self.ahead, self.seed, self.owes_rows) = (Some(standing), seed, owes_rows);
     }

@@ -18,7 +18,7 @@ use super::ownership::{Ownership, SinkOwner, SinkReport, SinkRole};
 use super::progress::SinkProgress;
 use super::stored::StoredOwner;
 use super::tenure::SinkTenure;
-use crate::contract::Standing;
+use crate::contract::LogProgress;
 use crate::cursors::{StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, FeedError};
@@ -72,7 +72,7 @@ pub(crate) struct Standby {
     /// Whether the destination stores the owner, and fences the others.
     pub(super) is_fenced: bool,
     /// A seed and a moment after it. A standby without a position starts there once the owner has passed that moment.
-    baseline: Option<(SeedNumber, Standing)>,
+    baseline: Option<(SeedNumber, LogProgress)>,
     /// The first group that the owner had not passed when the log was last read.
     uncovered: Option<Arc<Group>>,
     /// When this site last heard of new progress.

@@ -20,7 +20,7 @@ use super::progress::SinkProgress;
 use super::standby::{Standby, unreadable};
 use super::stored::StoredOwner;
 use super::tenure::SinkTenure;
-use crate::contract::Standing;
+use crate::contract::LogProgress;
 use crate::cursors::StoredSink;
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, FeedError};
@@ -193,7 +193,7 @@ impl Standby {
         &mut self,
         owner: &SinkOwner,
         progress: Option<SinkProgress>,
-        standing: Standing,
+        standing: LogProgress,
     ) -> Result<(), Error> {
         // The last report of a lost owner is about a second old. Without fencing, nothing says what it delivered after that.
         let (stops, here) = (self.owned.host.report_board().clean_stops(), &standing.progress);
@@ -254,7 +254,7 @@ impl Standby {
 
     /// Returns whether snapshot rows may lack a delete that `progress` does not cover, because its tombstone is gone. A
     /// range delete leaves no tombstone for a key whose value arrived here after it, although that may have been delivered.
-    pub(super) fn may_lack_deletes(&self, progress: &SinkProgress, standing: &Standing) -> bool {
+    pub(super) fn may_lack_deletes(&self, progress: &SinkProgress, standing: &LogProgress) -> bool {
         let horizon = standing.progress.reaped.max(self.owned.host.newest_range_delete());
         progress.may_lack_older(&standing.progress.watermarks, horizon)
     }

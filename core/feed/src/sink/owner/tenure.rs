@@ -15,7 +15,7 @@ use super::owned_sink::OwnedSink;
 use super::ownership::{Ownership, SinkOwner};
 use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span, key_checksum};
 use super::rewind::rewind_to;
-use crate::contract::{Change, ChangeView, SourceView, Standing};
+use crate::contract::{Change, ChangeView, LogProgress, SourceView};
 use crate::cursors::consumer_of;
 use crate::error::{Error, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
@@ -249,7 +249,7 @@ impl SinkTenure {
     }
 
     /// Starts a run. `standing` must be read before `seed`, and `seed` before `owes_rows`.
-    pub(crate) fn begin_run(&self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
+    pub(crate) fn begin_run(&self, standing: LogProgress, seed: SeedNumber, owes_rows: bool) {
         self.ledger.lock().begin_run(standing, seed, owes_rows);
     }
 
@@ -264,7 +264,7 @@ impl SinkTenure {
     }
 
     /// Announces snapshot rows, which may contain any write that the site has at `standing`.
-    pub(crate) fn begin_rows(&self, standing: Standing, seed: SeedNumber) {
+    pub(crate) fn begin_rows(&self, standing: LogProgress, seed: SeedNumber) {
         self.ledger.lock().begin_rows(standing, seed);
     }
 

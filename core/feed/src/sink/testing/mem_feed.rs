@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::causal::{OriginMarks, VersionVector, Watermark};
 use crate::contract::{
-    Change, ChangeView, Consistency, Located, LogView, Progress, Standing, TreeIdentity, decode_block,
+    Change, ChangeView, Consistency, Located, LogProgress, LogView, Progress, TreeIdentity, decode_block,
     decode_rows,
 };
 use crate::error::Error;
@@ -278,12 +278,12 @@ impl LogView for MemFeed {
         after.map(|group| group.stored_bytes()).sum()
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> LogProgress {
         let state = self.0.state.lock();
-        Standing { end: self.cursor(state.end), progress: state.foreign.clone() }
+        LogProgress { end: self.cursor(state.end), progress: state.foreign.clone() }
     }
 
-    async fn outlook(&self) -> Standing {
+    async fn outlook(&self) -> LogProgress {
         self.standing()
     }
 

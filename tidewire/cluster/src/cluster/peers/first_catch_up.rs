@@ -24,7 +24,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
-use self::completeness::Standing;
+use self::completeness::CatchUpStage;
 pub(super) use self::new_trees::NewTrees;
 use super::links::Links;
 use crate::cluster::handle::Cluster;
@@ -279,18 +279,18 @@ impl IncomingTree {
     }
 
     /// A report can be older than the peer's last writes, so it can only show that the tree is behind.
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> CatchUpStage {
         let backlog = self.applier.initial_backlog(&self.peer);
         let is_seeding = || self.applier.seed().is_some_and(|(sender, _)| sender == self.peer);
         if backlog == Some(0) || self.applier.has_caught_up_through_relay(&self.peer, !self.is_dialled) {
-            Standing::CaughtUp
+            CatchUpStage::CaughtUp
         } else if backlog.is_some()
             || is_seeding()
             || self.has_heard_from_peer() && !self.has_reported_writes()
         {
-            Standing::Behind
+            CatchUpStage::Behind
         } else {
-            Standing::Unknown
+            CatchUpStage::Unknown
         }
     }
 

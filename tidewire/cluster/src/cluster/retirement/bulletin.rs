@@ -15,13 +15,13 @@ use crate::retirement::RetirementStage;
 pub(super) const ATTACHMENT: &str = attachments::RETIRE.name;
 /// The longest description of a failed handover that a bulletin carries.
 const MAX_PROBLEM_CHARS: usize = 400;
-/// Added to the name of a lost site in the extra standing that carries [`Standing::needed_up_to`]. Older releases ignore
+/// Added to the name of a lost site in the extra standing that carries [`SurvivorPosition::needed_up_to`]. Older releases ignore
 /// that standing, because the name is invalid.
 const NEEDED: &str = "/needed";
 
 /// The position of one survivor toward one lost site, in one tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Standing {
+pub(super) struct SurvivorPosition {
     /// The number of the lost site's writes that the survivor has.
     pub(super) writes: u64,
     /// The time of the last one in milliseconds since 1970, or 0.
@@ -60,7 +60,7 @@ pub(super) struct Inquiry {
 pub(super) struct Bulletin {
     /// The notices that the site has accepted. It refuses links from the sites that they retire.
     pub(super) notices: Vec<Notice>,
-    pub(super) standings: SmallMap<ClusterId, Standing>,
+    pub(super) standings: SmallMap<ClusterId, SurvivorPosition>,
     pub(super) inquiry: Option<Inquiry>,
     /// The inquiries that `standings` answers.
     pub(super) answered: BTreeSet<u64>,
@@ -68,7 +68,7 @@ pub(super) struct Bulletin {
 
 impl Bulletin {
     pub(super) fn to_wire(&self) -> wire::RetirementBulletin {
-        let standing = |(site, standing): (&ClusterId, &Standing)| wire::RetirementStanding {
+        let standing = |(site, standing): (&ClusterId, &SurvivorPosition)| wire::RetirementStanding {
             site: site.to_string(),
             writes: standing.writes,
             last_write_ms: standing.last_write_ms,
@@ -110,7 +110,7 @@ impl Bulletin {
                 (true, false) => RetirementStage::Sealed,
                 (false, _) => RetirementStage::Announced,
             };
-            let read = Standing {
+            let read = SurvivorPosition {
                 writes: standing.writes,
                 last_write_ms: standing.last_write_ms,
                 applied_up_to: Hlc::new(standing.applied_up_to),

@@ -7,7 +7,7 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
 
-use super::bulletin::{Bulletin, Standing};
+use super::bulletin::{Bulletin, SurvivorPosition};
 use super::notice::Notice;
 use super::obstacle::{GapCause, Obstacle};
 use super::table::NoticeRecord;
@@ -62,7 +62,7 @@ pub(super) struct Level {
     /// Whether the lost site has anything to do with the tree. If not, no survivor is waited for.
     pub(super) is_involved: bool,
     /// The standings that count, including this site's.
-    pub(super) standings: SmallMap<ClusterId, Standing>,
+    pub(super) standings: SmallMap<ClusterId, SurvivorPosition>,
     /// The sites among them that hold all keys of this one, and so can forward their writes to it.
     pub(super) sources: BTreeSet<ClusterId>,
     pub(super) obstacles: Vec<Obstacle>,
@@ -108,8 +108,9 @@ impl TreeSurvey {
         let has_writes = counted.iter().any(|(_, standing)| standing.writes > 0);
         let is_involved = has_writes || self.participants.contains(lost);
         obstacles.retain(|_| is_involved);
-        let standings =
-            counted.iter().map(|(survivor, standing)| (survivor.site.clone(), Standing::clone(standing)));
+        let standings = counted
+            .iter()
+            .map(|(survivor, standing)| (survivor.site.clone(), SurvivorPosition::clone(standing)));
         let (tree, standings) = (self.tree.clone(), standings.collect());
         let sources = counted.iter().filter(|(survivor, _)| survivor.interest.includes(&self.own.interest));
         let sources = sources.map(|(survivor, _)| survivor.site.clone()).collect();
@@ -118,9 +119,9 @@ impl TreeSurvey {
 }
 
 /// Returns an obstacle for each survivor that needs writes for the batches in its seeds, which it cannot get.
-fn incomplete_batches(counted: &[(&Survivor, &Standing)]) -> Vec<Obstacle> {
+fn incomplete_batches(counted: &[(&Survivor, &SurvivorPosition)]) -> Vec<Obstacle> {
     let furthest = counted.iter().map(|(_, standing)| standing.applied_up_to).max().unwrap_or_default();
-    let is_stranded = |standing: &Standing| {
+    let is_stranded = |standing: &SurvivorPosition| {
         standing.needed_up_to > if standing.excludes_writes { standing.applied_up_to } else { furthest }
     };
     let stranded = counted.iter().filter(|(_, standing)| is_stranded(standing));
@@ -128,7 +129,7 @@ fn incomplete_batches(counted: &[(&Survivor, &Standing)]) -> Vec<Obstacle> {
 }
 
 /// A site that neither has nor accepts writes of the lost site is not waited for.
-fn is_bystander(standing: &Standing) -> bool {
+fn is_bystander(standing: &SurvivorPosition) -> bool {
     standing.excludes_writes && standing.writes == 0
 }
 
@@ -136,8 +137,8 @@ fn is_bystander(standing: &Standing) -> bool {
 /// way. An origin's writes are applied in order, so the site with the most has all that any other has.
 fn best_source(
     taker: &Survivor,
-    standing: &Standing,
-    counted: &[(&Survivor, &Standing)],
+    standing: &SurvivorPosition,
+    counted: &[(&Survivor, &SurvivorPosition)],
 ) -> Option<(ClusterId, u64, GapCause)> {
     let reporting = counted.iter().map(|(source, theirs)| {
         let holds_keys = source.interest.includes(&taker.interest);
@@ -161,7 +162,7 @@ impl Level {
     /// Returns whether the survivors have agreed on the lost site's last write. A site that was away or joins later
     /// then only has to catch up.
     fn is_decided(&self, heir: &ClusterId) -> bool {
-        let has_decided = |(site, standing): (&ClusterId, &Standing)| {
+        let has_decided = |(site, standing): (&ClusterId, &SurvivorPosition)| {
             standing.stage == RetirementStage::Complete
                 || site == heir && standing.stage == RetirementStage::Sealed
         };
@@ -176,7 +177,7 @@ impl Level {
     }
 
     fn is_sealed_everywhere(&self) -> bool {
-        let is_sealed = |standing: &Standing| standing.stage >= RetirementStage::Sealed;
+        let is_sealed = |standing: &SurvivorPosition| standing.stage >= RetirementStage::Sealed;
         !self.is_involved || self.obstacles.is_empty() && self.standings.values().all(is_sealed)
     }
 }

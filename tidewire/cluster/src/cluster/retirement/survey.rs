@@ -11,7 +11,7 @@ use tidewire_core::transport::wire;
 use tidewire_core::tree::{ApplyTarget, LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperHandle};
 
-use super::bulletin::{ATTACHMENT, Bulletin, Inquiry, Standing};
+use super::bulletin::{ATTACHMENT, Bulletin, Inquiry, SurvivorPosition};
 use super::driver::RetirementDriver;
 use super::levelling::{Survivor, TreeSurvey};
 use super::notice::Notice;
@@ -123,9 +123,9 @@ struct OwnStatement<'a> {
 /// How far the trees of this site have applied the writes of one other site.
 struct AppliedWrites {
     by_tree: SmallMap<TreeName, Hlc>,
-    /// See [`Standing::all_trees`].
+    /// See [`SurvivorPosition::all_trees`].
     sum: u64,
-    /// See [`Standing::needed_up_to`].
+    /// See [`SurvivorPosition::needed_up_to`].
     needed: SmallMap<TreeName, Hlc>,
 }
 
@@ -281,7 +281,7 @@ impl RetirementDriver<'_> {
         tree: &Tree,
         lost: &ClusterId,
         statement: &OwnStatement<'_>,
-    ) -> Standing {
+    ) -> SurvivorPosition {
         let (name, record) = (&tree.identity().tree, statement.table.retirement(lost));
         let (writes, last_write_ms) = writes_of(tree, lost);
         let settings = inbox.member(lost).and_then(|member| member.peer.as_ref());
@@ -292,7 +292,7 @@ impl RetirementDriver<'_> {
         };
         let problem = self.state.state.lock().problems.get(&(lost.clone(), name.clone())).cloned();
         let applied = statement.applied.get(lost);
-        Standing {
+        SurvivorPosition {
             writes,
             last_write_ms,
             applied_up_to: applied.and_then(|applied| applied.by_tree.get(name)).copied().unwrap_or_default(),

@@ -8,7 +8,7 @@ use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
 use tidewire_core::record::Interest;
 use tidewire_core::transport::wire;
 
-use super::bulletin::{Bulletin, Inquiry, Standing};
+use super::bulletin::{Bulletin, Inquiry, SurvivorPosition};
 use super::estate::Estate;
 use super::levelling::{Situation, Step, Survivor, TreeSurvey};
 use super::notice::Notice;
@@ -41,7 +41,7 @@ fn sort(table: &NoticeTable, notices: &[Notice]) -> SortedNotices {
 }
 
 fn survivor(site: &str, writes: u64, notices: &[Notice]) -> Survivor {
-    let standings = [(id("c"), Standing { writes, ..Standing::default() })].into();
+    let standings = [(id("c"), SurvivorPosition { writes, ..SurvivorPosition::default() })].into();
     let bulletin = Bulletin { notices: notices.to_vec(), standings, ..Bulletin::default() };
     Survivor { site: id(site), interest: Interest::all(), bulletin }
 }
@@ -167,7 +167,11 @@ fn a_part_passes_alone_only_if_a_survivor_shows_it_in_reports_that_describe_one_
     let notices = [retires(1, "a", "c")];
     let survey = |tree: &str, applied_up_to: u64, all_trees: u64| {
         let mut other = survivor("b", 0, &notices);
-        let standing = Standing { applied_up_to: Hlc::new(applied_up_to), all_trees, ..Standing::default() };
+        let standing = SurvivorPosition {
+            applied_up_to: Hlc::new(applied_up_to),
+            all_trees,
+            ..SurvivorPosition::default()
+        };
         other.bulletin.standings.insert(id("c"), standing);
         let (tree, own) = (TreeName::new(tree).expect("a name"), survivor("a", 0, &notices));
         TreeSurvey { tree, participants: vec![id("c")], own, others: vec![other] }

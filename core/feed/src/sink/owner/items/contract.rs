@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use crate::causal::VersionVector;
-use crate::contract::{Change, Standing};
+use crate::contract::{Change, LogProgress};
 use crate::error::Error;
 use crate::feed::{Batch, StateRows};
 use crate::id::{Dot, Hlc, Lsn, SeedNumber};
@@ -28,7 +28,7 @@ pub struct SettledTree {
     /// The last seed.
     pub seed: SeedNumber,
     /// The watermarks.
-    pub standing: Standing,
+    pub standing: LogProgress,
 }
 
 /// The items of the streams that a sink selects, each under the key `PATH/POSITION`. Rolled-back items are left out.

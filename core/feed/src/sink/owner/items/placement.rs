@@ -4,7 +4,7 @@
 use super::ItemDelivery;
 use super::contract::{ScanBounds, StreamItems};
 use super::state::ItemState;
-use crate::contract::{Standing, Start};
+use crate::contract::{LogProgress, Start};
 use crate::cursors::{StoredSink, consumer_of};
 use crate::error::Error;
 use crate::feed::Cursor;
@@ -21,7 +21,7 @@ use crate::sink::pump::PumpLog;
 /// The tree at the moment from which a new sink starts.
 #[derive(Clone)]
 pub(super) struct Baseline {
-    standing: Standing,
+    standing: LogProgress,
     has_items: bool,
 }
 

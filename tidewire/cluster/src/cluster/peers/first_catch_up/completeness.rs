@@ -22,7 +22,7 @@ pub(super) const ANSWER_WAIT: Duration = Duration::from_secs(3);
 
 /// How a tree compares with a peer that sends it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum CatchUpStage {
     Unknown,
     /// The peer has reported data that the tree lacks.
     Behind,
@@ -33,7 +33,7 @@ pub(super) enum Standing {
 #[derive(Clone, Debug)]
 pub(super) struct Sender {
     pub(super) peer: ClusterId,
-    pub(super) standing: Standing,
+    pub(super) standing: CatchUpStage,
     /// Whether its link to this site is open.
     pub(super) is_connected: bool,
     /// Whether it has accepted this site's link, and so is about to report its data.
@@ -132,25 +132,25 @@ impl Completeness {
     }
 
     pub(super) fn update(&mut self, facts: &TreeFacts, now: Instant) -> Verdict {
-        let caught_up = facts.senders.iter().filter(|sender| sender.standing == Standing::CaughtUp);
+        let caught_up = facts.senders.iter().filter(|sender| sender.standing == CatchUpStage::CaughtUp);
         self.caught_up.extend(caught_up.map(|sender| sender.peer.clone()));
         let awaited: Vec<&Sender> =
             facts.senders.iter().filter(|sender| !self.caught_up.contains(&sender.peer)).collect();
         let has_caught_up = awaited.len() < facts.senders.len();
         // The data of a peer that is sending does not count as the tree's own.
-        if !awaited.iter().any(|sender| sender.is_connected || sender.standing == Standing::Behind) {
+        if !awaited.iter().any(|sender| sender.is_connected || sender.standing == CatchUpStage::Behind) {
             self.was_empty = facts.is_empty;
         }
         self.is_restored &= !has_caught_up;
         let has_nothing = self.was_empty || self.is_restored;
-        let unknown = || awaited.iter().filter(|sender| sender.standing == Standing::Unknown);
+        let unknown = || awaited.iter().filter(|sender| sender.standing == CatchUpStage::Unknown);
         let is_unreported = unknown().any(|sender| sender.is_connected);
         self.unreported_since = is_unreported.then(|| self.unreported_since.unwrap_or(now));
         // A peer without data says so at once. On a slow line, the report of one with data waits behind its first pages.
         let is_overdue = self.unreported_since.is_some_and(|since| now >= since + ANSWER_WAIT);
         let is_sending = |sender: &Sender| has_nothing && is_overdue && sender.is_connected;
         let ahead =
-            || awaited.iter().filter(|sender| sender.standing == Standing::Behind || is_sending(sender));
+            || awaited.iter().filter(|sender| sender.standing == CatchUpStage::Behind || is_sending(sender));
         self.stage = match self.stage {
             Stage::Incomplete if facts.senders.is_empty() && facts.unlisted.is_some() => Stage::Incomplete,
             _ if awaited.is_empty() => Stage::Settled,
@@ -186,15 +186,15 @@ impl Completeness {
 
 #[cfg(test)]
 mod tests {
-    use super::Standing::{Behind, CaughtUp, Unknown};
+    use super::CatchUpStage::{Behind, CaughtUp, Unknown};
     use super::*;
 
     /// Feeds a tree one step every ten seconds. A step has the tree's emptiness, and each peer's standing and link.
-    fn closed_at(origin: Origin, steps: &[(bool, &[(Standing, bool)])]) -> Vec<bool> {
+    fn closed_at(origin: Origin, steps: &[(bool, &[(CatchUpStage, bool)])]) -> Vec<bool> {
         let mut now = Instant::now();
         let mut tree = Completeness::new(origin, steps[0].0, now);
-        let step = |(is_empty, peers): &(bool, &[(Standing, bool)])| {
-            let sender = |(name, &(standing, is_connected)): (&str, &(Standing, bool))| Sender {
+        let step = |(is_empty, peers): &(bool, &[(CatchUpStage, bool)])| {
+            let sender = |(name, &(standing, is_connected)): (&str, &(CatchUpStage, bool))| Sender {
                 peer: ClusterId::new(name).unwrap(),
                 standing,
                 is_connected,
