@@ -1,5 +1,18 @@
-//! [`PeerClient`]: queries a peer's tree in order to compare it with the local one. Each query uses its own
-//! link, separate from replication.
+//! [`PeerClient`]: sends requests to a peer's tree, to compare or repair the local one and to forward stream writes.
+//!
+//! Suppose that an operator runs `tidewire verify orders --peer us` on the site `eu`, and the sites differ in one
+//! key. Each query opens its own link, separate from replication.
+//!
+//! 1. `range_sums` asks `us` for a checksum of each range of keys. It fails at once if `us` is paused, has not been
+//!    reached yet, or is reached through a mailbox.
+//! 2. `us` needs 40 seconds to compute them, but the client gives up after about 15 seconds of silence. `us`
+//!    therefore sends a keep-alive every few seconds, which is an empty frame with the number 0.
+//! 3. The checksums arrive in frames numbered from 1. If frames 1, 1 and 2 arrive, the duplicate is ignored. If 3
+//!    follows 1, the query fails, because every later checksum would be assigned to the wrong range.
+//! 4. Only range 7 differs, so `list_ranges` asks for the keys and versions in that range. A repair also fetches
+//!    the value of the differing key, with `list_keys`.
+//!
+//! Appends and consumer requests whose home is `us` are forwarded differently: they all share one [`AppendLink`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -303,6 +316,7 @@ fn take_entries(
     for entry in part.entries {
         *bytes +=
             entry.key.len() + entry.contributions.len() + entry.stored_value.len() + size_of::<ListedKey>();
+        // A large value arrives in pieces. Each piece after the first is an entry without a key.
         if entry.key.is_empty() {
             let row = answer.rows.last_mut().ok_or_else(|| violation("the response continues no entry"))?;
             let mut value = Vec::from(std::mem::take(&mut row.stored_value));

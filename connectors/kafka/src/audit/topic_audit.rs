@@ -1,4 +1,19 @@
 //! [`TopicAudit`]: looks for a sink's marks in its topic. These calls block, so they run on the blocking thread pool.
+//!
+//! Suppose that the sink's last message in partition 2 is at offset 41. Its mark holds that offset and a checksum
+//! of the message's version. An unclean leader election then truncates the partition to 40 messages. Kafka has
+//! already acknowledged the lost ones, so without an audit the sink would not know that they are gone.
+//!
+//! 1. The audit asks where the partition ends. If it ends at offset 40, the mark is lost.
+//! 2. Other producers may have refilled the partition to offset 50. Because the end or the leader has changed since
+//!    the last audit, this one reads offset 41 again. A message with another checksum there is a loss.
+//! 3. The partition may even end at 42 again, under the same leader. The audit then looks up the timestamp that the
+//!    message had, and reads the message again if that lookup no longer leads to offset 41.
+//! 4. Before it reports a loss, the audit looks again without its cached results, and confirms it with the current
+//!    leaders.
+//!
+//! A message that has expired or was compacted away is no loss in itself, and [`MarkEpochs`] examines it further.
+//! If the sink uses transactions, the audit also checks that the marks of earlier runs have not been aborted.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -81,7 +96,7 @@ impl TopicAudits {
         epochs: &MarkEpochs,
     ) -> Result<Vec<Mark>, AuditFailure> {
         let mut audit = self.0.lock().get(reader.topic()).cloned().unwrap_or_default();
-        // A partition without a leader fails the audit, but what was read of the others remains valid.
+        // A partition without a leader fails the audit, but the results for the others remain valid.
         let result = audit.run(reader, marks);
         let (absent, found) = (audit.select(marks, Sighting::Unavailable), audit.to_confirm(marks));
         self.0.lock().insert(reader.topic().into(), audit);
@@ -152,6 +167,7 @@ impl TopicAudit {
                 return Err(if end == 0 && reader.is_empty()? { faults::gone(topic) } else { found });
             }
         }
+        // Each mark with a known end is inside its partition, but another message may have taken its offset.
         let mut readings = self.current_readings(reader, marks, &ends, &leaders);
         let is_idle = readings == self.readings;
         let sightings = self.read(reader, marks, &mut readings, &leaders)?;
@@ -206,7 +222,7 @@ impl TopicAudit {
     }
 
     /// Reads the messages that may have been replaced since they were last read, and adds their timestamps to
-    /// `readings`. Returns what is known of all marks.
+    /// `readings`. Returns the sightings of all marks.
     fn read(
         &self,
         reader: &TopicReader<'_>,

@@ -1,4 +1,18 @@
 //! [`SharedRows`]: tells a new write to a shared row from one that is only delivered again. Does no I/O.
+//!
+//! The plain key `cart\x1fpears` and the field `pears` of the map `cart` have the same joined key. If both exist,
+//! they overwrite each other in one row of the destination, and the sink reports `sink.shared_row`. Each new
+//! occurrence needs another acceptance by an operator, so a repeated delivery must not count as one.
+//!
+//! 1. The sink gets the log from position 100 to 200, which includes a write to that field. It reports the row, and
+//!    `note_records` remembers 200. That position is stored with the sink's findings.
+//! 2. The node restarts before the batch is acknowledged, and the sink gets 100 to 200 again. `note_records`
+//!    returns `None`, so nothing is reported.
+//! 3. If the repeated batch runs from 100 to 250 instead, `note_records` returns 200. Only a write to a shared row
+//!    from that position on is reported.
+//!
+//! Snapshot rows have no log position. For a batch of them, `note_row` remembers a hash of the key and timestamp of
+//! its last shared row. A later batch counts as a repeat if its last shared row has the same hash.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 

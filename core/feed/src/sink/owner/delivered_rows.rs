@@ -1,8 +1,19 @@
 //! [`DeliveredRows`]: decides which snapshot rows a successor may skip because the destination has them.
 //!
-//! At the takeover, the destination has every write that the inherited progress covers. That does not last for a write
-//! that this site lacks, such as a dead letter: a snapshot or a resend makes the destination equal to the tree, and so
-//! removes the write there too. If a replay or a seed brings it back, its row must be delivered although it is covered.
+//! Suppose that the site `eu` has delivered `order-1` at version 10 and again at 20, and `order-2` at 30. Then `us`
+//! takes over the sink. The progress that it inherits covers all three writes, but on `us` the last two are dead
+//! letters. Its tree therefore has `order-1` at version 10, and lacks `order-2`.
+//!
+//! 1. Until the tree gets another seed, snapshots skip every covered row. Delivering `order-1` would replace
+//!    version 20 at the destination with version 10.
+//! 2. A snapshot or a resend that makes the destination equal to the tree removes `order-2` there. The inherited
+//!    progress still covers that write, although the destination no longer has it.
+//! 3. A seed, or a replay of its dead letter, brings `order-2` back. Skipping its row now would leave it missing at
+//!    the destination, so these later snapshots deliver covered rows too.
+//! 4. They still skip `order-1`, as long as a dead letter holds a newer write of that key. The key is sent again
+//!    when that dead letter is replayed or dropped.
+//!
+//! Deletes and the rows of merged values are never skipped.
 
 use std::collections::BTreeMap;
 

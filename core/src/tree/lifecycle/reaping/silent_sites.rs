@@ -1,10 +1,19 @@
 //! Frees expired values without waiting for silent sites while memory is nearly full.
 //!
-//! That loses nothing in a tree with a home, where no other site extends deadlines, and a cache may lose any key. Every
-//! other tree keeps waiting, and refuses writes once memory is full.
+//! Suppose that the sites `eu` and `us` share a cache without a home, and that their link fails at 12:00. The key
+//! `session-9` expires at 12:05. Normally `eu` keeps the expired value until it hears from `us`, which may have
+//! extended the deadline. In a long outage, such values would fill the memory of `eu`, and it would refuse writes.
 //!
-//! A plain value becomes a local tombstone of its own version, which still defeats older writes. If a silent site has
-//! extended its deadline, whichever site finds that extension without its value discards the value everywhere.
+//! 1. Once the frontier of `us` has stood still for a minute, `eu` counts that site as silent.
+//! 2. At 12:10, `eu` reaches 90% of its memory limit. It starts to free the values that expired at least a minute
+//!    ago, and keeps doing so while `us` is silent and more than half of the limit is in use.
+//! 3. `session-9` becomes a local tombstone with the version of the value, which still defeats older writes.
+//! 4. The link returns, and `eu` learns that at 12:03 `us` extended the deadline to 13:00. Only `us` still has the
+//!    value. `eu` finds the extension without its value, and writes a discard that removes the value on every site.
+//!
+//! This is allowed in a cache, which may lose any key. It is also allowed in a tree with a home, where it loses
+//! nothing because no other site extends deadlines. Every other tree keeps waiting, and refuses writes once memory
+//! is full.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

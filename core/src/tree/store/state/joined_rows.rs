@@ -1,7 +1,22 @@
 //! Lists the plain keys and the joined keys of merged values in one order, for snapshot rows.
 //!
-//! Hidden entries sort by key, type and element, which is not quite the order of their joined keys. For example, the
-//! joined keys of `a` sort after the key `a\n`, and a key that has changed its type has two runs of elements.
+//! A joined key is the key of a collection, the byte `\x1f` and the name of an element. The state stores merged
+//! values in hidden entries, which sort by key, type and element. That is not quite the order of their joined keys.
+//!
+//! Suppose that a tree has a map `a` with the fields `x` and `y`, a counter `a\n` and a plain key `b`, and that a
+//! page holds two rows. The counter is stored after the map, but its row comes first, because `\n` is less than
+//! `\x1f`. In stored order, the first page would end at `a\x1fy`, and the second would resume after it and miss the
+//! counter.
+//!
+//! 1. For the first page, `joined_keys` keeps the three lowest keys that it meets. It finds `b` among the plain
+//!    keys, then `a\x1fx` and `a\x1fy`, and finally `a\n`, which displaces `b`.
+//! 2. The page contains `a\n` and `a\x1fx`. The third key only shows that another page follows.
+//! 3. The second page resumes after `a\x1fx`. The map is stored under `a`, before that position, so `shorter_keys`
+//!    finds it among the prefixes of the position. Its remaining field is added, and the page contains `a\x1fy` and
+//!    `b`.
+//!
+//! The orders also differ for a key that has changed its type, because it has a separate run of elements for each
+//! type.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -160,6 +175,7 @@ impl State {
                 is_inside && lowest.keys.len() < limit
             },
         );
+        // A range that starts at `a\x1fx` includes the later elements of `a`, although `a` itself is below it.
         for key in shorter_keys(range.start()).filter(|key| self.is_merged(key)) {
             Part::COLLECTIONS.into_iter().for_each(|part| self.offer_elements(key, part, range, &mut lowest));
         }

@@ -1,6 +1,21 @@
 //! [`UnfinishedLoads`]: the streams whose import has begun and has not ended, for the site's health.
 //!
-//! The list is kept in memory. After a restart, the first check of all streams finds those that lack their last item.
+//! Suppose that `tidewire load` imports the stream `events` with 1,000 items, and is killed after item 600. An
+//! import creates the stream before its items, so the stream already claims to end at item 1,000. Its readers stop
+//! at the missing item 601, and without this list the site's health would not say why.
+//!
+//! 1. Creating the stream adds `events` to the list, and each batch of new items updates the time of its last
+//!    progress.
+//! 2. After 30 seconds without progress, the health check looks up item 1,000. Items are imported in order, so this
+//!    one lookup is enough. The item is missing, and the site reports `stream.partly_loaded`.
+//! 3. The entry is removed when a second `load` finishes, or when the check finds that the stream was deleted or
+//!    trimmed past the missing items.
+//!
+//! If the file lacks only item 250, the last item does arrive. The import then fails in its final check and notes
+//! the number 250, so that the health check looks up that item too.
+//!
+//! The list is kept in memory. After a restart, the first check of all streams finds those that lack their last
+//! item. It does not find a gap such as item 250.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +27,7 @@ use tokio::time::Instant;
 use crate::error::Error;
 use crate::tree::streams::handle::Stream;
 
-/// What is known about the import of one stream.
+/// The progress of the import of one stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct LoadProgress {
     /// When a record was last imported, or `None` if that was before the tree was opened.
