@@ -177,16 +177,20 @@ fn a_command_that_deletes_takes_no_option_for_a_key_unless_it_follows_two_hyphen
         "delete-range --dry-run zzz",
         "delete-range --dry-run -- zzz",
         "delete-range --force zzz",
-        "delete-range --wait zzz",
         "delete-range -n zzz",
         "delete-range ! --yes",
         "delete --dry-run",
-        "delete --replicas",
         "delete -n",
         "delete-range a \u{2014}dry-run",
     ] {
         let (code, message) = run(line);
         assert!(code == Some(2) && message.contains("nothing was deleted"), "{line}: {code:?}: {message}");
+        assert_eq!(server.api().scan().len(), keys.len(), "{line}");
+    }
+    // These are options of the commands, so the parser refuses their values.
+    for (line, option) in [("delete-range --wait zzz", "--wait"), ("delete --replicas", "--replicas")] {
+        let (code, message) = run(line);
+        assert!(code == Some(2) && message.contains(option), "{line}: {code:?}: {message}");
         assert_eq!(server.api().scan().len(), keys.len(), "{line}");
     }
     for (line, deleted) in
