@@ -97,6 +97,8 @@ impl Terminal {
         let script = format!("trap 'failed=1' ERR\n{commands}\ntrap - ERR\n");
         std::fs::write(file("commands"), script).expect("written");
         std::fs::write(file("failed"), "").expect("written");
+        // Background jobs of earlier commands still have that file open, and must not write into the new output.
+        let _missing_at_first = std::fs::remove_file(file("output"));
         let line =
             r#"failed=0; . "$STEP/commands" </dev/null >"$STEP/output" 2>&1; echo $failed >"$STEP/failed""#;
         writeln!(self.shell.stdin.as_mut().expect("piped"), "{line}").expect("the shell reads");
@@ -119,6 +121,13 @@ impl Drop for Terminal {
             }
         }
     }
+}
+
+#[test]
+fn a_background_job_does_not_write_into_the_output_of_later_commands() {
+    let mut terminal = Terminal::open();
+    terminal.run("(until [ -e go ]; do sleep 0.01; done; echo background) &", 60);
+    assert_eq!(terminal.run("echo own; touch go; wait", 60), (true, "own\n".to_owned()));
 }
 
 fn follow(guide: &str, seconds: u64) {
