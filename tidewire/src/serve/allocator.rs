@@ -1,6 +1,6 @@
 //! Makes the allocator return the memory of a stopped cluster, or of deleted keys, to the operating system.
 //!
-//! mimalloc returns freed memory only when the thread that allocated it tidies its heap, which takes many allocations.
+//! mimalloc returns freed memory only when the thread that allocated it tidies its heap, as it does when it is busy.
 //! The threads of a standby hardly allocate, so the memory would stay resident, and would count against
 //! `limits.max_memory_bytes` after the next takeover. A site that rejects values because its memory is full hardly
 //! allocates either, so it would stay full after its keys were deleted.
