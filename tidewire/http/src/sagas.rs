@@ -125,7 +125,7 @@ impl Api {
         Query::parse(query, &[])?;
         let (host, site, allowed) = (self.site.saga_host(), self.site.clone(), allowed_trees(caller));
         let list = move || {
-            let (now_ms, mut sagas) = (host.now_ms(), Saga::list(&*host));
+            let (now_ms, mut sagas) = (host.now_ms(), Saga::list(&host.trees()));
             sagas.retain(|saga| allowed.is_empty() || saga.trees.iter().all(|tree| allowed.contains(tree)));
             let sagas: Vec<Value> = sagas.iter().map(|saga| saga_json(&site, saga, now_ms)).collect();
             json_answer(&json!({"sagas": sagas}))

@@ -10,6 +10,7 @@ use super::stored::{StoredSaga, tree_name};
 use crate::error::{Error, ErrorKind};
 use crate::id::ClusterId;
 use crate::limits::{MAX_SAGA_NAME_BYTES, MAX_SAGA_TIMEOUT};
+use crate::tree::Tree;
 
 /// Writes to one or more trees that are prepared in steps, and later committed or aborted together.
 ///
@@ -90,8 +91,7 @@ impl Saga {
 
     /// Implements `Cluster::open_sagas`.
     #[doc(hidden)]
-    pub fn list(host: &dyn SagaHost) -> Vec<SagaInfo> {
-        let trees = host.trees();
+    pub fn list(trees: &[Tree]) -> Vec<SagaInfo> {
         let mut sagas: Vec<_> = trees.iter().flat_map(|tree| tree.open_sagas(usize::MAX)).collect();
         // The newest record of each saga comes first, and is kept.
         sagas.sort_by(|a, b| (&a.name, &a.site, b.version).cmp(&(&b.name, &b.site, a.version)));
@@ -99,7 +99,7 @@ impl Saga {
         // A seed can bring the end of a saga to one of its trees alone, and a restore can make that permanent.
         let has_ended = |saga: &SagaInfo| {
             let Ok(site) = ClusterId::new(&saga.site) else { return false };
-            let stored = StoredSaga::read(&trees, &saga.name, site.tag()).ok().flatten();
+            let stored = StoredSaga::read(trees, &saga.name, site.tag()).ok().flatten();
             stored.is_some_and(|stored| stored.record.stored_state() != SagaState::Open)
         };
         sagas.retain(|saga| !has_ended(saga));

@@ -68,7 +68,7 @@ impl Cluster {
 
     /// Returns the open sagas of all sites, as far as they have been replicated here, sorted by name.
     pub fn open_sagas(&self) -> Vec<SagaInfo> {
-        Saga::list(&ClusterSagas(self.clone()))
+        Saga::list(&self.trees())
     }
 
     /// Returns the warning for a retirement if the lost site has open sagas.
