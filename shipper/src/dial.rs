@@ -35,7 +35,7 @@ pub(crate) struct DialedPeer {
     /// The other origins that this site offered to forward.
     pub(crate) forwarded: Vec<(ClusterId, Incarnation)>,
     /// Which keys are held here.
-    pub(crate) held: Interest,
+    pub(crate) interest: Interest,
 }
 
 /// Tells the peer why the link is being closed.
@@ -79,9 +79,9 @@ impl Shipper {
         let packs = self.config.settings.compression != Compression::None;
         let relays = self.config.forward == Forward::OnDemand;
         let known = (self.config.known_clusters)();
-        let held = log.interest();
-        let partial = log.whole().is_none_or(|whole| !whole.includes(&held));
-        let holds = (&held, partial, log.reported_millis());
+        let interest = log.interest();
+        let partial = log.whole().is_none_or(|whole| !whole.includes(&interest));
+        let holds = (&interest, partial, log.reported_millis());
         let forwarded = self.forwarded(log);
         let mut hello = handshake::hello(&me, self.config.boot, &known, &forwarded, packs, relays, holds);
         self.offered = log.report_board().map(|board| (board.home_check().generation(), board));
@@ -126,7 +126,7 @@ impl Shipper {
         if let Err(late) = self.meet_home(&welcomed).await {
             return Err(close_with(link, &welcomed, late).await);
         }
-        Ok(DialedPeer { link, welcomed, forwarded, held })
+        Ok(DialedPeer { link, welcomed, forwarded, interest })
     }
 
     /// Checks this site's copy against the starts of homes that the peer knows.

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tidewire_core::causal::{OriginMarks, VersionVector, Watermarks};
 use tidewire_core::error::LinkError;
-use tidewire_core::feed::Cursor;
 use tidewire_core::id::{BootId, ClusterId, Hlc, Incarnation, OriginTag, SessionNumber};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
@@ -15,7 +14,7 @@ use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
 use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{PROTOCOLS, PeerPace, ZSTD};
-use tidewire_core::tree::{Feature, Located, LogView, TreeIdentity};
+use tidewire_core::tree::{Feature, LogView, TreeIdentity};
 
 use crate::error::ShipError;
 use crate::seed::SeedTerms;
@@ -270,19 +269,4 @@ fn too_old(log: &dyn LogView, peer: &ClusterId, used: &str) -> ShipError {
     );
     let kind = RefusalKind::Features.name().to_owned();
     ShipError::Refused { peer: peer.clone(), kind, detail, retry: false }
-}
-
-/// Returns the position at which shipping starts.
-///
-/// # Errors
-/// Fails if the local log went back, or no longer contains the records that the peer needs.
-pub(crate) fn start(located: Located, peer: &ClusterId) -> Result<Cursor, ShipError> {
-    let peer = peer.clone();
-    match located {
-        Located::At(cursor) => Ok(cursor),
-        Located::WentBack { partition, held, here } => {
-            Err(ShipError::LogWentBack { peer, partition, held, here })
-        }
-        Located::FellOff { lowest } => Err(ShipError::FellOff { peer, lowest }),
-    }
 }

@@ -77,10 +77,14 @@ impl MemoryRelief {
         self.check_at
     }
 
-    /// Starts a session, and returns whether it should send a seed.
-    pub(crate) fn begin_session(&mut self, peer_holds_less: bool) -> bool {
-        self.peer_holds_less = peer_holds_less;
-        std::mem::take(&mut self.wants_seed)
+    /// Returns whether the next session should send a seed.
+    pub(crate) fn wants_seed(&self) -> bool {
+        self.wants_seed
+    }
+
+    /// Starts a session, which uses up the wish for a seed.
+    pub(crate) fn begin_session(&mut self, peer_holds_less: bool) {
+        (self.peer_holds_less, self.wants_seed) = (peer_holds_less, false);
     }
 }
 
@@ -99,6 +103,13 @@ mod tests {
         )
     }
 
+    /// Starts a session, and returns whether it sends a seed.
+    fn begins_with_seed(relief: &mut MemoryRelief) -> bool {
+        let wants_seed = relief.wants_seed();
+        relief.begin_session(false);
+        wants_seed
+    }
+
     #[test]
     fn a_peer_that_is_often_full_but_makes_progress_gets_no_seed() {
         let (mut relief, start) = (MemoryRelief::default(), Instant::now());
@@ -111,7 +122,7 @@ mod tests {
     #[test]
     fn a_new_session_does_not_prolong_the_wait_of_a_stuck_peer() {
         let (mut relief, start) = (MemoryRelief::default(), Instant::now());
-        assert!(!relief.is_due(FULL, || Some(0), start) && !relief.begin_session(false));
+        assert!(!relief.is_due(FULL, || Some(0), start) && !begins_with_seed(&mut relief));
         assert!(!relief.is_due(None, || Some(0), start + CHECK_INTERVAL));
         assert!(relief.is_due(FULL, || Some(0), start + STUCK_AFTER));
     }
@@ -124,9 +135,9 @@ mod tests {
             assert!(!relief.is_due(FULL, || Some(own), now), "{own}");
         }
         assert_eq!(relief.check_at(), Some(now + CHECK_INTERVAL));
-        assert!(!relief.begin_session(false));
+        assert!(!begins_with_seed(&mut relief));
         assert!(relief.is_due(FULL, || Some(3_000), now));
-        assert!(relief.begin_session(false) && !relief.begin_session(false));
+        assert!(begins_with_seed(&mut relief) && !begins_with_seed(&mut relief));
         assert!(!relief.is_due(FULL, || Some(3_000), now + CHECK_INTERVAL));
         assert!(relief.is_due(FULL, || Some(2_000), now), "more was deleted");
         assert!(relief.is_due(FULL, || Some(2_000), now + RETRY_INTERVAL));

@@ -2,6 +2,7 @@
 
 mod config;
 mod renewal;
+mod start;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,11 +18,12 @@ use tidewire_core::reports::{Pulse, ReportBoard};
 use tidewire_core::sink::{Sink, SinkContext};
 use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::{Link, LinkReceiver};
-use tidewire_core::tree::{Feature, Located, LogView};
+use tidewire_core::tree::{Feature, LogView};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use self::config::{Hold, ShipperConfig};
 use self::renewal::LOST_WRITES_RECHECK;
+use self::start::{LinkStart, StartConditions, choose_start, seed_replaces_trimmed};
 use crate::dial::{DialedPeer, close_with};
 use crate::error::ShipError;
 use crate::forward::Forward;
@@ -184,47 +186,52 @@ impl Shipper {
         }
     }
 
-    /// Connects, and determines whether the peer needs a seed or pages.
+    /// Connects, and opens a session unless the peer needs a seed first. [`start`] has the table of cases.
     async fn dial(&mut self, log: &Arc<dyn LogView>) -> Result<Dialed, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
-        let DialedPeer { link, welcomed, forwarded, held } = self.handshake(log).await?;
+        let DialedPeer { link, welcomed, forwarded, interest } = self.handshake(log).await?;
         self.set_paused(false);
         log.hear_clock(&peer, welcomed.clock_ms);
         let reports = Reporting::begin(log.as_ref(), &peer, &welcomed);
-        let whole = log.whole().is_some_and(|whole| whole.includes(&welcomed.interest));
+        let has_all_keys = log.whole().is_some_and(|whole| whole.includes(&welcomed.interest));
         let unserved = || ShipError::Interest {
             peer: peer.clone(),
             wanted: welcomed.interest.clone(),
             here: log.whole(),
         };
         // While awaiting a seed for newly held keys, skip only forwarded writes: the seeder may be waiting for ours.
-        if self.config.forward == Forward::Always && !held.includes(&welcomed.interest) {
+        if self.config.forward == Forward::Always && !interest.includes(&welcomed.interest) {
             return Err(close_with(link, &welcomed, unserved()).await);
         }
-        let own = welcomed.marks.clone();
         let closed = welcomed.frontier.get(me.origin());
-        let located = log.locate_peer(own.as_ref(), closed, &welcomed.interest).await?;
+        let position = log.locate_peer(welcomed.marks.as_ref(), closed, &welcomed.interest).await?;
         let terms = welcomed.snapshot.clone().unwrap_or_default();
-        let gone_back = matches!(located, Located::WentBack { .. });
-        let fell_off = matches!(located, Located::FellOff { .. }) && terms.cover(me.origin());
-        if fell_off && !whole {
-            let (wanted, here) = (welcomed.interest.clone(), log.whole());
-            let lowest = log.first().lsn;
-            let unseeded = ShipError::Unseeded { peer: peer.clone(), wanted, here, lowest };
-            return Err(close_with(link, &welcomed, unseeded).await);
+        let conditions = StartConditions {
+            requests_seed: terms.now,
+            accepts_seed: terms.cover(me.origin()),
+            seed_frees_memory: self.relief.wants_seed(),
+            has_all_keys,
+            is_being_seeded: welcomed.is_being_seeded,
+        };
+        let start = choose_start(&peer, &position, conditions);
+        if !matches!(start, Ok(LinkStart::CannotSeed)) {
+            self.relief.begin_session(!welcomed.interest.includes(&interest));
         }
-        let relieves =
-            self.relief.begin_session(!welcomed.interest.includes(&held)) && terms.cover(me.origin());
-        if fell_off || (terms.now || relieves) && !gone_back && whole {
-            return Ok(Dialed::Seed(link, Box::new(welcomed)));
-        }
-        if matches!(located, Located::FellOff { .. }) && welcomed.is_being_seeded {
-            drop(reports);
-            return Err(self.await_other_seed(link, &welcomed).await);
-        }
-        let from = handshake::start(located, &peer)?;
+        let from = match start? {
+            LinkStart::Pages(from) => from,
+            LinkStart::Seed => return Ok(Dialed::Seed(link, Box::new(welcomed))),
+            LinkStart::AwaitOtherSeed => {
+                drop(reports);
+                return Err(self.await_other_seed(link, &welcomed).await);
+            }
+            LinkStart::CannotSeed => {
+                let (wanted, here, lowest) = (welcomed.interest.clone(), log.whole(), log.first().lsn);
+                let unseeded = ShipError::Unseeded { peer, wanted, here, lowest };
+                return Err(close_with(link, &welcomed, unseeded).await);
+            }
+        };
         log.meet(&peer);
-        let mut route = Route::new(&me, own, from);
+        let mut route = Route::new(&me, welcomed.marks.clone(), from);
         match self.config.forward {
             Forward::Never if !welcomed.levels && self.asked.is_empty() => {}
             Forward::Always => route.forward(&peer),
@@ -232,13 +239,13 @@ impl Shipper {
         }
         for (name, incarnation) in forwarded {
             match held_of(&welcomed, &name, incarnation, me.partitions) {
-                Ok(_) if !whole => route.leave_out(&name, &unserved().to_string()),
-                Ok(held) => {
-                    let located = log.locate(name.tag(), Some(&held)).await?;
-                    if matches!(located, Located::FellOff { .. }) && terms.cover(name.tag()) {
+                Ok(_) if !has_all_keys => route.leave_out(&name, &unserved().to_string()),
+                Ok(peer_marks) => {
+                    let position = log.locate(name.tag(), Some(&peer_marks)).await?;
+                    if seed_replaces_trimmed(name.tag(), &position, &terms) {
                         return Ok(Dialed::Seed(link, Box::new(welcomed)));
                     }
-                    route.carry(&name, held, located);
+                    route.carry(&name, peer_marks, position);
                 }
                 Err(why) => route.leave_out_refused(&name, &why),
             }
