@@ -5,9 +5,8 @@
 //! stores no position of its own: after each connect it starts from the watermarks that the peer reports, and the
 //! peer's acknowledgements advance its durable cursor.
 //!
-//! The decisions are made by code that does no I/O (`handshake`, `route`, `session`, `page_batch`,
-//! `closed_timestamps`, `ledger`, `window`, `line`, `flow`). [`Shipper`] does the I/O, the pump of `tidewire-core`
-//! drives it, and [`spawn`] combines the two.
+//! The decisions are made by code that does no I/O (`handshake`, `sink::start`, `route`, `line`, and `session` with its
+//! parts). [`Shipper`] does the I/O, the pump of `tidewire-core` drives it, and [`spawn`] combines the two.
 //!
 //! # Invariants
 //!

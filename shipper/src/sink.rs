@@ -53,7 +53,9 @@ struct OpenLink {
 impl OpenLink {
     /// Passes on the session's frames for which the line has room.
     fn release_frames(&mut self) {
-        while let Some(frame) = self.session.next_frame(Instant::now(), || self.log.reported_millis()) {
+        while let Some(frame) =
+            self.session.transmitter.next_frame(Instant::now(), || self.log.reported_millis())
+        {
             self.outbox.push(frame);
         }
     }
@@ -70,15 +72,16 @@ impl OpenLink {
         if pulse.is_some() {
             self.holdings.note_pulse(now);
         }
-        self.session.enqueue(heartbeats);
+        self.session.transmitter.enqueue(heartbeats);
         self.release_frames();
     }
 
     /// Switches the transport's compression when the session has learned more about its line.
     fn update_compression(&mut self) {
-        if self.compresses != self.session.compresses() {
+        if self.compresses != self.session.transmitter.compresses() {
             self.compresses = !self.compresses;
-            self.session.set_compressed_stream(self.receiver.compress_small_frames(self.compresses));
+            self.session.transmitter.compressor.has_stream =
+                self.receiver.compress_small_frames(self.compresses);
         }
     }
 }
@@ -287,8 +290,7 @@ impl Shipper {
             route.log_reasons(&me, &peer, &welcomed.barred);
         }
         let holdings = HoldingsAnnouncer::new(session, peer.clone(), &route, Instant::now());
-        let settings = self.config.settings.clone();
-        let session = Session::new(peer, me, welcomed, route, settings, Instant::now());
+        let session = Session::new(peer, me, welcomed, route, &self.config.settings, Instant::now());
         self.live = Some(OpenLink {
             session,
             outbox: Outbox::new(link.sender),
@@ -316,7 +318,7 @@ impl Shipper {
         let pulse = live.reports.pulse(now);
         live.session.set_pace(pulse, now);
         // Queue heartbeats only after new pages or on an empty outbox, so that they cannot pile up on a stalled link.
-        let mut may_promise = live.outbox.is_empty() && !live.session.has_queued_frames();
+        let mut may_send_heartbeats = live.outbox.is_empty() && live.session.transmitter.is_empty();
         live.release_frames();
         while let Some(batch) = live.session.next_batch(Instant::now()) {
             self.metrics.records.inc_by(batch.records);
@@ -324,11 +326,11 @@ impl Shipper {
             self.metrics.sent.inc_by(batch.sent);
             let update = live.holdings.before_page(&*live.log);
             update.into_iter().for_each(|frame| live.outbox.push(frame));
-            live.session.enqueue(batch.frames);
+            live.session.transmitter.enqueue(batch.frames);
             live.release_frames();
-            may_promise = true;
+            may_send_heartbeats = true;
         }
-        if may_promise {
+        if may_send_heartbeats {
             live.send_heartbeats(pulse, now);
         }
     }
@@ -346,10 +348,10 @@ impl Shipper {
         let outlook = log.outlook().await;
         self.check_same_home().map_err(|error| SinkError::new_run(error.to_string()))?;
         let session = &mut self.live()?.session;
-        let to_come = log.bytes_after(session.at());
+        let to_come = log.bytes_after(session.read_position());
         let mut ends = outlook.progress.watermarks.clone();
         ends.insert(log.identity().origin(), log.tails());
-        session.flow().note_log_end(&ends, to_come);
+        session.flow.note_log_end(&ends, to_come);
         match session.note_log_end(outlook) {
             Ok(()) => Ok(()),
             Err(error) => self.restart_session(error).await,
@@ -358,12 +360,12 @@ impl Shipper {
 
     fn publish_status(&mut self) {
         if let Some(OpenLink { session, .. }) = &mut self.live {
-            let paused = session.flow().paused(&self.config.peer.peer).is_some();
-            let limited = session.flow().limited(Instant::now());
+            let paused = session.flow.paused(&self.config.peer.peer).is_some();
+            let limited = session.flow.limited(Instant::now());
             self.board.set_flow(paused, limited);
-            self.board.note_seed_progress(session.flow().seed_progress());
-            let ledger = session.ledger();
-            self.board.set_progress(ledger.peer(), ledger.durable(), session.oldest(), session.waits());
+            self.board.note_seed_progress(session.flow.seed_progress());
+            let ledger = &session.ledger;
+            self.board.set_progress(ledger.peer(), ledger.durable(), session.oldest(), session.wait_reason());
             if let Some((bytes, sent_at)) = session.oldest_page_progress() {
                 self.board.transfer_reached(Transfer::Page, bytes, sent_at);
             }
@@ -388,8 +390,8 @@ impl Shipper {
         let Some(OpenLink { session, outbox, receiver, log, reports, holdings, .. }) = &mut self.live else {
             return self.live().map(drop);
         };
-        let full_peer = session.flow().full_peer_bytes().filter(|_| session.has_backlog());
-        let full_peer = full_peer.map(|bytes| (bytes, session.ledger().durable().lsn));
+        let full_peer = session.flow.full_peer_bytes().filter(|_| session.has_backlog());
+        let full_peer = full_peer.map(|bytes| (bytes, session.ledger.durable().lsn));
         if self.relief.is_due(full_peer, || log.seed_bytes(), Instant::now()) {
             self.live = None;
             return Err(SinkError::new_run("reconnecting to send a snapshot that frees the peer's memory"));
@@ -480,8 +482,8 @@ impl Sink for Shipper {
         self.flush();
         if let Some(resolved) = batch.resolved() {
             let live = self.live()?;
-            let tail_bytes = live.log.bytes_after(live.session.ledger().durable().lsn);
-            live.session.promise(resolved.clone(), tail_bytes);
+            let tail_bytes = live.log.bytes_after(live.session.ledger.durable().lsn);
+            live.session.queue_timestamp(resolved.clone(), tail_bytes);
             self.flush();
         }
         self.publish_status();
@@ -490,7 +492,7 @@ impl Sink for Shipper {
 
     async fn durable(&mut self) -> Result<Cursor, SinkError> {
         loop {
-            if let Some(cursor) = self.live()?.session.take_durable() {
+            if let Some(cursor) = self.live()?.session.ledger.take_durable() {
                 return Ok(cursor);
             }
             // A pump whose window is full calls nothing but this.
@@ -506,15 +508,15 @@ impl Sink for Shipper {
     }
 
     async fn sync(&mut self) -> Result<Cursor, SinkError> {
-        self.live()?.session.set_flushing(true);
+        self.live()?.session.is_flushing = true;
         self.flush();
         while self.live()?.session.has_backlog() {
             self.step().await?;
         }
         let session = &mut self.live()?.session;
-        session.set_flushing(false);
-        session.take_durable();
-        Ok(session.ledger().durable())
+        session.is_flushing = false;
+        session.ledger.take_durable();
+        Ok(session.ledger.durable())
     }
 
     async fn close(&mut self) -> Result<(), SinkError> {

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
-use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId};
+use tidewire_core::id::{Hlc, Lsn, Offset, OriginTag, PartitionId};
 use tidewire_core::record::Block;
 use tidewire_core::small_map::SmallMap;
 use tokio::time::Instant;
@@ -28,7 +28,7 @@ pub(crate) struct SentPage {
     /// The HLC of its first record.
     pub(crate) first_hlc: Hlc,
     /// When it left.
-    pub(crate) at: Instant,
+    pub(crate) sent_at: Instant,
     /// Its place among the bytes that receipts count.
     pub(crate) line_bytes: Range<u64>,
 }
@@ -46,12 +46,22 @@ pub(crate) struct Ledger {
     durable: Cursor,
     /// When the page left that became durable last.
     settled: Option<Instant>,
+    /// The position that [`take_durable`](Self::take_durable) returned last.
+    reported: Lsn,
 }
 
 impl Ledger {
     /// Nothing in flight to a peer that covers `peer`, which is everything before `durable`.
     pub(crate) fn new(peer: PeerMarks, durable: Cursor) -> Self {
-        Self { sent: VecDeque::new(), bytes: 0, small_pages: 0, peer, durable, settled: None }
+        Self {
+            sent: VecDeque::new(),
+            bytes: 0,
+            small_pages: 0,
+            peer,
+            durable,
+            settled: None,
+            reported: durable.lsn,
+        }
     }
 
     /// Notes a page that is sent now.
@@ -87,7 +97,7 @@ impl Ledger {
     }
 
     fn settle(&mut self) {
-        let Self { sent, bytes, small_pages, peer, durable, settled } = self;
+        let Self { sent, bytes, small_pages, peer, durable, settled, .. } = self;
         let covered = |page: &SentPage| {
             let peer = peer.get(&page.origin);
             peer.is_some_and(|peer| {
@@ -96,7 +106,7 @@ impl Ledger {
         };
         while let Some(page) = sent.front().filter(|page| covered(page)) {
             *durable = page.cursor_after;
-            *settled = Some(page.at);
+            *settled = Some(page.sent_at);
             *bytes -= page.bytes;
             *small_pages -= usize::from(page.small);
             sent.pop_front();
@@ -106,6 +116,14 @@ impl Ledger {
     /// Everything before this is durable at the peer, or of no interest to it.
     pub(crate) fn durable(&self) -> Cursor {
         self.durable
+    }
+
+    /// Returns the durable position if it has moved since the previous call.
+    pub(crate) fn take_durable(&mut self) -> Option<Cursor> {
+        (self.durable.lsn > self.reported).then(|| {
+            self.reported = self.durable.lsn;
+            self.durable
+        })
     }
 
     /// Returns the send time of the last page that became durable since the previous call.
@@ -142,7 +160,7 @@ impl Ledger {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use tidewire_core::id::{Incarnation, Lsn};
+    use tidewire_core::id::Incarnation;
 
     use super::*;
 
@@ -187,7 +205,7 @@ mod tests {
                     through: vec![(PartitionId::new(partition), Offset::new(ends[index]))],
                     cursor_after: at(lsn),
                     first_hlc: Hlc::new(lsn),
-                    at: Instant::now(),
+                    sent_at: Instant::now(),
                     line_bytes: 0..0,
                 });
                 pages.push((index, ends[index], lsn));
@@ -228,7 +246,7 @@ mod tests {
             through,
             cursor_after: at(7),
             first_hlc: Hlc::ZERO,
-            at: Instant::now(),
+            sent_at: Instant::now(),
             line_bytes: 0..0,
         });
         assert_eq!((ledger.durable(), ledger.is_empty()), (at(7), true));
@@ -248,7 +266,7 @@ mod tests {
                 through,
                 cursor_after: at(lsn),
                 first_hlc,
-                at: left,
+                sent_at: left,
                 line_bytes: 0..0,
             });
         }

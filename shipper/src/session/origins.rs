@@ -70,6 +70,11 @@ impl Origins {
         self.origins.get(&origin).map(|carried| carried.progress.incarnation)
     }
 
+    /// Returns watermarks that cover nothing of an origin, if the origin is carried.
+    pub(crate) fn empty_marks(&self, origin: OriginTag, partitions: u16) -> Option<OriginMarks> {
+        Some(OriginMarks::new(self.incarnation(origin)?, partitions))
+    }
+
     /// Matches the blocks of a group that the peer lacks against its interest.
     pub(crate) fn wanted_blocks(&self, group: &Group, lacks: impl Fn(&Block) -> bool) -> WantedBlocks {
         let keeps = |block: &Block| if lacks(block) { self.interest.keeps(block) } else { Kept::Nothing };

@@ -1,8 +1,8 @@
 //! Tests a session that carries several origins, without a link.
 
-use tidewire_core::causal::VersionVector;
+use tidewire_core::causal::{OriginMarks, VersionVector};
 use tidewire_core::feed::{FeedReader, FeedSource};
-use tidewire_core::id::{Incarnation, Offset, PartitionId, TreeName};
+use tidewire_core::id::{Incarnation, Offset, PartitionId, SessionNumber, TreeName};
 use tidewire_core::record::{Block, BlockBuilder, Mutation};
 use tidewire_core::sink::MemFeed;
 use tidewire_core::transport::marks::{decode_offsets, encode_origin, encode_vector};
@@ -85,7 +85,7 @@ impl Rig {
         let welcomed =
             PeerWelcome { session: SessionNumber::new(3), credit: u64::MAX, ..PeerWelcome::default() };
         let now = Instant::now();
-        let session = Session::new(id("b"), me(), &welcomed, route, Settings::default(), now);
+        let session = Session::new(id("b"), me(), &welcomed, route, &Settings::default(), now);
         let assembler = Assembler::new(PARTITIONS, usize::MAX);
         Self { reader: log.feed(log.end()), log, session, assembler, pages: Vec::new(), c, d, now }
     }
@@ -180,7 +180,7 @@ async fn f13_nothing_goes_back_to_its_origin() {
     rig.offer().await.unwrap();
     rig.stand();
     assert_eq!((rig.send(), rig.heartbeats()), (vec![], vec![]));
-    assert_eq!(rig.session.take_durable(), Some(rig.log.end()), "it is of no interest to the peer");
+    assert_eq!(rig.session.ledger.take_durable(), Some(rig.log.end()), "it is of no interest to the peer");
 }
 
 #[tokio::test(start_paused = true)]
@@ -193,9 +193,9 @@ async fn f09_the_cursor_waits_for_every_origin_that_is_carried() {
     rig.offer().await.unwrap();
     rig.send();
     rig.ack("d", 8, 1);
-    assert_eq!(rig.session.take_durable(), None, "the page of c stands in front");
+    assert_eq!(rig.session.ledger.take_durable(), None, "the page of c stands in front");
     rig.ack("c", 7, 1);
-    assert_eq!(rig.session.take_durable(), Some(rig.log.end()));
+    assert_eq!(rig.session.ledger.take_durable(), Some(rig.log.end()));
     assert!(middle.lsn < rig.log.end().lsn);
 }
 
@@ -213,7 +213,7 @@ async fn f14_what_came_to_the_peer_by_another_link_meanwhile_is_not_sent() {
     rig.offer().await.unwrap();
     assert_eq!(rig.send(), [], "it was not yet offered");
     rig.ack("d", 8, 1);
-    assert_eq!(rig.session.take_durable(), Some(rig.log.end()));
+    assert_eq!(rig.session.ledger.take_durable(), Some(rig.log.end()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -252,7 +252,7 @@ async fn an_origin_of_which_the_peer_was_not_told_ends_the_session_before_it_is_
     assert!(matches!(rig.session.note_log_end(rig.log.standing()), Err(ShipError::NewOrigin { .. })));
     rig.log.push_blocks(vec![e.block(&["k1"], 10)]);
     assert!(matches!(rig.offer().await, Err(ShipError::NewOrigin { origin, .. }) if origin == tag("e")));
-    assert_eq!(rig.session.take_durable(), None, "the log before it is not given up");
+    assert_eq!(rig.session.ledger.take_durable(), None, "the log before it is not given up");
 }
 
 #[tokio::test(start_paused = true)]

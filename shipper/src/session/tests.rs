@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
-use tidewire_core::causal::VersionVector;
+use tidewire_core::causal::{OriginMarks, VersionVector};
 use tidewire_core::feed::{Batch, FeedReader, FeedSource};
-use tidewire_core::id::{Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName};
+use tidewire_core::id::{Incarnation, Lsn, Offset, OriginTag, PartitionId, SessionNumber, TreeName};
 use tidewire_core::record::{Block, BlockBuilder, Mutation};
 use tidewire_core::sink::MemFeed;
 use tidewire_core::transport::marks::encode_origin;
@@ -45,10 +45,10 @@ struct Rig {
 
 impl Rig {
     fn new(credit: u64) -> Self {
-        Self::with(credit, Settings::default())
+        Self::with(credit, &Settings::default())
     }
 
-    fn with(credit: u64, settings: Settings) -> Self {
+    fn with(credit: u64, settings: &Settings) -> Self {
         let log = MemFeed::new(me());
         let welcomed = PeerWelcome { session: SessionNumber::new(NUMBER), credit, ..PeerWelcome::default() };
         let now = Instant::now();
@@ -164,7 +164,7 @@ async fn f32_what_is_in_flight_stays_below_credit_and_window() {
     let mut rig = Rig::new(500_000);
     for _ in 0..40 {
         rig.put(100_000).await;
-        assert!(rig.session.ledger().bytes() <= 500_000);
+        assert!(rig.session.ledger.bytes() <= 500_000);
     }
     let held: u64 = rig.pages.iter().map(Page::bytes).sum();
     assert!(held > 150_000 && held <= 500_000);
@@ -181,14 +181,14 @@ async fn groups_of_other_origins_send_nothing_and_move_the_cursor() {
     rig.log.push_blocks(vec![remote]);
     rig.offer_all().await;
     assert!(rig.pages.is_empty());
-    assert_eq!(rig.session.take_durable(), Some(rig.log.end()));
+    assert_eq!(rig.session.ledger.take_durable(), Some(rig.log.end()));
     rig.put(10).await;
     let remote = remote_block(&rig.log);
     rig.log.push_blocks(vec![remote]);
     rig.offer_all().await;
-    assert_eq!(rig.session.take_durable(), None, "not before the page in front of it");
+    assert_eq!(rig.session.ledger.take_durable(), None, "not before the page in front of it");
     rig.ack(1, u64::MAX);
-    assert_eq!(rig.session.take_durable(), Some(rig.log.end()));
+    assert_eq!(rig.session.ledger.take_durable(), Some(rig.log.end()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -208,7 +208,7 @@ async fn f02_a_heartbeat_waits_for_every_page_before_it() {
     let mut rig = Rig::new(0);
     rig.put(10).await;
     let idle = rig.reader.idle().await.unwrap().unwrap();
-    rig.session.promise(idle.resolved().unwrap().clone(), 0);
+    rig.session.queue_timestamp(idle.resolved().unwrap().clone(), 0);
     assert_eq!((rig.send(), rig.session.next_heartbeats()), (0, vec![]));
     rig.ack(0, u64::MAX);
     assert_eq!((rig.session.next_heartbeats(), rig.send()), (vec![], 1));
@@ -225,9 +225,9 @@ async fn f12_an_acknowledgement_that_covers_nothing_new_moves_no_cursor() {
         rig.ack(0, u64::MAX);
         rig.receive(wire::Ack { credit_bytes: 9, ..wire::Ack::default() }).unwrap();
     }
-    assert_eq!(rig.session.take_durable(), None);
+    assert_eq!(rig.session.ledger.take_durable(), None);
     rig.ack(1, u64::MAX);
-    assert_eq!(rig.session.take_durable(), Some(rig.log.end()));
+    assert_eq!(rig.session.ledger.take_durable(), Some(rig.log.end()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -238,7 +238,7 @@ async fn f42_no_progress_shows_and_silence_ends_the_session() {
     assert_eq!(rig.session.deadline(), Some(rig.now + Duration::from_secs(10)));
     rig.now += Duration::from_secs(10);
     rig.session.on_time(rig.now).unwrap();
-    assert!(rig.session.waits().unwrap().contains("acknowledged nothing"));
+    assert!(rig.session.wait_reason().unwrap().contains("acknowledged nothing"));
     assert_eq!(rig.session.deadline(), Some(rig.now + Duration::from_secs(20)));
     rig.now += Duration::from_secs(20);
     assert!(matches!(rig.session.on_time(rig.now), Err(ShipError::Silent { .. })));
@@ -246,11 +246,11 @@ async fn f42_no_progress_shows_and_silence_ends_the_session() {
     rig.now += Duration::from_secs(300);
     rig.session.on_time(rig.now).unwrap();
     assert!(
-        rig.session.waits().unwrap().contains("55 bytes"),
+        rig.session.wait_reason().unwrap().contains("55 bytes"),
         "records that wait for other clusters may wait long, visibly"
     );
     rig.ack(1, u64::MAX);
-    assert_eq!((rig.session.waits(), rig.session.deadline()), (None, None));
+    assert_eq!((rig.session.wait_reason(), rig.session.deadline()), (None, None));
 }
 
 #[tokio::test(start_paused = true)]
@@ -264,21 +264,21 @@ async fn a_large_page_gets_more_time_on_a_slow_link() {
 #[tokio::test(start_paused = true)]
 async fn f42_a_page_that_waits_for_its_turn_under_the_limit_is_not_the_peers_to_acknowledge() {
     let rate = Some(crate::rate::RateLimit::new(100));
-    let mut rig = Rig::with(u64::MAX, Settings { rate, ..Settings::default() });
+    let mut rig = Rig::with(u64::MAX, &Settings { rate, ..Settings::default() });
     assert_eq!((rig.put(4_000).await, rig.put(10).await), (1, 0), "the second has no turn for 40 s");
     rig.ack(1, u64::MAX);
     let turn = rig.session.deadline().expect("a turn comes");
     assert!(turn - rig.now > Duration::from_secs(30), "nothing else is waited for");
     rig.now += Duration::from_secs(20);
     rig.session.on_time(rig.now).unwrap();
-    assert_eq!((rig.session.waits(), rig.session.deadline()), (None, Some(turn)));
+    assert_eq!((rig.session.wait_reason(), rig.session.deadline()), (None, Some(turn)));
     rig.now = turn;
     rig.session.on_time(rig.now).unwrap();
-    assert_eq!((rig.send(), rig.session.waits()), (1, None));
+    assert_eq!((rig.send(), rig.session.wait_reason()), (1, None));
     assert_eq!(rig.session.deadline(), Some(rig.now + Duration::from_secs(10)), "from when it left");
     rig.now += Duration::from_secs(10);
     rig.session.on_time(rig.now).unwrap();
-    assert!(rig.session.waits().unwrap().contains("acknowledged nothing"));
+    assert!(rig.session.wait_reason().unwrap().contains("acknowledged nothing"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -372,7 +372,7 @@ proptest! {
             }
             assert_eq!(covered.covered(), rig.log.tails().covered());
             rig.ack(rig.pages.len(), u64::MAX);
-            assert_eq!(rig.session.ledger().durable(), rig.log.end());
+            assert_eq!(rig.session.ledger.durable(), rig.log.end());
             assert!(!rig.session.has_backlog() && rig.log.end().lsn > Lsn::ZERO);
         });
     }

@@ -38,7 +38,7 @@ impl Shipper {
     /// Waits for the pages in flight, except those that the peer holds back, which may take hours and are resent.
     async fn await_arrival(&mut self) -> Result<(), SinkError> {
         let since = Instant::now();
-        self.live()?.session.set_flushing(true);
+        self.live()?.session.is_flushing = true;
         self.flush();
         while !self.live()?.session.has_arrived() && self.step_unless_stuck(since).await? {}
         Ok(())
