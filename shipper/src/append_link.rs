@@ -118,25 +118,26 @@ impl PeerClient {
 
     async fn carry(self, mut jobs: mpsc::Receiver<AppendJob>) {
         let mut waiting = BTreeMap::new();
-        let said = match self.greet_for_appends().await {
+        let reason = match self.greet_for_appends().await {
             Ok((sender, receiver)) => exchange(&self, sender, receiver, &mut jobs, &mut waiting).await,
             Err(error) => Some(error.to_string()),
         };
         jobs.close();
-        let said = said.unwrap_or_else(|| "the link was closed".to_owned());
+        let reason = reason.unwrap_or_else(|| "the link was closed".to_owned());
         for (_, answer) in waiting {
-            let _gone =
-                answer.send(Err(Error::outcome_unknown(format!("{said}: the items may have been appended"))));
+            let _gone = answer
+                .send(Err(Error::outcome_unknown(format!("{reason}: the items may have been appended"))));
         }
         // These were never sent.
         while let Some(AppendJob { answer, .. }) = jobs.recv().await {
-            let _gone = answer.send(Err(Error::new(ErrorKind::Unavailable, said.clone())));
+            let _gone = answer.send(Err(Error::new(ErrorKind::Unavailable, reason.clone())));
         }
     }
 
     async fn greet_for_appends(&self) -> Result<(Box<dyn LinkSender>, Box<dyn LinkReceiver>), ShipError> {
         let Link { mut sender, receiver, .. } = self.dial().await?;
-        let greeting = wire::AppendRequest { hello: Some(self.hello(&self.held())), ..Default::default() };
+        let greeting =
+            wire::AppendRequest { hello: Some(self.hello(&self.interest())), ..Default::default() };
         let sent = sender.send(Frame::new(0, Body::AppendRequest(greeting))).await;
         sent.map_err(|error| ShipError::Link { peer: self.config.peer.peer.clone(), error })?;
         Ok((sender, receiver))

@@ -190,15 +190,15 @@ fn is_transient(kind: &str) -> bool {
 }
 
 /// Describes when the last record here was written, relative to the peer's. Empty if either time is unknown.
-fn last_write_gap(held: Hlc, here: Hlc) -> String {
-    if held == Hlc::ZERO || here == Hlc::ZERO || held == here {
+fn last_write_gap(on_peer: Hlc, here: Hlc) -> String {
+    if on_peer == Hlc::ZERO || here == Hlc::ZERO || on_peer == here {
         return String::new();
     }
-    let gap = match held.millis().abs_diff(here.millis()) {
+    let gap = match on_peer.millis().abs_diff(here.millis()) {
         0 => "less than 1 ms".to_owned(),
         millis => format!("{:.3} s", Duration::from_millis(millis).as_secs_f64()),
     };
-    let side = if here < held { "before" } else { "after" };
+    let side = if here < on_peer { "before" } else { "after" };
     format!(", the last of which was written {gap} {side} the peer's last")
 }
 

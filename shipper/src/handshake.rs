@@ -88,7 +88,7 @@ pub(crate) fn hello(
     forwarded: &[(ClusterId, Incarnation)],
     packs: bool,
     relays: bool,
-    (held, partial, clock_ms): (&Interest, bool, u64),
+    (interest, partial, clock_ms): (&Interest, bool, u64),
 ) -> Frame {
     let names = known.iter().chain([&identity.cluster]).chain(forwarded.iter().map(|(name, _)| name));
     // Release 0.6 turns off whatever a peer does not list, so every capability is sent.
@@ -127,7 +127,7 @@ pub(crate) fn hello(
             .chain(Feature::all().map(Feature::name))
             .map(str::to_owned)
             .collect(),
-        interest: held.prefixes().to_vec(),
+        interest: interest.prefixes().to_vec(),
         clock_ms,
         forwarded: forwarded
             .iter()
@@ -174,8 +174,8 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let link = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
     let watermarks = decode_watermarks(&welcome.watermarks, me.partitions).map_err(link)?;
     let frontier = decode_vector(&welcome.frontier).map_err(link)?;
-    let asked = welcome.snapshot.as_ref().map_or(0, |request| request.origins.len());
-    if (welcome.forwarded.len() + welcome.not_forwarded.len()).max(asked) > MAX_KNOWN_CLUSTERS {
+    let seed_origins = welcome.snapshot.as_ref().map_or(0, |request| request.origins.len());
+    if (welcome.forwarded.len() + welcome.not_forwarded.len()).max(seed_origins) > MAX_KNOWN_CLUSTERS {
         return Err(ShipError::protocol(peer, "the welcome lists too many origins"));
     }
     let interest = Interest::new(welcome.interest).map_err(|error| {
@@ -236,7 +236,7 @@ pub(crate) fn check_incarnation(
     peer: &ClusterId,
     me: &TreeIdentity,
 ) -> Result<(), ShipError> {
-    match marks.map(OriginMarks::incarnation).filter(|held| *held != me.incarnation) {
+    match marks.map(OriginMarks::incarnation).filter(|known| *known != me.incarnation) {
         Some(held) => Err(ShipError::IncarnationChanged { peer: peer.clone(), held, here: me.incarnation }),
         None => Ok(()),
     }

@@ -172,7 +172,7 @@ impl PeerClient {
     }
 
     /// The keys that this cluster holds.
-    pub(crate) fn held(&self) -> Interest {
+    pub(crate) fn interest(&self) -> Interest {
         self.log.interest()
     }
 

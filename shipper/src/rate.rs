@@ -69,16 +69,16 @@ impl RateLimit {
     pub(crate) fn take(&self, bytes: u64, now: Instant) -> Instant {
         let mut free_at = self.0.free_at.lock();
         let rested = now.checked_sub(BURST).unwrap_or(now);
-        let turn = free_at.map_or(rested, |at| at.max(rested));
+        let turn = free_at.map_or(rested, |free_at| free_at.max(rested));
         *free_at = Some(turn + self.lasts(bytes));
         turn.max(now)
     }
 
     /// Corrects a reservation of `taken` bytes to the `sent` bytes, which moves later turns earlier or later.
     pub(crate) fn settle(&self, taken: u64, sent: u64) {
-        if let Some(at) = &mut *self.0.free_at.lock() {
-            *at += self.lasts(sent.saturating_sub(taken));
-            *at = at.checked_sub(self.lasts(taken.saturating_sub(sent))).unwrap_or(*at);
+        if let Some(free_at) = &mut *self.0.free_at.lock() {
+            *free_at += self.lasts(sent.saturating_sub(taken));
+            *free_at = free_at.checked_sub(self.lasts(taken.saturating_sub(sent))).unwrap_or(*free_at);
         }
     }
 

@@ -50,7 +50,7 @@ impl MemoryRelief {
             (self.peak_bytes, self.check_at) = (0, None);
             return false;
         };
-        if self.check_at.is_none_or(|at| at <= now) {
+        if self.check_at.is_none_or(|check_at| check_at <= now) {
             self.check_at = Some(now + CHECK_INTERVAL);
         }
         self.peak_bytes = self.peak_bytes.max(own);
@@ -63,8 +63,8 @@ impl MemoryRelief {
         }
         let wait = RETRY_INTERVAL * 2_u32.pow(self.repetitions.min(MOST_DOUBLINGS));
         self.repetitions = match self.last_attempt.filter(|(bytes, _)| !is_below(*bytes)) {
-            Some((_, at)) if now < at + wait => return false,
-            Some((_, at)) if now < at + wait * 4 => self.repetitions.saturating_add(1),
+            Some((_, attempted_at)) if now < attempted_at + wait => return false,
+            Some((_, attempted_at)) if now < attempted_at + wait * 4 => self.repetitions.saturating_add(1),
             // The tree has shrunk, or no seed was needed for a long time.
             _ => 0,
         };

@@ -38,16 +38,16 @@ pub(crate) struct Route {
     /// Whether other origins than the local one are carried at all.
     pub(crate) forwards: bool,
     /// The origins that the peer has asked for, if this shipper forwards on demand; None: it does not.
-    pub(crate) asked: Option<BTreeSet<OriginTag>>,
+    pub(crate) requested_origins: Option<BTreeSet<OriginTag>>,
     /// The origins that cannot be carried.
     left_out: BTreeSet<OriginTag>,
 }
 
 impl Route {
-    /// A route for the local origin, of which the peer covers `held`, which is everything before `from`.
-    pub(crate) fn new(me: &TreeIdentity, held: Option<OriginMarks>, from: Cursor) -> Self {
-        let held = held.unwrap_or_else(|| OriginMarks::new(me.incarnation, me.partitions));
-        let carried = [(me.origin(), held)].into();
+    /// A route for the local origin, of which the peer covers `peer_marks`, which is everything before `from`.
+    pub(crate) fn new(me: &TreeIdentity, peer_marks: Option<OriginMarks>, from: Cursor) -> Self {
+        let peer_marks = peer_marks.unwrap_or_else(|| OriginMarks::new(me.incarnation, me.partitions));
+        let carried = [(me.origin(), peer_marks)].into();
         Self {
             carried,
             omitted: BTreeSet::new(),
@@ -55,7 +55,7 @@ impl Route {
             conflicts: Vec::new(),
             from,
             forwards: false,
-            asked: None,
+            requested_origins: None,
             left_out: BTreeSet::new(),
         }
     }
@@ -67,16 +67,16 @@ impl Route {
     }
 
     /// From here on other origins are carried too if the peer asks for them; it has asked for these.
-    pub(crate) fn forward_on_demand(&mut self, peer: &ClusterId, asked: BTreeSet<OriginTag>) {
-        if !asked.is_empty() {
+    pub(crate) fn forward_on_demand(&mut self, peer: &ClusterId, requested_origins: BTreeSet<OriginTag>) {
+        if !requested_origins.is_empty() {
             self.forward(peer);
         }
-        self.asked = Some(asked);
+        self.requested_origins = Some(requested_origins);
     }
 
     /// Returns how long to wait before reconnecting to retry the excluded origins, or `None` if none is missing.
     pub(crate) fn recheck_after(&self, barred: &BTreeSet<OriginTag>) -> Option<Duration> {
-        let owes = self.asked.iter().flatten().any(|origin| !self.carried.contains_key(origin));
+        let owes = self.requested_origins.iter().flatten().any(|origin| !self.carried.contains_key(origin));
         if owes || !self.left_out.is_subset(barred) {
             return Some(LOOK_AGAIN);
         }
@@ -98,21 +98,21 @@ impl Route {
     }
 
     /// Adds an origin that the peer accepts, given the peer's position in the local log.
-    pub(crate) fn carry(&mut self, name: &ClusterId, held: OriginMarks, located: Located) {
+    pub(crate) fn carry(&mut self, name: &ClusterId, peer_marks: OriginMarks, located: Located) {
         match located {
             Located::At(cursor) => {
-                self.carried.insert(name.tag(), held);
+                self.carried.insert(name.tag(), peer_marks);
                 if cursor.lsn < self.from.lsn {
                     self.from = cursor;
                 }
             }
-            Located::WentBack { partition, held, .. } => self.leave_out_conflicting(
+            Located::WentBack { partition, held: peer_mark, .. } => self.leave_out_conflicting(
                 name,
                 &format!(
                     "in partition {partition} at offset {}, its last write on the peer differs from the one \
                      here, so {name} went back to an older copy of its data; check the status of its direct \
                      link",
-                    held.next
+                    peer_mark.next
                 ),
             ),
             Located::FellOff { lowest } => {
@@ -127,7 +127,7 @@ impl Route {
         }
     }
 
-    /// Leaves out an origin for which [`held_of`] has failed.
+    /// Leaves out an origin for which [`peer_marks_of`] has failed.
     pub(crate) fn leave_out_refused(&mut self, name: &ClusterId, why: &str) {
         if RefusalCause::find(why) == Some(RefusalCause::LogRecreated(name.clone())) {
             self.leave_out_conflicting(name, why)
@@ -153,7 +153,7 @@ impl Route {
 ///
 /// # Errors
 /// Returns the reason if the peer refuses the origin or knows another incarnation of its log.
-pub(crate) fn held_of(
+pub(crate) fn peer_marks_of(
     welcomed: &PeerWelcome,
     name: &ClusterId,
     incarnation: Incarnation,
@@ -167,15 +167,15 @@ pub(crate) fn held_of(
         return Err("the peer accepts only this site's own writes; upgrade it".to_owned());
     }
     match welcomed.watermarks.origin(origin) {
-        Some(held) if held.covered() == 0 => Ok(OriginMarks::new(incarnation, partitions)),
-        Some(held) if held.incarnation() != incarnation => Err(format!(
+        Some(peer_marks) if peer_marks.covered() == 0 => Ok(OriginMarks::new(incarnation, partitions)),
+        Some(peer_marks) if peer_marks.incarnation() != incarnation => Err(format!(
             "the peer holds writes of incarnation {} of its log, but this site has incarnation \
              {incarnation}: the log of {} under the old name; restore the old log, delete \
              the tree on every site, or give {name} a new name",
-            held.incarnation(),
+            peer_marks.incarnation(),
             RefusalCause::LogRecreated(name.clone())
         )),
-        Some(held) => Ok(held.clone()),
+        Some(peer_marks) => Ok(peer_marks.clone()),
         None => Ok(OriginMarks::new(incarnation, partitions)),
     }
 }

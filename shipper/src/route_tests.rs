@@ -62,7 +62,7 @@ fn f55_an_origin_with_two_histories_is_left_out_by_name_and_the_link_goes_on() {
 #[test]
 fn f04_what_the_peer_does_not_take_or_means_otherwise_is_not_carried() {
     let mut welcomed = PeerWelcome::default();
-    let held = |welcomed: &PeerWelcome| held_of(welcomed, &id("c"), Incarnation::new(7), 2);
+    let held = |welcomed: &PeerWelcome| peer_marks_of(welcomed, &id("c"), Incarnation::new(7), 2);
     assert!(held(&welcomed).unwrap_err().contains("upgrade"), "an older peer says nothing of it");
     welcomed.taken.insert(id("c").tag());
     assert_eq!(held(&welcomed).unwrap().covered(), 0);

@@ -33,7 +33,7 @@ use crate::metrics::PeerMetrics;
 use crate::outbox::Outbox;
 use crate::relief::MemoryRelief;
 use crate::reporting::Reporting;
-use crate::route::{Route, held_of};
+use crate::route::{Route, peer_marks_of};
 use crate::session::Session;
 use crate::status::{StatusBoard, Transfer};
 
@@ -106,7 +106,7 @@ pub struct Shipper {
     metrics: PeerMetrics,
     live: Option<OpenLink>,
     /// The origins whose writes the peer has asked for.
-    asked: BTreeSet<OriginTag>,
+    requested_origins: BTreeSet<OriginTag>,
     /// When to next read the closed timestamps at the end of the log.
     poll_at: Instant,
     /// When the session ends to see whether an origin that was left out can be carried, or lost writes are applied.
@@ -129,7 +129,7 @@ impl Shipper {
             metrics,
             config: config.with_extended_timeouts(),
             live: None,
-            asked: BTreeSet::new(),
+            requested_origins: BTreeSet::new(),
             poll_at: Instant::now(),
             recheck_at: None,
             relief: MemoryRelief::default(),
@@ -236,12 +236,14 @@ impl Shipper {
         log.meet(&peer);
         let mut route = Route::new(&me, welcomed.marks.clone(), from);
         match self.config.forward {
-            Forward::Never if !welcomed.levels && self.asked.is_empty() => {}
+            Forward::Never if !welcomed.levels && self.requested_origins.is_empty() => {}
             Forward::Always => route.forward(&peer),
-            Forward::Never | Forward::OnDemand => route.forward_on_demand(&peer, self.asked.clone()),
+            Forward::Never | Forward::OnDemand => {
+                route.forward_on_demand(&peer, self.requested_origins.clone())
+            }
         }
         for (name, incarnation) in forwarded {
-            match held_of(&welcomed, &name, incarnation, me.partitions) {
+            match peer_marks_of(&welcomed, &name, incarnation, me.partitions) {
                 Ok(_) if !has_all_keys => route.leave_out(&name, &unserved().to_string()),
                 Ok(peer_marks) => {
                     let position = log.locate(name.tag(), Some(&peer_marks)).await?;
@@ -257,14 +259,15 @@ impl Shipper {
     }
 
     fn forwards(&self) -> bool {
-        self.config.forward == Forward::Always || !self.asked.is_empty()
+        self.config.forward == Forward::Always || !self.requested_origins.is_empty()
     }
 
     /// The other origins that are to be sent on, by name.
     pub(crate) fn forwarded(&self, log: &Arc<dyn LogView>) -> Vec<(ClusterId, Incarnation)> {
         let mut origins = if self.forwards() { log.origins() } else { Vec::new() };
         let all = self.config.forward == Forward::Always;
-        origins.retain(|(name, _)| name != self.peer() && (all || self.asked.contains(&name.tag())));
+        origins
+            .retain(|(name, _)| name != self.peer() && (all || self.requested_origins.contains(&name.tag())));
         origins
     }
 
@@ -430,11 +433,11 @@ impl Shipper {
             Err(ShipError::Asked { peer, wanted }) => {
                 tracing::info!(%peer, origins = wanted.len(),
                     "the peer changed the origins that it requests");
-                self.asked.clone_from(&wanted);
+                self.requested_origins.clone_from(&wanted);
                 // Writes are waiting for the next session, so it starts without a backoff.
-                let asked = ShipError::Asked { peer, wanted };
-                self.board.failed(&asked);
-                Err(SinkError::new_run(asked.to_string()))
+                let error = ShipError::Asked { peer, wanted };
+                self.board.failed(&error);
+                Err(SinkError::new_run(error.to_string()))
             }
             Err(error) => Err(self.fail(error)),
         }

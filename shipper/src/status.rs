@@ -239,14 +239,14 @@ impl StatusBoard {
         peer: &PeerMarks,
         cursor: Cursor,
         oldest: Option<Hlc>,
-        waits: Option<String>,
+        wait_reason: Option<String>,
     ) {
         {
             let mut now = self.now.lock();
-            now.state = if waits.is_some() { ShipperState::Waiting } else { ShipperState::Streaming };
-            now.reason = match (waits, &now.left_out) {
-                (Some(waits), Some(left_out)) => Some(format!("{waits}; {left_out}")),
-                (waits, _) => waits,
+            now.state = if wait_reason.is_some() { ShipperState::Waiting } else { ShipperState::Streaming };
+            now.reason = match (wait_reason, &now.left_out) {
+                (Some(wait_reason), Some(left_out)) => Some(format!("{wait_reason}; {left_out}")),
+                (wait_reason, _) => wait_reason,
             };
             if now.peer.as_ref() != Some(peer) {
                 let covered =
@@ -321,8 +321,8 @@ impl StatusBoard {
     }
 
     /// The peer has acknowledged something.
-    pub(crate) fn heard(&self, at: Instant) {
-        self.now.lock().last_ack = Some(at);
+    pub(crate) fn heard(&self, heard_at: Instant) {
+        self.now.lock().last_ack = Some(heard_at);
     }
 
     /// The session has ended, or there was none.
@@ -379,7 +379,7 @@ impl StatusBoard {
             state: if caught_up { ShipperState::CaughtUp } else { now.state },
             reason: now.reason.clone().or_else(|| now.left_out.clone()).or_else(|| now.limited.clone()),
             lag,
-            last_ack: now.last_ack.map(|at| at.elapsed()),
+            last_ack: now.last_ack.map(|heard_at| heard_at.elapsed()),
             sessions: now.sessions,
         }
     }
@@ -401,16 +401,16 @@ impl StatusBoard {
 
     /// Records of the log that a peer does not cover.
     fn behind(&self, peer: &PeerMarks) -> u64 {
-        let since = |tails: &OriginMarks, held: &OriginMarks| -> u64 {
-            tails.iter().map(|(partition, tail)| tail.next.since(held.get(partition).next)).sum()
+        let since = |tails: &OriginMarks, peer_marks: &OriginMarks| -> u64 {
+            tails.iter().map(|(partition, tail)| tail.next.since(peer_marks.get(partition).next)).sum()
         };
         let own = self.log.identity().origin();
-        let local = peer.get(&own).map_or(0, |held| since(&self.log.tails(), held));
+        let local = peer.get(&own).map_or(0, |peer_marks| since(&self.log.tails(), peer_marks));
         if peer.len() < 2 {
             return local;
         }
         let marks = self.log.standing().progress.watermarks;
         let others = peer.iter().filter(|(origin, _)| **origin != own);
-        local + others.filter_map(|(origin, held)| Some(since(marks.origin(*origin)?, held))).sum::<u64>()
+        local + others.filter_map(|(origin, from)| Some(since(marks.origin(*origin)?, from))).sum::<u64>()
     }
 }

@@ -53,20 +53,21 @@ pub(crate) struct Batch {
 impl Batch {
     /// The groups, for the tree.
     pub(crate) fn ready(&self) -> Vec<ReadyGroup> {
-        self.groups.iter().map(|held| held.group.clone()).collect()
+        self.groups.iter().map(|queued| queued.group.clone()).collect()
     }
 
     /// The dead letters to park before the groups are applied.
     pub(crate) fn letters(&self) -> Vec<Letter> {
-        self.groups.iter().flat_map(|held| &held.letters).cloned().collect()
+        self.groups.iter().flat_map(|queued| &queued.letters).cloned().collect()
     }
 
     /// Marks a record that the tree rejected as a dead letter. Returns `false` if no group contains the record.
     pub(crate) fn blame(&mut self, dot: Dot, reason: &str) -> bool {
-        for held in &mut self.groups {
-            let mut blocks = held.group.blocks.iter().filter(|_| held.group.incarnation == dot.incarnation);
+        for queued in &mut self.groups {
+            let mut blocks =
+                queued.group.blocks.iter().filter(|_| queued.group.incarnation == dot.incarnation);
             if let Some(letter) = blocks.find_map(|(block, _)| faults::of_dot(block, dot, reason)) {
-                held.letters.push(letter);
+                queued.letters.push(letter);
                 return true;
             }
         }
@@ -76,33 +77,33 @@ impl Batch {
     /// Returns the record counts for each origin.
     pub(crate) fn counts(&self) -> SmallMap<OriginTag, Counts> {
         let mut counts: SmallMap<OriginTag, Counts> = SmallMap::new();
-        for held in &self.groups {
-            let of = counts.entry(held.group.origin).or_default();
-            of.records += held.records();
-            of.left_out += held.group.blocks.iter().map(|(block, _)| left_out_of(block)).sum::<u64>();
+        for queued in &self.groups {
+            let of = counts.entry(queued.group.origin).or_default();
+            of.records += queued.records();
+            of.left_out += queued.group.blocks.iter().map(|(block, _)| left_out_of(block)).sum::<u64>();
         }
         counts
     }
 
     /// Returns the origin and write time of the first record of each group.
     pub(crate) fn written(&self) -> impl Iterator<Item = (OriginTag, Hlc)> + '_ {
-        let first = |held: &GateGroup| {
-            held.group.blocks.first().map(|(block, _)| (held.group.origin, block.first_hlc()))
+        let first = |queued: &GateGroup| {
+            queued.group.blocks.first().map(|(block, _)| (queued.group.origin, block.first_hlc()))
         };
         self.groups.iter().filter_map(first)
     }
 
     /// Returns whether a group fits in the batch. With `overshoots`, the first group always fits, so that an oversized
     /// group cannot be stuck forever.
-    pub(crate) fn fits(&self, held: &GateGroup, limit: u64, overshoots: bool) -> bool {
-        let bytes = self.bytes + held.bytes <= limit;
-        let blocks = self.blocks + held.group.blocks.len() <= MAX_GROUP_FRAMES;
+    pub(crate) fn fits(&self, queued: &GateGroup, limit: u64, overshoots: bool) -> bool {
+        let bytes = self.bytes + queued.bytes <= limit;
+        let blocks = self.blocks + queued.group.blocks.len() <= MAX_GROUP_FRAMES;
         overshoots && self.groups.is_empty() || bytes && blocks
     }
 
     /// Returns whether the batch contains a group from `origin`.
     pub(crate) fn holds(&self, origin: OriginTag) -> bool {
-        self.groups.iter().any(|held| held.group.origin == origin)
+        self.groups.iter().any(|queued| queued.group.origin == origin)
     }
 }
 

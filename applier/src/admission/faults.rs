@@ -133,10 +133,10 @@ fn fault(
     }
     let bytes = record.payload_bytes();
     (bytes > max_record_bytes).then(|| {
-        let said = format!(
+        let detail = format!(
             "a record of {bytes} bytes, at most {max_record_bytes} are taken: raise max_record_bytes here"
         );
-        (RefusalKind::TooLarge, said)
+        (RefusalKind::TooLarge, detail)
     })
 }
 

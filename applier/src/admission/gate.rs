@@ -133,9 +133,10 @@ impl Gate {
                 let (origin, incarnation) = (page.origin, page.incarnation);
                 let permit = permit.split(cost(fresh.iter().map(|(block, _)| block)));
                 let group = ReadyGroup { origin, incarnation, closed: promised, blocks: fresh };
-                let mut held = Box::new(GateGroup::new(group, causal, permit, now));
-                held.partners = own_tree.map(|own| parts::partners_of(&held.group, own)).unwrap_or_default();
-                items.push(Item::Group(held));
+                let mut queued = Box::new(GateGroup::new(group, causal, permit, now));
+                queued.partners =
+                    own_tree.map(|own| parts::partners_of(&queued.group, own)).unwrap_or_default();
+                items.push(Item::Group(queued));
             }
             closed = closed.max(promised);
         }
@@ -166,13 +167,15 @@ impl Gate {
             let holds = |block: &Block| {
                 block.run(partition).is_some_and(|run| (run.first..run.end()).contains(&offset))
             };
-            let held = queue.items.iter_mut().rev().find_map(|item| match item {
-                Item::Group(held) if held.group.blocks.iter().any(|(block, _)| holds(block)) => Some(held),
+            let queued = queue.items.iter_mut().rev().find_map(|item| match item {
+                Item::Group(queued) if queued.group.blocks.iter().any(|(block, _)| holds(block)) => {
+                    Some(queued)
+                }
                 _ => None,
             });
             // Covered records need no permit.
-            if let Some(held) = held {
-                held.letters.push(letter);
+            if let Some(queued) = queued {
+                queued.letters.push(letter);
             }
         }
     }
@@ -212,9 +215,9 @@ impl Gate {
                         batch.advances.push((*origin, *closed));
                         reached.raise(*origin, *closed);
                     }
-                    Some(Item::Group(held)) if !held.partners.is_empty() => continue,
-                    Some(Item::Group(held)) if reached.covers(&held.deps) => {
-                        if !batch.fits(held, limit, overshoots) {
+                    Some(Item::Group(queued)) if !queued.partners.is_empty() => continue,
+                    Some(Item::Group(queued)) if reached.covers(&queued.deps) => {
+                        if !batch.fits(queued, limit, overshoots) {
                             if *origin == self.turn && !overshoots {
                                 // This origin has already yielded once. Stop here so that there is room for it soon.
                                 return batch;
@@ -222,15 +225,15 @@ impl Gate {
                             full = full.or(Some(*origin));
                             continue;
                         }
-                        batch.bytes += held.bytes;
-                        batch.blocks += held.group.blocks.len();
-                        reached.raise(*origin, held.group.closed);
-                        queue.stalled = queue.stalled.filter(|_| held.given_up);
+                        batch.bytes += queued.bytes;
+                        batch.blocks += queued.group.blocks.len();
+                        reached.raise(*origin, queued.group.closed);
+                        queue.stalled = queue.stalled.filter(|_| queued.given_up);
                     }
                     _ => continue,
                 }
-                if let Some(Item::Group(held)) = queue.pop() {
-                    batch.groups.push(*held);
+                if let Some(Item::Group(queued)) = queue.pop() {
+                    batch.groups.push(*queued);
                 }
                 moved = true;
             }
@@ -255,14 +258,14 @@ impl Gate {
         for (origin, queue) in &mut self.queues {
             let mut all: Option<GaveUp> = None;
             for item in &mut queue.items {
-                let Item::Group(held) = item else { continue };
-                let Some((on, until)) = frontier.first_missing(&held.deps) else { continue };
-                if *queue.stalled.get_or_insert(held.since) + patience > now {
+                let Item::Group(queued) = item else { continue };
+                let Some((on, until)) = frontier.first_missing(&queued.deps) else { continue };
+                if *queue.stalled.get_or_insert(queued.since) + patience > now {
                     break;
                 }
-                (held.deps, held.given_up) = (VersionVector::default(), true);
+                (queued.deps, queued.given_up) = (VersionVector::default(), true);
                 let first = GaveUp { origin: *origin, on, until, records: 0 };
-                all.get_or_insert(first).records += held.records();
+                all.get_or_insert(first).records += queued.records();
             }
             given_up.extend(all);
         }
@@ -271,11 +274,13 @@ impl Gate {
 
     /// Returns the groups of a failed batch to the front of their queues.
     pub(crate) fn give_back(&mut self, batch: Batch) {
-        for held in batch.groups.into_iter().rev() {
-            let queue =
-                self.queues.get_mut(&held.group.origin).expect("no origin is forgotten while it is applied");
-            queue.bytes += held.bytes;
-            queue.items.push_front(Item::Group(Box::new(held)));
+        for queued in batch.groups.into_iter().rev() {
+            let queue = self
+                .queues
+                .get_mut(&queued.group.origin)
+                .expect("no origin is forgotten while it is applied");
+            queue.bytes += queued.bytes;
+            queue.items.push_front(Item::Group(Box::new(queued)));
         }
     }
 
@@ -293,13 +298,13 @@ impl Gate {
     /// The dependency that each origin's groups wait for, given the applied frontier.
     pub(crate) fn waiting(&self, frontier: &VersionVector) -> Vec<Waiting> {
         let waiting = |(origin, queue): (&OriginTag, &Queue)| match queue.items.front() {
-            Some(Item::Group(held)) => {
-                let (on, until) = frontier.first_missing(&held.deps)?;
+            Some(Item::Group(queued)) => {
+                let (on, until) = frontier.first_missing(&queued.deps)?;
                 Some(Waiting {
                     origin: *origin,
                     on,
                     until,
-                    since: held.since,
+                    since: queued.since,
                     bytes: queue.bytes,
                     partners: Vec::new(),
                 })
@@ -312,8 +317,8 @@ impl Gate {
     /// Returns the HLC of the first waiting write of each origin.
     pub(crate) fn first_waiting(&self) -> impl Iterator<Item = (OriginTag, Hlc)> {
         self.queues.iter().filter_map(|(origin, queue)| {
-            let Item::Group(held) = queue.items.front()? else { return None };
-            Some((*origin, held.group.blocks.iter().map(|(block, _)| block.first_hlc()).min()?))
+            let Item::Group(queued) = queue.items.front()? else { return None };
+            Some((*origin, queued.group.blocks.iter().map(|(block, _)| block.first_hlc()).min()?))
         })
     }
 
@@ -331,11 +336,11 @@ impl Gate {
             // A group also waits for whatever the groups ahead of it wait for.
             let mut waits_for = None;
             for item in &queue.items {
-                let Item::Group(held) = item else { continue };
-                waits_for = waits_for.or_else(|| frontier.first_missing(&held.deps));
+                let Item::Group(queued) = item else { continue };
+                waits_for = waits_for.or_else(|| frontier.first_missing(&queued.deps));
                 waits_for =
-                    waits_for.or_else(|| held.partners.first().map(|(_, hlc)| (held.group.origin, *hlc)));
-                groups.push(QueuedGroup { group: held.group.clone(), since: held.since, waits_for });
+                    waits_for.or_else(|| queued.partners.first().map(|(_, hlc)| (queued.group.origin, *hlc)));
+                groups.push(QueuedGroup { group: queued.group.clone(), since: queued.since, waits_for });
             }
         }
         groups
@@ -376,8 +381,8 @@ impl Gate {
 
 impl Queue {
     fn push(&mut self, item: Item) {
-        if let Item::Group(held) = &item {
-            self.last_part = held.partners.iter().map(|(_, hlc)| *hlc).fold(self.last_part, Hlc::max);
+        if let Item::Group(queued) = &item {
+            self.last_part = queued.partners.iter().map(|(_, hlc)| *hlc).fold(self.last_part, Hlc::max);
         }
         match (self.items.back_mut(), item) {
             (Some(Item::Closed(last)), Item::Closed(closed)) => *last = closed,
@@ -398,7 +403,7 @@ impl Queue {
 impl Item {
     fn bytes(&self) -> u64 {
         match self {
-            Self::Group(held) => held.bytes,
+            Self::Group(queued) => queued.bytes,
             Self::Closed(_) => 0,
         }
     }

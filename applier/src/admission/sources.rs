@@ -53,7 +53,7 @@ impl Source {
 
     pub(crate) fn is_connected(&self, now: Instant) -> bool {
         self.disconnected_at
-            .is_none_or(|at| now.duration_since(at) < extend_timeout(RECONNECT, self.terms.round_trip))
+            .is_none_or(|time| now.duration_since(time) < extend_timeout(RECONNECT, self.terms.round_trip))
     }
 
     /// Whether the peer forwards the writes of other sites, always or on demand.

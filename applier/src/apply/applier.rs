@@ -247,9 +247,9 @@ impl Applier {
 
     /// Schedules exclusive work between two batches. Returns `None` if the applier has stopped.
     pub(crate) async fn schedule_exclusive(&self, work: Work) -> Option<oneshot::Receiver<Done>> {
-        let (answer, answered) = oneshot::channel();
+        let (answer, reply) = oneshot::channel();
         self.0.inbox.send(Message::AtRest(AtRest::Exclusive(ExclusiveTask { work, answer }))).await.ok()?;
-        Some(answered)
+        Some(reply)
     }
 
     /// Refreshes the dead letter gauges. Operators replay and drop dead letters without involving the applier.

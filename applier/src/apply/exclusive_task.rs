@@ -41,9 +41,9 @@ impl Work {
         match self {
             // A seed from an earlier epoch may lack keys that the tree holds in this one.
             Self::Import(_, port) if !port.is_of(epoch) => {
-                let said =
+                let message =
                     "the tree has changed since this snapshot was requested, so it will be requested again";
-                Err(Error::new(ErrorKind::Unavailable, said))
+                Err(Error::new(ErrorKind::Unavailable, message))
             }
             Self::Import(staging, _) => staging.import().await.map(Some),
             Self::Hold(interest) => target.hold(interest).await.map(|()| None),

@@ -59,13 +59,13 @@ impl InFlight {
 
     /// The origins of the groups in flight.
     pub(crate) fn origins(&self) -> BTreeSet<OriginTag> {
-        self.0.iter().flat_map(|one| &one.batch.groups).map(|held| held.group.origin).collect()
+        self.0.iter().flat_map(|one| &one.batch.groups).map(|queued| queued.group.origin).collect()
     }
 
     /// Returns `frontier` as it will be once all batches in flight are applied.
     pub(crate) fn frontier_after(&self, mut frontier: VersionVector) -> VersionVector {
-        for held in self.0.iter().flat_map(|one| &one.batch.groups) {
-            frontier.raise(held.group.origin, held.group.closed);
+        for queued in self.0.iter().flat_map(|one| &one.batch.groups) {
+            frontier.raise(queued.group.origin, queued.group.closed);
         }
         frontier
     }

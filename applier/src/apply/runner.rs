@@ -109,11 +109,11 @@ impl Runner {
         let late = self.in_flight.since().filter(|_| self.stalled.is_none()).map(|since| since + BUSY);
         let is_partial = self.parts.as_ref().is_some_and(PartHolder::is_partially_seeded);
         // Between two pulses, a gap can become overdue, and the settings or a retirement can change what to ask peers for.
-        let has_link = self.heard_at.is_some_and(|at| at.elapsed() < 2 * Pulse::INTERVAL);
+        let has_link = self.heard_at.is_some_and(|heard_at| heard_at.elapsed() < 2 * Pulse::INTERVAL);
         let rechecks = has_link || self.gate.is_holding() || self.demands.is_asking() || is_partial;
         tokio::select! { biased;
             () = stop.cancelled() => return false,
-            (batch, answer) = self.in_flight.next(), if !is_idle => return self.answered(batch, answer).await,
+            (batch, answer) = self.in_flight.next(), if !is_idle => return self.complete(batch, answer).await,
             Some(message) = self.messages.recv(), if self.at_rest.is_none() => self.take(message),
             () = sleep_until(late.unwrap_or_else(Instant::now)), if late.is_some() => self.is_busy(),
             () = PartHolder::woken(self.parts.as_ref()) => {}
@@ -165,7 +165,7 @@ impl Runner {
     async fn collect_parts(&mut self) -> bool {
         let Some(parts) = &mut self.parts else { return true };
         for (batch, answer) in parts.collect(&mut self.gate) {
-            if !self.answered(batch, answer).await {
+            if !self.complete(batch, answer).await {
                 return false;
             }
         }
@@ -183,7 +183,7 @@ impl Runner {
         let exchanged = Box::pin(parts.exchange(&mut self.gate, &in_flight, limit)).await;
         match exchanged {
             Ok(()) => true,
-            Err(error) => self.answered(Batch::default(), Err(error)).await,
+            Err(error) => self.complete(Batch::default(), Err(error)).await,
         }
     }
 
@@ -255,7 +255,7 @@ impl Runner {
     }
 
     /// Handles the result of the oldest batch. Returns `false` if the tree has shut down.
-    async fn answered(&mut self, batch: Batch, answer: Result<Applied, Error>) -> bool {
+    async fn complete(&mut self, batch: Batch, answer: Result<Applied, Error>) -> bool {
         match answer {
             Ok(_) => {
                 self.applied(&batch);

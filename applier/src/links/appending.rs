@@ -165,10 +165,10 @@ async fn append(tree: &Tree, request: wire::AppendRequest) -> Result<wire::Appen
         closes: request.closes,
         content_type: request.content_type,
     };
-    Ok(said(&tree.stream(request.path).write_here(append).await?))
+    Ok(to_answer(&tree.stream(request.path).write_here(append).await?))
 }
 
-fn said(appended: &Appended) -> wire::AppendAnswer {
+fn to_answer(appended: &Appended) -> wire::AppendAnswer {
     let (outcome, position, sequence, flag) = match appended {
         Appended::Done(last) => ("done", Some(last), 0, false),
         Appended::Repeated { last, sequence, is_closed } => ("repeated", Some(last), *sequence, *is_closed),

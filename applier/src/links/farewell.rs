@@ -12,13 +12,13 @@ pub(super) async fn farewell(
     mut receiver: Box<dyn LinkReceiver>,
     last: Vec<Frame>,
 ) {
-    let said = timeout(FAREWELL, async {
+    let sent = timeout(FAREWELL, async {
         for frame in last {
             sender.send(frame).await?;
         }
         Ok::<(), tidewire_core::error::LinkError>(())
     });
-    if let Ok(Ok(())) = said.await {
+    if let Ok(Ok(())) = sent.await {
         sender.close().await;
         let silence = async { while let Ok(Some(_)) = receiver.receive().await {} };
         // Disconnect a peer that keeps sending.

@@ -192,7 +192,7 @@ fn welcome(
 ) -> wire::Welcome {
     let peer = &caller.peer;
     // Read this after the epoch, so that a session that sees a changed interest belongs to an outdated epoch.
-    let held = applier.target().interest();
+    let interest = applier.target().interest();
     let credit = applier.credit(port, now).min(applier.settings().initial_credit_bytes);
     let identity = applier.identity();
     let taken = origins.keys().filter(|origin| **origin != peer.tag()).map(|origin| origin.get()).collect();
@@ -214,7 +214,7 @@ fn welcome(
         not_forwarded: refused,
         snapshot: server.snapshot_request(applier, caller, origins),
         capabilities,
-        interest: held.prefixes().to_vec(),
+        interest: interest.prefixes().to_vec(),
         clock_ms: applier.target().reported_millis(),
         ..wire::Welcome::default()
     }
@@ -305,12 +305,12 @@ impl Running {
                 return self.take_seed(front).await;
             }
             // A timer would delay the receipt by a millisecond, which the sender would take for distance.
-            if self.receipts.due_at().is_some_and(|at| at <= Instant::now())
+            if self.receipts.due_at().is_some_and(|due_at| due_at <= Instant::now())
                 && let Err(end) = self.acknowledge(true).await
             {
                 return end;
             }
-            let waits = pending.page.is_some() || pending.input.is_some();
+            let has_pending = pending.page.is_some() || pending.input.is_some();
             let keep_alive_at = self.has_unacknowledged().then(|| self.receipts.sent_at + REPEAT_ACK);
             let repeat_at = keep_alive_at.into_iter().chain(self.receipts.due_at()).min();
             let frontier_at = self.pace.due_at();
@@ -344,12 +344,12 @@ impl Running {
                         return end;
                     }
                 }
-                taken = hand_over(&self.applier, &self.port, &mut pending), if waits => {
+                taken = hand_over(&self.applier, &self.port, &mut pending), if has_pending => {
                     if !taken {
                         return SHUTTING_DOWN;
                     }
                 }
-                frame = self.receiver.receive(), if !waits => match frame {
+                frame = self.receiver.receive(), if !has_pending => match frame {
                     Ok(Some(_)) if self.needs_new_connection() => return RENEWING,
                     Ok(Some(frame)) => match self.take(frame) {
                         Ok(next) => pending = next,
@@ -516,18 +516,18 @@ fn standing<'a>(applier: &Applier, port: &Port, view: &'a View, pause: Option<&'
         marks: &view.progress.watermarks,
         frontier: &view.progress.frontier,
         credit: applier.credit(port, view),
-        held: held(port, view),
+        held_bytes: held_bytes(port, view),
         pause,
     }
 }
 
-fn held(port: &Port, view: &View) -> u64 {
+fn held_bytes(port: &Port, view: &View) -> u64 {
     view.waiting(port).map(|waiting| waiting.bytes).sum()
 }
 
 /// Why the peer is to pause now, if it is.
 fn pause_of(applier: &Applier, port: &Port, view: &View) -> Option<Pause> {
-    pause(view.stalled.as_deref(), applier.credit(port, view), held(port, view))
+    pause(view.stalled.as_deref(), applier.credit(port, view), held_bytes(port, view))
 }
 
 /// Hands over the pending frame once there is room. Cancel-safe: a frame that was not handed over is still pending.

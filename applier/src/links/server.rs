@@ -332,7 +332,7 @@ impl ServerInner {
         let applier = trees.get(&caller.tree);
         // Read the epoch before the interest, so that any later change ends the session.
         let epoch = applier.map(|applier| applier.view().epoch);
-        let held = applier.map(|applier| applier.target().interest()).unwrap_or_default();
+        let interest = applier.map(|applier| applier.target().interest()).unwrap_or_default();
         let origin = caller.peer.tag();
         let known = Known {
             cluster: &self.config.cluster,
@@ -346,7 +346,7 @@ impl ServerInner {
             tree: applier.map(|applier| {
                 let marks =
                     applier.target().progress().watermarks.origin(origin).map(|marks| marks.incarnation());
-                (applier.identity().clone(), held.clone(), marks)
+                (applier.identity().clone(), interest.clone(), marks)
             }),
         };
         let checked = hello::check(hello, &caller, &known);
@@ -365,7 +365,7 @@ impl ServerInner {
         caller.relays &= rights.forwards(&caller.peer);
         caller.levels &= rights.forwards(&caller.peer);
         caller.rights = rights.changes();
-        let unfit = rights.unfit(&caller.peer).or_else(|| caller.unfit(&held));
+        let unfit = rights.unfit(&caller.peer).or_else(|| caller.unfit(&interest));
         let cannot = unfit.is_some();
         if slot.is_unfit(unfit) && cannot && wishes_from(&applier, &caller.peer) {
             // The other peers with a link were not asked.

@@ -411,7 +411,7 @@ impl Slot {
             paused,
             applied_without_dependencies: series.gave_up.get(),
             dead_letters: u64::try_from(series.dead_letters.get()).unwrap_or(0),
-            last_page_seconds: state.last_page.map(|at| at.elapsed().as_secs_f64()),
+            last_page_seconds: state.last_page.map(|received_at| received_at.elapsed().as_secs_f64()),
         };
         self.metrics.show(&status);
         status
@@ -420,9 +420,9 @@ impl Slot {
 
 impl SlotState {
     /// Adds the excluded origins to the reason if there is no other reason, or if writes may be waiting for them.
-    fn with_left_out(&self, reason: Option<String>, waits: bool) -> Option<String> {
+    fn with_left_out(&self, reason: Option<String>, is_waiting: bool) -> Option<String> {
         match (reason, &self.left_out) {
-            (Some(reason), Some(left_out)) if waits => Some(format!("{reason} Also, {left_out}")),
+            (Some(reason), Some(left_out)) if is_waiting => Some(format!("{reason} Also, {left_out}")),
             (reason, left_out) => reason.or_else(|| left_out.clone()),
         }
     }
@@ -433,9 +433,11 @@ impl SlotState {
         let is_pending = |holdings: &Holdings| {
             holdings.undelivered(&view.progress.watermarks).any(|(_, records)| records > 0)
         };
-        if let Some((holdings, at)) = self.holdings.as_ref().filter(|(holdings, _)| is_pending(holdings)) {
+        if let Some((holdings, received_at)) =
+            self.holdings.as_ref().filter(|(holdings, _)| is_pending(holdings))
+        {
             // The sender knows best, because most of a backlog has not left its log.
-            let seconds = holdings.lag_seconds as f64 + at.elapsed().as_secs_f64();
+            let seconds = holdings.lag_seconds as f64 + received_at.elapsed().as_secs_f64();
             return ReceiveLag { entries, bytes: holdings.lag_bytes, seconds };
         }
         let to_come = if entries > 0 { self.to_come } else { 0 };

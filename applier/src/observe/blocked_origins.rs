@@ -45,7 +45,7 @@ impl Applier {
     /// Returns the origins whose writes are waiting for another tree.
     pub fn held_parts(&self) -> Vec<HeldPart> {
         let view = self.view();
-        let held = view.waiting.iter().filter_map(|waiting| {
+        let parts = view.waiting.iter().filter_map(|waiting| {
             Some(HeldPart {
                 origin: waiting.origin,
                 partner: waiting.partners.first()?.clone(),
@@ -54,7 +54,7 @@ impl Applier {
                 bytes: waiting.bytes,
             })
         });
-        held.collect()
+        parts.collect()
     }
 
     /// Returns whether more writes of `origin` can reach this tree: it is another site that is not sealed and may write,
@@ -70,7 +70,7 @@ impl Applier {
     /// Returns the origins whose writes are waiting for dependencies.
     pub fn held(&self) -> Vec<BlockedOrigin> {
         let view = self.view();
-        let held =
+        let blocked =
             view.waiting.iter().filter(|waiting| waiting.partners.is_empty()).map(|waiting| BlockedOrigin {
                 origin: waiting.origin,
                 bytes: waiting.bytes,
@@ -80,7 +80,7 @@ impl Applier {
                 reached: view.progress.frontier.get(waiting.origin),
                 asked: view.wanted.contains(&waiting.on),
             });
-        held.collect()
+        blocked.collect()
     }
 }
 

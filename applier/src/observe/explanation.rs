@@ -51,14 +51,14 @@ impl Enrolled {
         let partner = self.trees.get(tree).unwrap_or(applier);
         let (origin, waited) = (waiting.origin, waiting.since.elapsed());
         let cause = self.explain(partner, &MissingWrites { origin, waited, needed_by: None });
-        let held = format!("A batch across trees is held until tree {tree} has its part. {cause}");
+        let summary = format!("A batch across trees is held until tree {tree} has its part. {cause}");
         let peer = self.peers.iter().find(|(id, _)| id.tag() == origin);
         if peer.and_then(|(_, peer)| peer.slots.get(tree)).is_some_and(|slot| slot.is_reachable()) {
-            return held;
+            return summary;
         }
         let name = applier.name(origin);
         format!(
-            "{held} If {name} has deleted tree {tree} or no longer sends it, delete it here too, or set write = false \
+            "{summary} If {name} has deleted tree {tree} or no longer sends it, delete it here too, or set write = false \
              for it in the rights of {name} here."
         )
     }
@@ -156,17 +156,17 @@ impl Server {
             );
             LongWait { origin, waited: waiting.since.elapsed(), is_held_back: true, description }
         };
-        let mut waits: Vec<LongWait> = long_waits().map(held_back).collect();
+        let mut found: Vec<LongWait> = long_waits().map(held_back).collect();
         for (origin, records, waited, holder) in lasting_gaps(applier, least) {
             if long_waits().all(|waiting| waiting.on != origin && waiting.origin != origin) {
                 let explanation = state.explain(applier, &MissingWrites { origin, waited, needed_by: None });
                 let (name, noun) = (applier.name(origin), if records == 1 { "record" } else { "records" });
                 let description =
                     format!("{holder} has {records} {noun} from {name} that this site lacks. {explanation}");
-                waits.push(LongWait { origin: name, waited, is_held_back: false, description });
+                found.push(LongWait { origin: name, waited, is_held_back: false, description });
             }
         }
-        waits
+        found
     }
 }
 

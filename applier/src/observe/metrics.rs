@@ -155,9 +155,9 @@ pub(crate) type Origins = SmallMap<OriginTag, (ClusterId, OriginMetrics)>;
 
 /// Updates the gauges of each origin: its waiting records, and how far it is applied.
 pub(crate) fn show_origins(origins: &Origins, waiting: &[Waiting], frontier: &VersionVector) {
-    let held = |origin| waiting.iter().find(|held| held.origin == origin).map_or(0, |held| held.bytes);
+    let held_bytes = |origin| waiting.iter().find(|wait| wait.origin == origin).map_or(0, |wait| wait.bytes);
     for (origin, (_, series)) in origins {
-        series.held.set(held(*origin));
+        series.held.set(held_bytes(*origin));
         series.frontier.set(frontier.get(*origin).millis());
     }
 }

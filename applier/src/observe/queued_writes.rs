@@ -42,10 +42,10 @@ impl Applier {
         if self.buffered().0 == 0 {
             return Some(Vec::new());
         }
-        let (answer, answered) = oneshot::channel();
+        let (answer, reply) = oneshot::channel();
         let asking = async {
             self.0.inbox.send(Message::ListQueued(answer)).await.ok()?;
-            answered.await.ok()
+            reply.await.ok()
         };
         let groups = timeout(ANSWER_WITHIN, asking).await.ok().flatten()?;
         // The search runs in the caller's task, so that it does not delay replication.

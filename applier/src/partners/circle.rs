@@ -42,8 +42,8 @@ pub(super) fn find_circle(
             None => {
                 let blocking = blocking_bytes(member, writer);
                 bytes += blocking;
-                let held = view.waiting.iter().filter(|_| blocking > 0);
-                next.extend(held.map(|waiting| ((tree, waiting.origin), true)));
+                let blocked = view.waiting.iter().filter(|_| blocking > 0);
+                next.extend(blocked.map(|waiting| ((tree, waiting.origin), true)));
             }
         }
     }

@@ -222,12 +222,12 @@ impl PartHolder {
     fn offer(&mut self, gate: &Gate, in_flight: &BTreeSet<OriginTag>, limit: u64) {
         let (frontier, now) = (self.own.applier.target().visible(), Instant::now());
         self.postponed_until.take_if(|until| *until <= now);
-        for (held, _) in gate.held_parts(&frontier) {
-            let origin = held.group.origin;
+        for (queued, _) in gate.held_parts(&frontier) {
+            let origin = queued.group.origin;
             if self.running.contains(&origin) || in_flight.contains(&origin) {
                 continue;
             }
-            for partner in held.partners.iter().filter_map(|(tag, _)| self.partners.get(tag)) {
+            for partner in queued.partners.iter().filter_map(|(tag, _)| self.partners.get(tag)) {
                 let reached = partner.tree.partners().applied_up_to(origin);
                 if self.waits.get(&(origin, partner.tag)).is_none_or(|wait| wait.reached != reached) {
                     self.waits.insert((origin, partner.tag), Wait { reached, since: now, circle: None });
@@ -245,11 +245,11 @@ impl PartHolder {
     /// Asks relays for the writes that partners have lacked for too long, and breaks circles.
     async fn examine_waits(&mut self, gate: &Gate) -> Result<(), Error> {
         let (frontier, now) = (self.own.applier.target().visible(), Instant::now());
-        let mut held = Vec::new();
+        let mut awaited = Vec::new();
         for (first, _) in gate.held_parts(&frontier) {
-            held.extend(first.partners.iter().map(|(tag, _)| (first.group.origin, *tag)));
+            awaited.extend(first.partners.iter().map(|(tag, _)| (first.group.origin, *tag)));
         }
-        for (origin, tag) in held {
+        for (origin, tag) in awaited {
             let (Some(partner), Some(wait)) = (self.partners.get(&tag), self.waits.get_mut(&(origin, tag)))
             else {
                 continue;
@@ -333,19 +333,20 @@ impl PartHolder {
     /// Describes the origins whose next group waits for partners.
     pub(crate) fn waiting(&self, gate: &Gate, frontier: &VersionVector) -> Vec<Waiting> {
         let mut waiting = Vec::new();
-        for (held, bytes) in gate.held_parts(frontier) {
-            let origin = held.group.origin;
-            let served = held.partners.iter().filter_map(|(tag, hlc)| Some((self.partners.get(tag)?, *hlc)));
+        for (queued, bytes) in gate.held_parts(frontier) {
+            let origin = queued.group.origin;
+            let served =
+                queued.partners.iter().filter_map(|(tag, hlc)| Some((self.partners.get(tag)?, *hlc)));
             let mut served: Vec<_> = served.collect();
             // A partner that has its own part is only waiting for a third tree, so it comes last.
             served.sort_by_cached_key(|(partner, _)| partner.applier.view().received.contains_key(&origin));
             let damaged =
-                held.partners.iter().filter_map(|(tag, hlc)| Some((self.board.damaged_tree(*tag)?, *hlc)));
+                queued.partners.iter().filter_map(|(tag, hlc)| Some((self.board.damaged_tree(*tag)?, *hlc)));
             let served = served.iter().map(|(partner, hlc)| (partner.name().clone(), *hlc));
             let awaited: Vec<_> = damaged.chain(served).collect();
             let Some(until) = awaited.first().map(|(_, hlc)| *hlc) else { continue };
             let partners = awaited.into_iter().map(|(name, _)| name).collect();
-            waiting.push(Waiting { origin, on: origin, until, since: held.since, bytes, partners });
+            waiting.push(Waiting { origin, on: origin, until, since: queued.since, bytes, partners });
         }
         waiting
     }

@@ -45,15 +45,15 @@ impl BootHistory {
         if self.split {
             return Arrival::TwoCopies;
         }
-        if let Some(at) = self.former.iter().position(|(former, _)| *former == boot) {
-            if !std::mem::replace(&mut self.former[at].1, true) {
+        if let Some(index) = self.former.iter().position(|(former, _)| *former == boot) {
+            if !std::mem::replace(&mut self.former[index].1, true) {
                 return Arrival::Late;
             }
             if self.has_spoken {
                 self.split = true;
                 return Arrival::TwoCopies;
             }
-            self.former.remove(at);
+            self.former.remove(index);
         }
         match self.current.replace(boot) {
             Some(before) if before != boot => {

@@ -107,7 +107,7 @@ impl RefusedCallers {
         let is_same = |caller: &RefusedCaller| {
             (&caller.address, &caller.claimed, &caller.proven) == (&address, claimed, &proven)
         };
-        let before = self.0.iter().position(is_same).and_then(|at| self.0.remove(at));
+        let before = self.0.iter().position(is_same).and_then(|index| self.0.remove(index));
         if self.0.len() >= REMEMBERED {
             self.0.pop_front();
         }

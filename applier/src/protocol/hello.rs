@@ -57,8 +57,8 @@ impl Caller {
     }
 
     /// Why it cannot seed a tree here, if that is so.
-    pub(crate) fn unfit(&self, held: &Interest) -> Option<String> {
-        if !self.interest.includes(held) {
+    pub(crate) fn unfit(&self, own_interest: &Interest) -> Option<String> {
+        if !self.interest.includes(own_interest) {
             return Some(format!("{} holds only {}", self.peer, self.interest));
         }
         self.partial.then(|| format!("{} is waiting for a snapshot itself", self.peer))
@@ -187,7 +187,7 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
         let detail = format!("tree {tree} is damaged on {me}; `tidewire status` there shows the remedy");
         return refuse(RefusalKind::Unavailable, detail);
     }
-    let Some((identity, held, incarnation)) = &known.tree else {
+    let Some((identity, own_interest, incarnation)) = &known.tree else {
         let cause = RefusalCause::NoSuchTree(me.clone());
         return refuse(
             RefusalKind::UnknownTree,
@@ -197,7 +197,7 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
         );
     };
     check_tree(hello, identity)?;
-    check_interest(caller, identity, held)?;
+    check_interest(caller, identity, own_interest)?;
     check_tags(hello, caller, known)?;
     match incarnation {
         Some(before) if *before != caller.incarnation => refuse(
@@ -255,15 +255,15 @@ fn check_tree(hello: &Hello, identity: &TreeIdentity) -> Result<(), Refusal> {
 }
 
 /// A relay cannot forward keys that it does not hold, and its peers would wrongly treat those records as covered.
-fn check_interest(caller: &Caller, identity: &TreeIdentity, held: &Interest) -> Result<(), Refusal> {
+fn check_interest(caller: &Caller, identity: &TreeIdentity, own_interest: &Interest) -> Result<(), Refusal> {
     let TreeIdentity { cluster: me, tree, .. } = identity;
     let Caller { peer, interest: theirs, forwarded, .. } = caller;
     // A relay on demand leaves out the origins that it cannot send.
-    if forwarded.is_empty() || caller.takes_requests() || theirs.includes(held) {
+    if forwarded.is_empty() || caller.takes_requests() || theirs.includes(own_interest) {
         return Ok(());
     }
     let detail = format!(
-        "{peer} is a relay but holds only {theirs} of tree {tree}, while {me} holds {held}; let {peer} hold \
+        "{peer} is a relay but holds only {theirs} of tree {tree}, while {me} holds {own_interest}; let {peer} hold \
          those keys too, or set forward = false for {me} there and let other sites send it the rest"
     );
     refuse(RefusalKind::Interest, detail)

@@ -99,12 +99,12 @@ impl Stall {
 
 /// Returns the reason to pause a link, if any: the log is busy or failing, or the buffers are full of records that are
 /// waiting for other sites.
-pub(crate) fn pause(stall: Option<&Stall>, credit: u64, held: u64) -> Option<Pause> {
-    let waits = || Pause {
+pub(crate) fn pause(stall: Option<&Stall>, credit: u64, held_bytes: u64) -> Option<Pause> {
+    let buffer_full = || Pause {
         kind: PauseKind::Held,
-        detail: format!("the buffer is full, and {held} bytes are waiting for writes from other sites"),
+        detail: format!("the buffer is full, and {held_bytes} bytes are waiting for writes from other sites"),
     };
-    stall.map(Stall::pause).or_else(|| (credit == 0 && held > 0).then(waits))
+    stall.map(Stall::pause).or_else(|| (credit == 0 && held_bytes > 0).then(buffer_full))
 }
 
 #[cfg(test)]

@@ -77,7 +77,7 @@ pub(crate) struct AckContents<'a> {
     /// The bytes that the peer may send.
     pub(crate) credit: u64,
     /// Bytes that wait for dependencies.
-    pub(crate) held: u64,
+    pub(crate) held_bytes: u64,
     /// Why the peer is to pause.
     pub(crate) pause: Option<&'a Pause>,
 }
@@ -142,7 +142,7 @@ impl Session {
                 .map(|(origin, marks)| (origin, marks.clone()))
                 .collect(),
             sent_frontier: welcomed.frontier.clone(),
-            sent_room: (welcomed.credit, welcomed.held),
+            sent_room: (welcomed.credit, welcomed.held_bytes),
             sent_pause: None,
             relays: false,
             wanted: Vec::new(),
@@ -340,7 +340,7 @@ impl Session {
         let mut reached = page.after.clone();
         for run in page.blocks().flat_map(Block::runs) {
             match reached.iter_mut().find(|(partition, _)| *partition == run.partition) {
-                Some((_, at)) if run.first >= *at => *at = run.end(),
+                Some((_, end)) if run.first >= *end => *end = run.end(),
                 _ => return Err(malformed("the blocks of a page overlap or start before its range")),
             }
         }
@@ -383,7 +383,7 @@ impl Session {
             !self.wanted.contains(&self.terms.peer.tag().get()),
             "a peer is no relay of its own writes"
         );
-        let room = (now.credit, now.held);
+        let room = (now.credit, now.held_bytes);
         let pause = now.pause.map(|pause| pause.kind);
         let moved = |(origin, marks): &(OriginTag, &OriginMarks)| {
             self.terms.origins.contains_key(origin) && self.sent_marks.get(origin) != Some(marks)
@@ -404,7 +404,7 @@ impl Session {
             watermarks,
             frontier: encode_vector(&risen),
             credit_bytes: now.credit,
-            held_bytes: now.held,
+            held_bytes: now.held_bytes,
             pause: now.pause.map(Pause::to_wire),
             wanted: self.wanted.clone(),
             ..wire::Ack::default()
@@ -424,7 +424,7 @@ impl Session {
                     .collect(),
                 frontier: encode_vector(now.frontier),
                 credit_bytes: 0,
-                held_bytes: now.held,
+                held_bytes: now.held_bytes,
                 refused: Some(refused),
                 ..wire::Ack::default()
             }))

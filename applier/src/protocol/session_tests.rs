@@ -28,7 +28,7 @@ fn session() -> Session {
         Terms { me: name("here").tag(), origins, peer, partitions: PARTITIONS, packs: false, filters: false };
     let settings = Settings { max_record_bytes: 1_000, max_page_bytes: 100_000, ..Settings::default() };
     let (marks, frontier) = Default::default();
-    let said = AckContents { marks: &marks, frontier: &frontier, credit: 50, held: 0, pause: None };
+    let said = AckContents { marks: &marks, frontier: &frontier, credit: 50, held_bytes: 0, pause: None };
     Session::new(NUMBER, terms, &settings, said)
 }
 
@@ -145,7 +145,7 @@ fn an_acknowledgement_says_what_is_covered_of_every_origin_of_the_link_and_of_no
     let third = marks.origin_mut(name("third").tag(), Incarnation::new(1), PARTITIONS);
     third.advance(PartitionId::new(0), Offset::new(1), Hlc::new(9));
     let mut said = |marks: &Watermarks| {
-        let now = AckContents { marks, frontier: &frontier, credit: 50, held: 0, pause: None };
+        let now = AckContents { marks, frontier: &frontier, credit: 50, held_bytes: 0, pause: None };
         let Some(Body::Ack(ack)) = session.acknowledge(now, false)?.body else { panic!("an ack") };
         Some(ack.watermarks.iter().map(|of| OriginTag::new(of.origin)).collect::<Vec<_>>())
     };
@@ -356,14 +356,17 @@ fn an_ack_says_what_changed_and_nothing_twice() {
         None => None,
         other => panic!("{other:?}"),
     };
-    let now = AckContents { marks: &marks, frontier: &frontier, credit: 50, held: 0, pause: None };
+    let now = AckContents { marks: &marks, frontier: &frontier, credit: 50, held_bytes: 0, pause: None };
     let first = ack(session.acknowledge(now, false)).unwrap();
     assert_eq!((first.watermarks.len(), first.frontier.len(), first.credit_bytes), (1, 1, 50));
     assert_eq!(ack(session.acknowledge(now, false)), None);
-    let room = ack(session.acknowledge(AckContents { credit: 0, held: 7, ..now }, false)).unwrap();
+    let room = ack(session.acknowledge(AckContents { credit: 0, held_bytes: 7, ..now }, false)).unwrap();
     assert_eq!((room.watermarks.len(), room.frontier.len()), (0, 0), "absent is unchanged");
     assert_eq!((room.credit_bytes, room.held_bytes), (0, 7));
-    assert!(ack(session.acknowledge(AckContents { credit: 0, held: 7, ..now }, true)).is_some(), "a repeat");
+    assert!(
+        ack(session.acknowledge(AckContents { credit: 0, held_bytes: 7, ..now }, true)).is_some(),
+        "a repeat"
+    );
 }
 
 proptest! {

@@ -43,15 +43,15 @@ impl SeedPace {
 
     /// Returns the next chunk, or `None` if it has to wait until [`due_at`](Self::due_at).
     pub(super) fn take(&mut self, line: &Line, now: Instant) -> Option<(Bytes, Option<ResumePoint>)> {
-        let (at, length) =
+        let (turn_at, length) =
             self.turn.take().unwrap_or_else(|| self.reserve(line.piece_bytes(self.rest.len()), now));
-        let length = if at <= now {
+        let length = if turn_at <= now {
             length
         } else if self.sent_at + KEEP_ALIVE <= now {
-            self.turn = (length > 1).then_some((at, length - 1));
+            self.turn = (length > 1).then_some((turn_at, length - 1));
             1
         } else {
-            self.turn = Some((at, length));
+            self.turn = Some((turn_at, length));
             return None;
         };
         self.sent_at = now;
@@ -62,14 +62,14 @@ impl SeedPace {
     fn reserve(&mut self, length: usize, now: Instant) -> (Instant, usize) {
         let Some(rate) = &self.rate else { return (now, length) };
         let length = length.min(usize::try_from(rate.page_bytes()).unwrap_or(usize::MAX));
-        let at = rate.take(length as u64, now);
-        self.is_limited = at > now;
-        (at, length)
+        let turn_at = rate.take(length as u64, now);
+        self.is_limited = turn_at > now;
+        (turn_at, length)
     }
 
     /// Returns when to call [`take`](Self::take) again, if a chunk is waiting for its turn.
     pub(super) fn due_at(&self) -> Option<Instant> {
-        self.turn.map(|(at, _)| at.min(self.sent_at + KEEP_ALIVE))
+        self.turn.map(|(turn_at, _)| turn_at.min(self.sent_at + KEEP_ALIVE))
     }
 
     /// Returns a status message if the rate limit has delayed the latest chunk.

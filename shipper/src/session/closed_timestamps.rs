@@ -23,7 +23,7 @@ pub(crate) struct ClosedTimestamps {
     due: SmallMap<OriginTag, ClosedTimestamp>,
     /// The timestamps whose records have all been sent, so that they need not wait for the open batch.
     free: SmallMap<OriginTag, ClosedTimestamp>,
-    standing: Option<(Lsn, Progress)>,
+    log_end: Option<(Lsn, Progress)>,
     /// The closed timestamps that the peer has or knows.
     known: VersionVector,
 }
@@ -35,21 +35,21 @@ impl ClosedTimestamps {
     }
 
     /// Queues a timestamp to send after all pages so far. A later one for the same origin replaces it.
-    pub(crate) fn make(&mut self, origin: OriginTag, promise: ClosedTimestamp) {
-        self.due.insert(origin, promise);
+    pub(crate) fn make(&mut self, origin: OriginTag, timestamp: ClosedTimestamp) {
+        self.due.insert(origin, timestamp);
     }
 
     /// Queues the timestamps in `progress` whose records have all been sent, even if the session has not read the log
-    /// that far. `nothing` returns empty marks, like `wanted` in [`reach`](Self::reach).
+    /// that far. `empty_marks` is the same as for [`reach`](Self::reach).
     pub(crate) fn free(
         &mut self,
         progress: &Progress,
-        nothing: impl Fn(OriginTag) -> Option<OriginMarks>,
+        empty_marks: impl Fn(OriginTag) -> Option<OriginMarks>,
         has_left: impl Fn(OriginTag, &OriginMarks) -> bool,
     ) {
         let newer = |(origin, closed): &(OriginTag, Hlc)| *closed > self.known.get(*origin);
         for (origin, closed) in progress.frontier.iter().filter(newer) {
-            let tails = progress.watermarks.origin(origin).cloned().or_else(|| nothing(origin));
+            let tails = progress.watermarks.origin(origin).cloned().or_else(|| empty_marks(origin));
             if let Some(tails) = tails.filter(|tails| has_left(origin, tails)) {
                 self.free.insert(origin, ClosedTimestamp { closed, tails });
             }
@@ -57,19 +57,23 @@ impl ClosedTimestamps {
     }
 
     /// Saves the timestamps at the end of the log. An earlier saved set is kept, because it will be reached sooner.
-    pub(crate) fn save(&mut self, standing: LogProgress) {
-        self.standing.get_or_insert((standing.end.lsn, standing.progress));
+    pub(crate) fn save(&mut self, log_end: LogProgress) {
+        self.log_end.get_or_insert((log_end.end.lsn, log_end.progress));
     }
 
-    /// Makes the saved timestamps due if the session has read the log up to their position. `wanted` returns empty
+    /// Makes the saved timestamps due if the session has read the log up to their position. `empty_marks` returns empty
     /// marks for each origin that the link carries.
-    pub(crate) fn reach(&mut self, at: Lsn, wanted: impl Fn(OriginTag) -> Option<OriginMarks>) {
-        let Some((_, progress)) = self.standing.take_if(|(end, _)| *end <= at) else { return };
+    pub(crate) fn reach(
+        &mut self,
+        read_position: Lsn,
+        empty_marks: impl Fn(OriginTag) -> Option<OriginMarks>,
+    ) {
+        let Some((_, progress)) = self.log_end.take_if(|(end, _)| *end <= read_position) else { return };
         for (origin, closed) in progress.frontier.iter() {
             if closed > self.known.get(origin)
-                && let Some(nothing) = wanted(origin)
+                && let Some(empty) = empty_marks(origin)
             {
-                let tails = progress.watermarks.origin(origin).cloned().unwrap_or(nothing);
+                let tails = progress.watermarks.origin(origin).cloned().unwrap_or(empty);
                 self.due.insert(origin, ClosedTimestamp { closed, tails });
             }
         }
@@ -95,11 +99,11 @@ impl ClosedTimestamps {
     pub(crate) fn take(&mut self) -> Vec<(OriginTag, ClosedTimestamp)> {
         let mut due = std::mem::take(&mut self.due);
         // A later one may have left before.
-        due.retain(|origin, promise| promise.closed >= self.known.get(*origin));
-        for (origin, promise) in std::mem::take(&mut self.free) {
+        due.retain(|origin, timestamp| timestamp.closed >= self.known.get(*origin));
+        for (origin, timestamp) in std::mem::take(&mut self.free) {
             match due.get(&origin) {
-                Some(other) if other.closed >= promise.closed => {}
-                _ => _ = due.insert(origin, promise),
+                Some(other) if other.closed >= timestamp.closed => {}
+                _ => _ = due.insert(origin, timestamp),
             }
         }
         self.give_out(due)
@@ -113,11 +117,11 @@ impl ClosedTimestamps {
 
     fn give_out(
         &mut self,
-        promises: SmallMap<OriginTag, ClosedTimestamp>,
+        timestamps: SmallMap<OriginTag, ClosedTimestamp>,
     ) -> Vec<(OriginTag, ClosedTimestamp)> {
-        for (origin, promise) in &promises {
-            self.known.raise(*origin, promise.closed);
+        for (origin, timestamp) in &timestamps {
+            self.known.raise(*origin, timestamp.closed);
         }
-        promises.into_iter().collect()
+        timestamps.into_iter().collect()
     }
 }

@@ -83,12 +83,12 @@ impl FlowState {
 
     /// When the open page batch may leave, if it waits for its turn.
     pub(crate) fn turn_at(&self) -> Option<Instant> {
-        if let RateTurn::At(at) = self.turn { Some(at) } else { None }
+        if let RateTurn::At(time) = self.turn { Some(time) } else { None }
     }
 
     /// Time has passed.
     pub(crate) fn on_time(&mut self, now: Instant) {
-        if self.turn_at().is_some_and(|at| at <= now) {
+        if self.turn_at().is_some_and(|time| time <= now) {
             self.turn = RateTurn::Come;
         }
         if let Some(every) = self.canary_every.filter(|_| self.canary_at <= now) {
@@ -142,7 +142,7 @@ impl FlowState {
 
     /// Returns a status message if the rate limit has recently delayed pages.
     pub(crate) fn limited(&self, now: Instant) -> Option<String> {
-        let lately = self.limited_at.is_some_and(|at| now.duration_since(at) < LIMITED);
+        let lately = self.limited_at.is_some_and(|time| now.duration_since(time) < LIMITED);
         self.rate.as_ref().filter(|_| lately).map(RateLimit::describe)
     }
 }

@@ -97,8 +97,7 @@ impl Session {
         now: Instant,
     ) -> Self {
         let builder = PageBuilder::new(&route, welcomed.interest.clone(), settings);
-        let Route { carried, omitted: mut known_origins, from, forwards, asked: requested_origins, .. } =
-            route;
+        let Route { carried, omitted: mut known_origins, from, forwards, requested_origins, .. } = route;
         known_origins.extend(carried.keys());
         let mut heartbeats = Heartbeats::default();
         if forwards {

@@ -16,10 +16,11 @@ pub(crate) struct OriginProgress {
 }
 
 impl OriginProgress {
-    /// Nothing is sent yet to a peer that covers `held`.
-    pub(crate) fn new(held: &OriginMarks) -> Self {
-        let coverage: BTreeMap<_, _> = held.iter().map(|(partition, mark)| (partition, mark.next)).collect();
-        Self { incarnation: held.incarnation(), left: coverage.clone(), coverage }
+    /// Nothing is sent yet to a peer that covers `peer_marks`.
+    pub(crate) fn new(peer_marks: &OriginMarks) -> Self {
+        let coverage: BTreeMap<_, _> =
+            peer_marks.iter().map(|(partition, mark)| (partition, mark.next)).collect();
+        Self { incarnation: peer_marks.incarnation(), left: coverage.clone(), coverage }
     }
 
     /// A page has left that covers up to `through`.
@@ -30,12 +31,12 @@ impl OriginProgress {
         }
     }
 
-    /// Whether everything before some tails has left, or is covered by the peer, which covers `held` by now.
-    pub(crate) fn is_behind(&self, tails: &OriginMarks, held: Option<&OriginMarks>) -> bool {
+    /// Whether everything before some tails has left, or is covered by `peer_marks`.
+    pub(crate) fn is_behind(&self, tails: &OriginMarks, peer_marks: Option<&OriginMarks>) -> bool {
         tails.iter().all(|(partition, tail)| {
             let left = self.left.get(&partition).copied().unwrap_or_default();
-            let held = held.map_or(Offset::ZERO, |held| held.get(partition).next);
-            tail.next <= left.max(held)
+            let covered = peer_marks.map_or(Offset::ZERO, |marks| marks.get(partition).next);
+            tail.next <= left.max(covered)
         })
     }
 }

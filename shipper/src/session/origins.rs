@@ -121,11 +121,10 @@ impl Origins {
         self.origins.values().any(|carried| carried.filter.before().is_some())
     }
 
-    /// Given that the log was read up to `at`, returns the position before which every record is either in a page, or
-    /// filtered out and covered.
-    pub(crate) fn settled(&self, at: Cursor) -> Cursor {
+    /// Returns the position before which every record that was read is either in a page, or filtered out and covered.
+    pub(crate) fn settled(&self, read_position: Cursor) -> Cursor {
         let before = self.origins.values().filter_map(|carried| carried.filter.before());
-        before.min_by_key(|cursor| cursor.lsn).unwrap_or(at)
+        before.min_by_key(|cursor| cursor.lsn).unwrap_or(read_position)
     }
 
     /// Where coverage of an origin ends.
@@ -138,13 +137,13 @@ impl Origins {
         self.origins.get_mut(&origin).into_iter().for_each(|carried| carried.progress.note_sent(through));
     }
 
-    /// Whether everything of an origin before some tails has left, or is covered by the peer, which covers `held` by now.
+    /// Whether everything of an origin before some tails has left, or is covered by `peer_marks`.
     pub(crate) fn is_behind(
         &self,
         origin: OriginTag,
         tails: &OriginMarks,
-        held: Option<&OriginMarks>,
+        peer_marks: Option<&OriginMarks>,
     ) -> bool {
-        self.origins.get(&origin).is_some_and(|carried| carried.progress.is_behind(tails, held))
+        self.origins.get(&origin).is_some_and(|carried| carried.progress.is_behind(tails, peer_marks))
     }
 }

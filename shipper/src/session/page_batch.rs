@@ -38,7 +38,7 @@ impl PageBatch {
         Self { pages: Vec::new(), bytes: 0, is_due: false }
     }
 
-    /// Adds a group from log position `before`. Advances `stands`, the end of the pages' coverage in each partition.
+    /// Adds a group from log position `before`. Advances `coverage`, the end of the pages' coverage in each partition.
     pub(crate) fn add(
         &mut self,
         origin: OriginTag,
@@ -47,8 +47,8 @@ impl PageBatch {
         coverage: &mut BTreeMap<PartitionId, Offset>,
     ) {
         self.bytes += group.blocks.iter().map(|block| block.bytes().len() as u64).sum::<u64>();
-        let goes_on = |page: &&mut OpenPage| page.origin == origin && !page.is_beyond(&group);
-        let page = match self.pages.last_mut().filter(goes_on) {
+        let continues = |page: &&mut OpenPage| page.origin == origin && !page.is_beyond(&group);
+        let page = match self.pages.last_mut().filter(continues) {
             Some(page) => page,
             None => {
                 self.pages.push(OpenPage::new(origin, before));
@@ -95,10 +95,11 @@ impl OpenPage {
 
     fn add(&mut self, group: PageGroup, coverage: &mut BTreeMap<PartitionId, Offset>) {
         for run in group.blocks.iter().flat_map(Block::runs) {
-            let stand = coverage.entry(run.partition).or_insert(Offset::ZERO);
-            let range = self.ranges.entry(run.partition).or_insert(((*stand).min(run.first), *stand));
-            *stand = (*stand).max(run.end());
-            range.1 = *stand;
+            let covered_end = coverage.entry(run.partition).or_insert(Offset::ZERO);
+            let range =
+                self.ranges.entry(run.partition).or_insert(((*covered_end).min(run.first), *covered_end));
+            *covered_end = (*covered_end).max(run.end());
+            range.1 = *covered_end;
         }
         self.groups.push(group);
     }

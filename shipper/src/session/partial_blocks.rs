@@ -12,9 +12,9 @@ use tidewire_core::causal::OriginMarks;
 use tidewire_core::id::Offset;
 use tidewire_core::record::{Block, BlockBuilder};
 
-/// Returns a block with the records that `held` does not cover, or `None` if `block` can or must be sent as it is.
-pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16) -> Option<Block> {
-    if block.is_filtered() || block.runs().all(|run| run.first >= held.get(run.partition).next) {
+/// Returns a block with the records that `peer_marks` does not cover, or `None` if `block` can or must be sent as it is.
+pub(super) fn uncovered_part(block: &Block, peer_marks: &OriginMarks, partitions: u16) -> Option<Block> {
+    if block.is_filtered() || block.runs().all(|run| run.first >= peer_marks.get(run.partition).next) {
         return None;
     }
     let mut offsets: Vec<Option<Offset>> = vec![None; usize::from(partitions)];
@@ -30,13 +30,13 @@ pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16)
         let next = offsets.get_mut(record.partition.index())?.as_mut()?;
         let offset = *next;
         *next = offset.next();
-        if offset < held.get(record.partition).next {
+        if offset < peer_marks.get(record.partition).next {
             is_cut_inside |= !builder.is_empty();
             continue;
         }
         builder.push_record(&record, offset);
     }
-    is_cut_inside.then(|| builder.seal(&deps, held.incarnation()))
+    is_cut_inside.then(|| builder.seal(&deps, peer_marks.incarnation()))
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ impl Shipper {
     pub(super) async fn renew_if_due(&mut self) -> Result<(), SinkError> {
         let why = if self.live()?.receiver.is_outdated() {
             SinkError::new_run("renewing the connection")
-        } else if self.recheck_at.is_some_and(|at| at <= Instant::now() || self.can_forward_more()) {
+        } else if self.recheck_at.is_some_and(|due_at| due_at <= Instant::now() || self.can_forward_more()) {
             self.recheck()
         } else {
             return Ok(());
@@ -47,7 +47,9 @@ impl Shipper {
     /// Returns whether the peer has asked for an origin that this site learned of only after the handshake. That is
     /// common on a new site, whose peers ask it for a lost site's writes before it has received any of them.
     fn can_forward_more(&self) -> bool {
-        let Some(live) = self.live.as_ref().filter(|_| !self.asked.is_empty()) else { return false };
+        let Some(live) = self.live.as_ref().filter(|_| !self.requested_origins.is_empty()) else {
+            return false;
+        };
         self.forwarded(&live.log).iter().any(|(name, _)| !live.session.knows(name.tag()))
     }
 

@@ -31,7 +31,7 @@ pub(super) fn partners_of(group: &ReadyGroup, own: TreeTag) -> Vec<(TreeTag, Hlc
 impl Queue {
     fn window(&self) -> impl Iterator<Item = &GateGroup> {
         let groups = self.items.iter().filter_map(|item| match item {
-            Item::Group(held) => Some(&**held),
+            Item::Group(queued) => Some(&**queued),
             Item::Closed(_) => None,
         });
         groups.take(WINDOW)
@@ -62,7 +62,7 @@ impl Gate {
     pub(crate) fn awaited(&self) -> BTreeSet<(OriginTag, TreeTag)> {
         let mut awaited = BTreeSet::new();
         for (origin, queue) in self.queues.iter().filter(|(_, queue)| queue.may_hold_parts()) {
-            let partners = queue.window().flat_map(|held| &held.partners);
+            let partners = queue.window().flat_map(|queued| &queued.partners);
             awaited.extend(partners.map(|(partner, _)| (*origin, *partner)));
         }
         awaited
@@ -70,7 +70,7 @@ impl Gate {
 
     /// Returns the HLC of the last batch with `partner` that [`release`](Self::release) would let pass.
     pub(crate) fn last_awaited(&self, origin: OriginTag, partner: TreeTag, up_to: Hlc) -> Option<Hlc> {
-        let awaited = self.queues.get(&origin)?.window().flat_map(|held| &held.partners);
+        let awaited = self.queues.get(&origin)?.window().flat_map(|queued| &queued.partners);
         awaited.filter(|(tree, hlc)| *tree == partner && *hlc <= up_to).map(|(_, hlc)| *hlc).max()
     }
 
@@ -79,14 +79,16 @@ impl Gate {
     pub(crate) fn release(&mut self, origin: OriginTag, partner: TreeTag, up_to: Hlc) -> u64 {
         let Some(queue) = self.queues.get_mut(&origin) else { return 0 };
         let groups = queue.items.iter_mut().filter_map(|item| match item {
-            Item::Group(held) => Some(held),
+            Item::Group(queued) => Some(queued),
             Item::Closed(_) => None,
         });
         let mut records = 0;
-        for held in groups.take(WINDOW) {
-            if let Some(at) = held.partners.iter().position(|(tree, hlc)| *tree == partner && *hlc <= up_to) {
-                held.partners.remove(at);
-                records += held.records();
+        for queued in groups.take(WINDOW) {
+            if let Some(index) =
+                queued.partners.iter().position(|(tree, hlc)| *tree == partner && *hlc <= up_to)
+            {
+                queued.partners.remove(index);
+                records += queued.records();
             }
         }
         records
@@ -98,8 +100,8 @@ impl Gate {
         frontier: &'a VersionVector,
     ) -> impl Iterator<Item = (&'a GateGroup, u64)> + 'a {
         self.queues.values().filter_map(move |queue| match queue.items.front() {
-            Some(Item::Group(held)) if !held.partners.is_empty() && frontier.covers(&held.deps) => {
-                Some((&**held, queue.bytes))
+            Some(Item::Group(queued)) if !queued.partners.is_empty() && frontier.covers(&queued.deps) => {
+                Some((&**queued, queue.bytes))
             }
             _ => None,
         })
@@ -108,15 +110,15 @@ impl Gate {
     /// Returns copies of the next groups of `origin` whose dependencies are applied, up to about `limit` bytes.
     pub(crate) fn offer(&self, origin: OriginTag, frontier: &VersionVector, limit: u64) -> Vec<OfferedGroup> {
         let (mut offer, mut bytes, mut blocks) = (Vec::new(), 0, 0);
-        for held in self.queues.get(&origin).into_iter().flat_map(Queue::window) {
-            bytes += held.bytes;
-            blocks += held.group.blocks.len();
+        for queued in self.queues.get(&origin).into_iter().flat_map(Queue::window) {
+            bytes += queued.bytes;
+            blocks += queued.group.blocks.len();
             let fits = offer.is_empty() || bytes <= limit && blocks <= MAX_GROUP_FRAMES;
-            if !fits || !frontier.covers(&held.deps) {
+            if !fits || !frontier.covers(&queued.deps) {
                 break;
             }
             let (group, partners, letters) =
-                (held.group.clone(), held.partners.clone(), held.letters.clone());
+                (queued.group.clone(), queued.partners.clone(), queued.letters.clone());
             offer.push(OfferedGroup { group, partners, letters });
         }
         offer
@@ -130,11 +132,11 @@ impl Gate {
             && let Some(item) = queue.pop()
         {
             // A closed timestamp between two groups is implied by the second one.
-            if let Item::Group(held) = item {
-                batch.bytes += held.bytes;
-                batch.blocks += held.group.blocks.len();
-                queue.stalled = queue.stalled.filter(|_| held.given_up);
-                batch.groups.push(*held);
+            if let Item::Group(queued) = item {
+                batch.bytes += queued.bytes;
+                batch.blocks += queued.group.blocks.len();
+                queue.stalled = queue.stalled.filter(|_| queued.given_up);
+                batch.groups.push(*queued);
             }
         }
         batch
