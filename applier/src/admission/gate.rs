@@ -384,6 +384,11 @@ impl Queue {
         if let Item::Group(queued) = &item {
             self.last_part = queued.partners.iter().map(|(_, hlc)| *hlc).fold(self.last_part, Hlc::max);
         }
+        debug_assert!(
+            matches!(item, Item::Group(_))
+                || self.items.back().is_none_or(|last| last.closed() < item.closed()),
+            "a closed timestamp moves the frontier past everything that is queued before it"
+        );
         match (self.items.back_mut(), item) {
             (Some(Item::Closed(last)), Item::Closed(closed)) => *last = closed,
             (_, item) => {
@@ -401,6 +406,14 @@ impl Queue {
 }
 
 impl Item {
+    /// The HLC up to which the origin is complete once the item is applied.
+    fn closed(&self) -> Hlc {
+        match self {
+            Self::Group(queued) => queued.group.closed,
+            Self::Closed(closed) => *closed,
+        }
+    }
+
     fn bytes(&self) -> u64 {
         match self {
             Self::Group(queued) => queued.bytes,

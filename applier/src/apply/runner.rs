@@ -291,6 +291,7 @@ impl Runner {
         let blamed = RecordFault::of(&error).is_some_and(|RecordFault { dot, reason }| {
             self.shared.attempts.count(*dot) >= TRIES && first.blame(*dot, reason)
         });
+        debug_assert!(self.in_flight.is_empty(), "no later group of an origin overtakes a failed one");
         batches.into_iter().rev().for_each(|(batch, _)| self.gate.give_back(batch));
         if blamed {
             return true;
@@ -392,6 +393,7 @@ impl Runner {
                 (heartbeat.origin, taken)
             }
         };
+        debug_assert_ne!(origin, self.shared.identity.origin(), "a session refuses this site's own writes");
         record_admission(&self.shared.origins, &port, origin, taken);
     }
 

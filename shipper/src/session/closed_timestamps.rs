@@ -26,6 +26,9 @@ pub(crate) struct ClosedTimestamps {
     log_end: Option<(Lsn, Progress)>,
     /// The closed timestamps that the peer has or knows.
     known: VersionVector,
+    /// Those of `known` that this session sent. An acknowledgement may raise the others past a queued timestamp.
+    #[cfg(debug_assertions)]
+    sent: VersionVector,
 }
 
 impl ClosedTimestamps {
@@ -120,6 +123,15 @@ impl ClosedTimestamps {
         timestamps: SmallMap<OriginTag, ClosedTimestamp>,
     ) -> Vec<(OriginTag, ClosedTimestamp)> {
         for (origin, timestamp) in &timestamps {
+            #[cfg(debug_assertions)]
+            {
+                self.sent.raise(*origin, timestamp.closed);
+                debug_assert_eq!(
+                    self.sent.get(*origin),
+                    timestamp.closed,
+                    "a closed timestamp never goes back"
+                );
+            }
             self.known.raise(*origin, timestamp.closed);
         }
         timestamps.into_iter().collect()

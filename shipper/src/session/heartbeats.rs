@@ -72,6 +72,7 @@ impl Heartbeats {
         // not.
         let due = if has_open_batch { self.timestamps.take_free() } else { self.timestamps.take() };
         let heartbeat = |(origin, ClosedTimestamp { closed, tails }): (OriginTag, _)| {
+            debug_assert_ne!(origin, terms.peer.tag(), "a timestamp is never sent back to its origin");
             let is_own = origin == terms.me.origin();
             if is_own {
                 self.pace = HeartbeatPace::Sent;

@@ -67,6 +67,7 @@ impl Ledger {
     /// Notes a page that is sent now.
     pub(crate) fn push(&mut self, page: SentPage) {
         debug_assert!(self.sent.back().is_none_or(|last| last.line_bytes.end == page.line_bytes.start));
+        debug_assert!(page.cursor_after.lsn >= self.end().lsn, "pages are sent in log order");
         self.bytes += page.bytes;
         self.small_pages += usize::from(page.small);
         self.sent.push_back(page);
@@ -75,10 +76,16 @@ impl Ledger {
 
     /// Records that the log up to `cursor` contains nothing more to send.
     pub(crate) fn pass(&mut self, cursor: Cursor) {
+        debug_assert!(cursor.lsn >= self.end().lsn, "the durable position never goes back");
         match self.sent.back_mut() {
             Some(last) => last.cursor_after = cursor,
             None => self.durable = cursor,
         }
+    }
+
+    /// The position that is durable once all pages in flight are.
+    fn end(&self) -> Cursor {
+        self.sent.back().map_or(self.durable, |last| last.cursor_after)
     }
 
     /// Advances the peer's watermarks for a carried origin.

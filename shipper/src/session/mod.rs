@@ -255,6 +255,7 @@ impl Session {
     fn send(&mut self, mut open: OpenPage, small: bool, now: Instant, out: &mut OutgoingBatch) {
         let Self { terms, builder: PageBuilder { origins, .. }, flow, transmitter, ledger, .. } = self;
         let (origin, cursor_after) = (open.origin, open.cursor_after);
+        debug_assert_ne!(origin, terms.peer.tag(), "a write is never sent back to its origin");
         let Some(incarnation) = origins.incarnation(origin) else { return };
         if !open.leave_out(|block| !ledger.lacks(block)) {
             ledger.pass(cursor_after);

@@ -27,6 +27,7 @@ impl OriginProgress {
     pub(crate) fn note_sent(&mut self, through: &[(PartitionId, Offset)]) {
         for (partition, end) in through {
             let left = self.left.entry(*partition).or_insert(Offset::ZERO);
+            debug_assert!(end >= left, "the pages of an origin leave in the order of its offsets");
             *left = (*left).max(*end);
         }
     }

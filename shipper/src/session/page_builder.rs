@@ -111,6 +111,7 @@ impl PageBuilder {
                 self.take(part[0].block.origin(), part[0].frame.closed, blocks, ledger);
             }
         }
+        debug_assert!(cursor_after.lsn >= self.read_position.lsn, "groups are added in log order");
         self.read_position = cursor_after;
         self.pass(ledger);
         self.count_skipped(group, ledger, now);
