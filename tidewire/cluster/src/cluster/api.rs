@@ -31,7 +31,7 @@ impl Cluster {
         connections: Arc<AtomicU64>,
         certificate: Option<Arc<ServerCertificate>>,
     ) {
-        *self.0.redis.lock() = Some(RedisPort {
+        *self.0.context.redis.lock() = Some(RedisPort {
             address,
             connections,
             notices: Arc::new(Vec::new),
@@ -74,25 +74,25 @@ impl Cluster {
     /// Returns whether the site was started with `--isolated`, so that admin commands must change nothing.
     #[doc(hidden)]
     pub fn is_isolated(&self) -> bool {
-        self.0.is_isolated
+        self.0.context.is_isolated
     }
 
     /// Returns the time on the site's clock, in milliseconds since 1970.
     #[doc(hidden)]
     pub fn wall_millis(&self) -> u64 {
-        self.0.clock.wall_millis()
+        self.0.context.clock.wall_millis()
     }
 
     /// Returns the current memory limit in bytes.
     #[doc(hidden)]
     pub fn memory_limit(&self) -> u64 {
-        self.0.limits.memory.most()
+        self.0.context.limits.memory.most()
     }
 
     /// Returns the free space on the disk of the data directory, in bytes, or `None` if it is unknown.
     #[doc(hidden)]
     pub fn free_bytes(&self) -> Option<u64> {
-        self.0.disk.available(&self.0.config().cluster.data_dir).ok().flatten()
+        self.0.context.disk.available(&self.0.context.config().cluster.data_dir).ok().flatten()
     }
 
     /// Counts a connection that was cut because it did not finish in time for a shutdown.

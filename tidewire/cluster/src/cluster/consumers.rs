@@ -22,10 +22,11 @@ impl Cluster {
     /// Starts to send the webhooks of all trees, including those that are opened later.
     #[doc(hidden)]
     pub fn send_webhooks(&self, allowed: WebhookAllowList, sender: Arc<dyn WebhookSender>) {
-        if self.0.is_isolated {
+        if self.0.context.is_isolated {
             return;
         }
-        *self.0.webhooks.lock() = Some(Arc::new(WebhookService::new(allowed, sender, self.0.random.fork())));
+        *self.0.webhooks.lock() =
+            Some(Arc::new(WebhookService::new(allowed, sender, self.0.context.random.fork())));
         self.trees().iter().for_each(|tree| self.start_webhooks(tree));
     }
 

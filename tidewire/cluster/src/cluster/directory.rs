@@ -32,7 +32,6 @@ pub(super) struct DataDirectory {
     /// Whether [`METADATA_LOST_KEY`] exists.
     lacks_metadata: AtomicBool,
     pub(super) layout: Arc<Layout>,
-    pub(super) access: Arc<DirectoryAccess>,
 }
 
 /// The lock of a data directory, and the view of the disk that can write for as long as the lock is held.
@@ -91,7 +90,11 @@ fn io(what: &str, path: &Path, error: std::io::Error) -> Error {
 impl DataDirectory {
     /// Creates the directory if needed, locks it and checks its version. A new directory gets its version from
     /// [`pin_cluster`](Self::pin_cluster).
-    pub(super) fn open(disk: &Arc<dyn Disk>, root: &Path, is_node: bool) -> Result<Self, Error> {
+    pub(super) fn open(
+        disk: &Arc<dyn Disk>,
+        root: &Path,
+        is_node: bool,
+    ) -> Result<(Self, Arc<DirectoryAccess>), Error> {
         disk.create_dir_all(root)
             .map_err(|error| io("cannot be created; check the path and permissions", root, error))?;
         match disk.keep_strangers_out(root) {
@@ -137,7 +140,7 @@ impl DataDirectory {
             Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features), is_node });
         let disk = Arc::new(RevocableDisk::new(disk.clone(), root.join("LOCK")));
         let access = Arc::new(DirectoryAccess { disk, lock: Mutex::new(Some(lock)) });
-        Ok(Self { root: root.to_owned(), fresh, lacks_metadata: false.into(), layout, access })
+        Ok((Self { root: root.to_owned(), fresh, lacks_metadata: false.into(), layout }, access))
     }
 
     /// Stores the site's id in the metadata, or checks it against the stored one.

@@ -15,6 +15,7 @@ use tidewire_core::opaque::Opaque;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
+use super::context::SiteContext;
 use super::handle::{Cluster, Inner};
 use super::meta_store::Meta;
 
@@ -107,7 +108,7 @@ fn check(site: &SiteFiles, trees: &[WatchedTree]) -> bool {
 impl Cluster {
     /// Starts the task that checks the files.
     pub(super) fn watch_directory(&self) {
-        self.0.tasks.spawn_until_stopped("data directory watch", watch(Arc::downgrade(&self.0)));
+        self.0.context.tasks.spawn_until_stopped("data directory watch", watch(Arc::downgrade(&self.0)));
     }
 
     /// Lists the open trees for check number `turn`. `ends` holds the end of each log at the previous check.
@@ -130,7 +131,7 @@ async fn watch(inner: Weak<Opaque<Inner>>) {
         tokio::time::sleep(CHECK_EVERY).await;
         // Release the handle before waiting for the disk, so that dropping the last `Cluster` unlocks the directory.
         let Some((tasks, site, coordinator, trees)) = inner.upgrade().map(Cluster).map(|cluster| {
-            let Inner { tasks, site_files, coordinator, .. } = &**cluster.0;
+            let SiteContext { tasks, site_files, coordinator, .. } = &*cluster.0.context;
             (tasks.clone(), site_files.clone(), coordinator.clone(), cluster.watched_trees(turn, &mut ends))
         }) else {
             return;
@@ -146,7 +147,7 @@ async fn watch(inner: Weak<Opaque<Inner>>) {
             && let Some(inner) = inner.upgrade()
             && let Some(tenure) = &inner.tenure
         {
-            tenure.lose_files(inner.site_files.loss().is_some());
+            tenure.lose_files(inner.context.site_files.loss().is_some());
         }
     }
 }

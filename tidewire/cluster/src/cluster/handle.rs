@@ -1,25 +1,16 @@
 //! [`Cluster`], the handle to a running site.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use dashmap::DashMap;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tidewire_applier::PartnerTrees;
-use tidewire_core::clock::HybridClock;
-use tidewire_core::cross_tree::Coordinator;
-use tidewire_core::disk::Disk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, ClusterId};
-use tidewire_core::limits::Limits;
-use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::metrics::Metrics;
 use tidewire_core::opaque::{self, Opaque};
-use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, TreeMetrics, WebhookService};
-use tidewire_core::wal::{CommitRunner, WalMetrics};
-use tokio::time::Instant;
+use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, WebhookService};
 use tokio_util::sync::CancellationToken;
 
 #[cfg(feature = "server")]
@@ -27,8 +18,8 @@ use super::backup::BackupJobs;
 use super::backup::RestoreState;
 use super::backup::rejoin::Rejoin;
 use super::certificates::CertificateWatch;
-use super::directory::DataDirectory;
-use super::directory_watch::SiteFiles;
+use super::context::SiteContext;
+use super::directory::DirectoryAccess;
 use super::health::HealthMemory;
 use super::homes::TreeHomes;
 use super::log_ends::LogEnds;
@@ -47,39 +38,20 @@ use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
 use super::trees::verification::ScheduledComparisons;
-use crate::config::{self, ClusterConfig, Types};
+use crate::config::{self, ClusterConfig};
 use crate::memory;
 
 pub(super) struct Inner {
-    pub(super) config: Mutex<Arc<ClusterConfig>>,
-    /// One change of the settings at a time: see [`Inner::lock_settings`].
-    pub(super) reloading: tokio::sync::Mutex<()>,
+    pub(super) context: Arc<SiteContext>,
+    pub(super) directory_access: Arc<DirectoryAccess>,
     pub(super) health: HealthMemory,
-    pub(super) redis: Mutex<Option<super::redis_port::RedisPort>>,
-    pub(super) id: ClusterId,
-    pub(super) boot: BootId,
-    pub(super) random: Random,
-    pub(super) limits: Limits,
-    pub(super) tasks: Tasks,
-    pub(super) disk: Arc<dyn Disk>,
-    pub(super) directory: DataDirectory,
-    pub(super) site_files: Arc<SiteFiles>,
     pub(super) meta: Meta,
-    pub(super) clock: Arc<HybridClock>,
-    pub(super) runner: CommitRunner,
-    pub(super) coordinator: Coordinator,
-    pub(super) partners: PartnerTrees,
     pub(super) saga_locks: SagaLocks,
-    pub(super) metrics: Metrics,
-    pub(super) buffers: BufferMetrics,
-    pub(super) wal_metrics: WalMetrics,
-    pub(super) tree_metrics: TreeMetrics,
     pub(super) trees: DashMap<String, Tree>,
     pub(super) opening: tokio::sync::Mutex<()>,
     /// The source of each tree that the configuration does not list.
     pub(super) tree_roll: Mutex<TreeRegistry>,
     pub(super) logs: LogProviders,
-    pub(super) types: Types,
     pub(super) links: Links,
     pub(super) sinks: Sinks,
     pub(super) sources: Sources,
@@ -100,9 +72,6 @@ pub(super) struct Inner {
     pub(super) volumes: Mutex<Vec<super::trees::disk_space::Volume>>,
     pub(super) pending_interests: PendingInterests,
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
-    pub(super) started: Instant,
-    /// Whether the site only serves its clients, as `isolation` describes.
-    pub(super) is_isolated: bool,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
 }
@@ -171,7 +140,7 @@ pub struct Cluster(pub(super) Arc<Opaque<Inner>>);
 
 impl std::fmt::Debug for Cluster {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Cluster").field("id", &self.0.id).finish_non_exhaustive()
+        f.debug_struct("Cluster").field("id", &self.0.context.id).finish_non_exhaustive()
     }
 }
 
@@ -205,12 +174,12 @@ impl Cluster {
         Box::pin(async move {
             self.recall_shutdowns().await?;
             self.catalog().recall_trees().await?;
-            self.0.health.notices.load(self.0.meta.store().as_ref()).await?;
+            self.0.health.notices.load(self.0.context.meta.as_ref()).await?;
             self.restoration().look_if_restored().await?;
             self.retirement().recall_retirements().await?;
             self.0.links.recall_refused_logs().await?;
             self.check_trees_of_last_batches()?;
-            if self.0.is_isolated {
+            if self.0.context.is_isolated {
                 return self.open_isolated().await;
             }
             let members = self.restoration().rejoin().await?;
@@ -219,7 +188,7 @@ impl Cluster {
             self.recover_sinks(&members).await?;
             self.restoration().find_lost_trees().await?;
             self.0.links.end_early_offers().await;
-            let config = self.0.config();
+            let config = self.0.context.config();
             self.catalog().open_trees(&config).await?;
             self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;
@@ -233,14 +202,14 @@ impl Cluster {
                     );
                 }
             }
-            self.0.links.listen(&self.0.tasks, &config.peers).await?;
+            self.0.links.listen(&self.0.context.tasks, &config.peers).await?;
             self.damage().announce_damage();
             self.retirement().enforce_retirements().await;
             for tree in self.trees() {
                 self.enroll(&tree).await?;
             }
             self.retention().watch_disk_space().await?;
-            self.0.partners.introduce(None).await?;
+            self.0.context.partners.introduce(None).await?;
             self.recall_first_catch_up().await?;
             #[cfg(feature = "server")]
             self.recall_last_backup().await?;
@@ -249,7 +218,7 @@ impl Cluster {
                 self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
             }
             self.0.links.complete_roll();
-            self.0.links.connect(&self.0.random).await?;
+            self.0.links.connect().await?;
             self.watch_new_trees();
             for tree in self.trees() {
                 self.0.homes.start(self, &tree).await;
@@ -274,12 +243,11 @@ impl Cluster {
     }
 
     pub(super) async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
-        let Inner { links, limits, random, partners, .. } = &**self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         self.note_new_tree(tree);
-        links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
+        self.0.links.enroll_tree(tree, bounds).await?;
         self.0.apply_tree_settings(tree);
-        if !self.0.is_isolated {
+        if !self.0.context.is_isolated {
             self.eviction().start_evicting(tree);
         }
         self.retention().keep_readers(tree).await?;
@@ -294,13 +262,13 @@ impl Cluster {
 
     /// Returns the site's id (`cluster.id`).
     pub fn id(&self) -> &ClusterId {
-        &self.0.id
+        &self.0.context.id
     }
 
     /// Returns the id of this run, which changes at every start.
     #[doc(hidden)]
     pub fn boot(&self) -> BootId {
-        self.0.boot
+        self.0.context.boot
     }
 
     /// Returns the address on which this site accepts links from peers, or `None` if it is not listening.
@@ -320,35 +288,35 @@ impl Cluster {
             self.retention().show_log_limits(&tree);
             self.show_saturation(&tree);
             self.show_values(&tree);
-            tree.show_buffers(&self.0.buffers);
-            show_freshness(&self.0.metrics, &tree, &self.0.links, self.0.clock.wall_millis());
+            tree.show_buffers(&self.0.context.buffers);
+            show_freshness(&self.0.context.metrics, &tree, &self.0.links, self.0.context.clock.wall_millis());
         }
         self.0.tenure.iter().for_each(|tenure| _ = tenure.node_metrics());
-        memory::show(&self.0.limits.memory, &self.0.metrics);
+        memory::show(&self.0.context.limits.memory, &self.0.context.metrics);
         self.retention().show_disk_space();
-        self.0.links.show_buffers(&self.0.buffers);
+        self.0.links.show_buffers(&self.0.context.buffers);
         self.show_certificates();
         self.repairs().show_comparisons();
-        self.0.redis.lock().iter().for_each(|port| port.show(&self.0.metrics));
-        self.0.links.show_mailboxes(&self.0.metrics);
-        self.0.links.show_unknown(&self.0.metrics);
-        self.0.sinks.show_buffers(&self.0.buffers);
-        show_sources(&self.0.metrics, &self.sources());
+        self.0.context.redis.lock().iter().for_each(|port| port.show(&self.0.context.metrics));
+        self.0.links.show_mailboxes(&self.0.context.metrics);
+        self.0.links.show_unknown(&self.0.context.metrics);
+        self.0.sinks.show_buffers(&self.0.context.buffers);
+        show_sources(&self.0.context.metrics, &self.sources());
         #[cfg(feature = "server")]
         self.show_backups();
         self.show_health();
-        &self.0.metrics
+        &self.0.context.metrics
     }
 
     /// Returns a token that is cancelled when the site starts to stop.
     pub fn stop_token(&self) -> CancellationToken {
-        self.0.tasks.stop_token()
+        self.0.context.tasks.stop_token()
     }
 
     /// Returns the set of tasks that end when this site stops.
     #[doc(hidden)]
     pub fn tasks(&self) -> &Tasks {
-        &self.0.tasks
+        &self.0.context.tasks
     }
 
     /// Returns the tree called `name`, opening or creating it if necessary.
@@ -369,7 +337,7 @@ impl Cluster {
             if let Some(tree) = self.find_tree(name) {
                 return Ok(tree);
             }
-            let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
+            let configured = self.0.context.config().trees.iter().find(|tree| tree.name == name).cloned();
             let (cluster, settings) =
                 (self.clone(), configured.unwrap_or_else(|| config::TreeConfig::new(name)));
             // Run to completion even if the caller is gone, or the tree could stay open without being replicated.
@@ -379,7 +347,7 @@ impl Cluster {
                 }
                 cluster.start_tree(settings).await
             };
-            self.0.tasks.finish(format!("opening tree {name}"), work).await
+            self.0.context.tasks.finish(format!("opening tree {name}"), work).await
         })
     }
 
@@ -398,18 +366,11 @@ impl Cluster {
         self.enroll(&tree).await?;
         self.0.homes.start(self, &tree).await;
         self.publish_trees();
-        self.0.partners.introduce(Some(&tree.identity().tree)).await?;
-        self.0.links.connect(&self.0.random).await?;
+        self.0.context.partners.introduce(Some(&tree.identity().tree)).await?;
+        self.0.links.connect().await?;
         self.interests().watch_pending_interest(&tree.identity().tree);
         self.list_removed_sinks(&tree.identity().tree).await;
         Ok(tree)
-    }
-
-    /// Returns how long a remote write waits for its dependencies, or `None` if it waits indefinitely.
-    fn apply_after(&self, tree: &Tree) -> Option<Duration> {
-        let config = self.0.config();
-        let settings = config.trees.iter().find(|settings| settings.name == tree.identity().tree.as_str())?;
-        (settings.on_stall == config::OnStall::ApplyAfter).then(|| settings.apply_after.get())
     }
 
     /// Returns the tree called `name` if it is open.

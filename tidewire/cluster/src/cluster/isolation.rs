@@ -23,19 +23,20 @@ impl Cluster {
     pub(super) fn open_isolated(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let links = &self.0.links;
-            let stored_peers = PeerRegistry::read(links.meta.as_ref()).await?;
-            let has_peers = !self.0.config().peers.is_empty() || stored_peers.active().next().is_some();
+            let stored_peers = PeerRegistry::read(links.context.meta.as_ref()).await?;
+            let has_peers =
+                !self.0.context.config().peers.is_empty() || stored_peers.active().next().is_some();
             let (stored, is_restored) = (self.0.stored_trees(), self.restoration().catching_up().is_some());
             let is_new = stored.is_empty() && !is_restored;
-            self.0.change_config(|config| {
+            self.0.context.change_config(|config| {
                 (config.peers, config.sinks, config.sources) = Default::default();
                 config.backup = BackupSettings::default();
                 config.trees.extend(config.lacking_trees());
                 // Only the peers can say which log a missing tree had, so it must not get a new one.
                 config.trees.retain(|tree| is_new || stored.contains(&tree.name));
             });
-            self.0.clock.declare_peers(Some(&[]));
-            self.catalog().open_trees(&self.0.config()).await?;
+            self.0.context.clock.declare_peers(Some(&[]));
+            self.catalog().open_trees(&self.0.context.config()).await?;
             self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;
             self.guard_against_drills(&self.trees()).await?;
@@ -58,20 +59,20 @@ impl Cluster {
     /// In isolation, stores the number of own writes of each tree that has none stored. Otherwise fails if a tree has
     /// more than that. Call it before the trees accept writes or are replicated.
     pub(super) async fn guard_against_drills(&self, trees: &[Tree]) -> Result<(), Error> {
-        let (meta, mut changes) = (self.0.meta.store(), Vec::new());
+        let (meta, mut changes) = (self.0.context.meta.clone(), Vec::new());
         let counts = meta.list(keys::DRILL.prefix()).await?;
         for tree in trees {
             let name = &tree.identity().tree;
             let (key, count) = (keys::DRILL.of(name), tree.tails().covered());
             match counts.iter().find(|(other, _)| *other == key) {
-                None if self.0.is_isolated => changes.push(MetaChange::put(key, count.to_string())),
-                Some((_, before)) if !self.0.is_isolated => {
+                None if self.0.context.is_isolated => changes.push(MetaChange::put(key, count.to_string())),
+                Some((_, before)) if !self.0.context.is_isolated => {
                     if !String::from_utf8_lossy(before).parse().is_ok_and(|before: u64| count <= before) {
                         let message = format!(
                             "data_dir {} is the copy of a restore drill: tree {name} was written under --isolated, \
                              and a normal start would send those writes to peers and sinks; start it with --isolated, \
                              or restore the backup into a new directory",
-                            self.0.directory.root.display()
+                            self.0.context.directory.root.display()
                         );
                         return Err(Error::new(ErrorKind::Refused, message));
                     }

@@ -41,7 +41,7 @@ impl Cluster {
     pub(super) async fn start_sinks_and_sources(&self) -> Result<(), Error> {
         self.recall_sinks().await?;
         self.recall_sources().await?;
-        self.apply_sinks_and_sources(&self.0.config(), &mut Reloaded::default()).await?;
+        self.apply_sinks_and_sources(&self.0.context.config(), &mut Reloaded::default()).await?;
         self.watch_missed_deletes();
         Ok(())
     }
@@ -68,7 +68,7 @@ impl Cluster {
                 }
             }
         }
-        self.0.change_config(|config| {
+        self.0.context.change_config(|config| {
             config.sinks.clone_from(&wanted.sinks);
             config.sources.clone_from(&wanted.sources);
         });
@@ -86,7 +86,7 @@ impl Cluster {
             Step::StartSink(sink) => self.start_listed_sink(sink).await,
             Step::StartSource(source) => self.start_listed_source(source).await,
         }?;
-        self.0.change_config(|config| match *step {
+        self.0.context.change_config(|config| match *step {
             Step::StopSource(source) => config.sources.retain(|known| known != source),
             Step::StopSink(sink) => config.sinks.retain(|known| known != sink),
             Step::StartSink(sink) => {

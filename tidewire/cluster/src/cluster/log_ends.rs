@@ -182,18 +182,18 @@ impl Cluster {
     /// A crash during the creation of a log also leaves only its manifest. Such a log has never been open, so it has no
     /// stored end, and its manifest names no other site.
     pub(super) async fn check_log_has_segments(&self, tree: &TreeName) -> Result<(), Error> {
-        if self.0.tenure.is_some() {
+        if self.0.context.node.is_some() {
             return Ok(());
         }
-        let (disk, dir) = (self.0.disk.clone(), self.0.directory.tree(tree.as_str()));
+        let (disk, dir) = (self.0.context.disk.clone(), self.0.context.directory.tree(tree.as_str()));
         let wal = dir.join("wal");
         // Opening the log reports the files that cannot be read.
         let lone_manifest = move || match LogIdentity::has_segments(disk.as_ref(), &wal) {
             Ok(false) => LogIdentity::load(disk.as_ref(), &wal).ok().flatten(),
             Ok(true) | Err(_) => None,
         };
-        let Some(manifest) = self.0.tasks.blocking(lone_manifest).await? else { return Ok(()) };
-        let stored = self.0.meta.store().get(&keys::LOG_END.of(tree)).await?;
+        let Some(manifest) = self.0.context.tasks.blocking(lone_manifest).await? else { return Ok(()) };
+        let stored = self.0.context.meta.get(&keys::LOG_END.of(tree)).await?;
         // An end that cannot be decoded also shows that a log has been open.
         let is_own = |end: LogEnd| end.cursor.incarnation == manifest.incarnation;
         let has_end = stored.is_some_and(|bytes| LogEnd::decode(&bytes).is_none_or(is_own));
@@ -211,13 +211,13 @@ impl Cluster {
 
     /// Compares a tree with its stored end. `opened` is its state before it could write anything.
     pub(super) async fn check_log_end(&self, tree: &Tree, opened: &LogProgress) -> Result<(), Error> {
-        if self.0.tenure.is_some() {
+        if self.0.context.node.is_some() {
             return Ok(());
         }
         let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
         let found = LogEnd::at(opened, tree.identity().origin());
         ends.last_batches.lock().note_opened(name.tag(), found.newest_own());
-        let (meta, key) = (self.0.meta.store(), keys::LOG_END.of(name));
+        let (meta, key) = (self.0.context.meta.clone(), keys::LOG_END.of(name));
         let bytes = meta.get(&key).await?.unwrap_or_default();
         ends.last_batches.lock().load(name.tag(), &bytes);
         // `discard_damaged_records` reports an end that cannot be decoded.
@@ -241,12 +241,13 @@ impl Cluster {
 
     /// Starts the task that stores the ends, and notices when lost writes are back.
     pub(super) fn watch_log_ends(&self) {
-        if self.0.tenure.is_some() {
+        if self.0.context.node.is_some() {
             return;
         }
         let inner = Arc::downgrade(&self.0);
-        let mut rounds = self.0.tasks.background_loop(STORE_EVERY).with_backoff(STORE_EVERY, LONGEST_RETRY);
-        self.0.tasks.spawn_until_stopped("ends of the logs", async move {
+        let mut rounds =
+            self.0.context.tasks.background_loop(STORE_EVERY).with_backoff(STORE_EVERY, LONGEST_RETRY);
+        self.0.context.tasks.spawn_until_stopped("ends of the logs", async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 cluster.note_recovered_logs().await;
                 // A failing metadata store also stops the clock, which health reports.
@@ -290,7 +291,7 @@ impl Cluster {
             return true;
         }
         let puts = changed.iter().map(|(name, end)| ends.put(name, end));
-        if let Err(error) = self.0.meta.store().commit(puts.collect()).await {
+        if let Err(error) = self.0.context.meta.commit(puts.collect()).await {
             tracing::debug!(%error, "cannot store the ends of the logs");
             return false;
         }
@@ -300,8 +301,9 @@ impl Cluster {
 
     /// Stores the end of each log, after the trees have stopped.
     pub(super) async fn store_final_log_ends(&self) {
-        if self.0.tenure.is_none() {
-            let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), self.store_log_ends()).await;
+        if self.0.context.node.is_none() {
+            let _stored =
+                tokio::time::timeout(self.0.context.limits.commit_deadline(), self.store_log_ends()).await;
         }
     }
 }
@@ -325,7 +327,7 @@ impl FindingSource for ShortenedLogs {
                 return Ok(false);
             }
             let end = LogEnd::of(&tree);
-            cluster.0.meta.store().commit(vec![ends.put(name, &end)]).await?;
+            cluster.0.context.meta.commit(vec![ends.put(name, &end)]).await?;
             stored.insert(name.clone(), Some(end.cursor));
             Ok(ends.shortened.lock().remove(name).is_some())
         })

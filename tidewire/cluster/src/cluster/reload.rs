@@ -1,24 +1,17 @@
 //! Applies a changed configuration while the cluster runs.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::small_map::SmallMap;
-use tokio::sync::MutexGuard;
-use tokio::time::timeout;
 
+use super::context::SiteContext;
 use super::handle::{Cluster, Inner};
 use super::reloaded::Reloaded;
 use crate::config::members::UnlistedTrees;
 use crate::config::{ClusterConfig, Peer, TreeConfig, needs_restart};
-
-/// How long a settings change waits for another one to finish.
-const SETTINGS_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Cluster {
     /// Applies a new configuration to the running site.
@@ -51,11 +44,11 @@ impl Cluster {
     fn reload_boxed(&self, config: ClusterConfig) -> BoxFuture<'_, Result<Reloaded, Error>> {
         Box::pin(async move {
             let config = config
-                .validate_with(&self.0.types)
+                .validate_with(&self.0.context.types)
                 .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
             self.reread_certificates().await;
-            let _one = self.0.reloading.lock().await;
-            if self.0.is_isolated {
+            let _one = self.0.context.reloading.lock().await;
+            if self.0.context.is_isolated {
                 tracing::info!("an isolated site reloads only its limits, tokens and certificates");
                 return Ok(Reloaded { settings: self.reload_limits(&config), ..Reloaded::default() });
             }
@@ -65,7 +58,7 @@ impl Cluster {
             self.reload_node(&config).await?;
             let settings = self.reload_limits(&config);
             self.take_over_list(&mut config).await?;
-            let running = self.0.config();
+            let running = self.0.context.config();
             let mut done =
                 Reloaded { needs_restart: needs_restart(&running, &config), settings, ..Reloaded::default() };
             let unlisted = self.0.tree_roll.lock().unlisted.clone();
@@ -78,12 +71,11 @@ impl Cluster {
             next.peers.clone_from(&config.peers);
             // Before there are new sources and sinks, which the old settings may forbid.
             reload_eviction(&config.trees, &mut next.trees, &mut done);
-            self.0.set_config(next.clone());
+            self.0.context.set_config(next.clone());
             for tree in &config.trees {
                 if !running.trees.iter().any(|known| known.name == tree.name) {
                     next.trees.push(tree.clone());
-                    self.0.set_config(next.clone());
-                    self.0.links.flows.know(tree);
+                    self.0.context.set_config(next.clone());
                     if let Err(error) = self.tree(&tree.name).await {
                         // Health reports a damaged tree, which must not hold up the other changes.
                         if self.0.is_damaged(&tree.name) {
@@ -91,14 +83,14 @@ impl Cluster {
                         }
                         // The next reload must treat it as new again.
                         next.trees.pop();
-                        self.0.set_config(next);
+                        self.0.context.set_config(next);
                         return Err(error);
                     }
                     done.trees.push(tree.name.clone());
                 }
             }
             self.apply_sinks_and_sources(&config, &mut done).await?;
-            let mut next = ClusterConfig::clone(&self.0.config());
+            let mut next = ClusterConfig::clone(&self.0.context.config());
             self.reload_flows(&config, &mut next, &mut done).await?;
             self.reload_interests(&config.trees, next, &mut done).await?;
             Ok(done)
@@ -110,7 +102,7 @@ impl Cluster {
         if config.unlisted == UnlistedTrees::default() {
             return Ok(config);
         }
-        let (kept, mut trees) = (self.0.tree_roll.lock().kept.clone(), self.0.config().trees.clone());
+        let (kept, mut trees) = (self.0.tree_roll.lock().kept.clone(), self.0.context.config().trees.clone());
         trees.retain(|tree| kept.contains(&tree.name));
         (config.unlisted.recorded, config.unlisted.stored) = (trees, Vec::new());
         if let Some(name) = config
@@ -124,20 +116,22 @@ impl Cluster {
             );
             return Err(Error::new(ErrorKind::Invalid, message));
         }
-        config.validate_with(&self.0.types).map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))
+        config
+            .validate_with(&self.0.context.types)
+            .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))
     }
 
     /// Applies `[limits]` and `[log]`, and returns the keys that have changed.
     fn reload_limits(&self, wanted: &ClusterConfig) -> Vec<String> {
-        let Inner { limits, logs, clock, links, .. } = &**self.0;
-        let mut next = ClusterConfig::clone(&self.0.config());
+        let (SiteContext { limits, clock, .. }, Inner { logs, links, .. }) = (&*self.0.context, &**self.0);
+        let mut next = ClusterConfig::clone(&self.0.context.config());
         let mut changed = next.reload_limits(wanted, limits);
         if self.0.tenure.is_none() {
             changed.extend(logs.reload(&mut next.log, &wanted.log));
         }
-        self.0.set_config(next);
+        self.0.context.set_config(next);
         if limits.memory.most() == 0 && changed.iter().any(|key| key == "limits.max_memory_bytes") {
-            crate::memory::hide(&self.0.metrics);
+            crate::memory::hide(&self.0.context.metrics);
         }
         // These components keep a copy of their limit. All others read the current value when they need it.
         clock.set_max_skew(limits.max_clock_skew());
@@ -161,11 +155,11 @@ impl Cluster {
         let mut new = wanted.named_transports();
         new.retain(|name, _| !next.transports.contains_key(name));
         for (name, settings) in new {
-            let transport = self.0.types.transport(&name, &settings)?;
+            let transport = self.0.context.types.transport(&name, &settings)?;
             self.0.links.start_transport(&name, transport).await?;
             done.settings.push(format!("transports.{name}"));
             next.transports.insert(name, settings);
-            self.0.set_config(next.clone());
+            self.0.context.set_config(next.clone());
         }
         Ok(())
     }
@@ -179,7 +173,7 @@ impl Cluster {
         for name in kept.union(&remembered).filter(|name| lists(name)) {
             self.catalog().forget_kept_tree(name).await?;
         }
-        let running = self.0.config();
+        let running = self.0.context.config();
         let others: Vec<TreeConfig> =
             running.trees.iter().filter(|tree| !lists(&tree.name)).cloned().collect();
         let gone = others.iter().map(|tree| tree.name.clone()).filter(|name| !kept.contains(name)).collect();
@@ -233,10 +227,10 @@ impl Cluster {
                 probed.push(tree);
             }
         }
-        self.0.set_config(next.clone());
+        self.0.context.set_config(next.clone());
         self.0.bound_logs();
         for tree in probed {
-            self.0.links.probe(tree, &self.0.random).await?;
+            self.0.links.probe(tree).await?;
         }
         Ok(())
     }
@@ -260,7 +254,7 @@ impl Cluster {
             match held {
                 Ok(changed) => {
                     known.interest.clone_from(&tree.interest);
-                    self.0.set_config(next.clone());
+                    self.0.context.set_config(next.clone());
                     done.interests.extend(changed.then(|| tree.name.clone()));
                 }
                 Err(error) => first = first.and(Err(error)),
@@ -277,13 +271,14 @@ impl Cluster {
         let (name, cluster) = (TreeName::new(&tree.name)?, self.clone());
         let what = format!("holding keys of {name}");
         let hold = async move {
-            let Inner { links, random, .. } = &**cluster.0;
-            links
-                .hold(&name, interest, random)
+            cluster
+                .0
+                .links
+                .hold(&name, interest)
                 .await
                 .inspect(|_| cluster.interests().forget_pending_interest(&name))
         };
-        self.0.tasks.finish(what, hold).await
+        self.0.context.tasks.finish(what, hold).await
     }
 
     async fn reload_peers(&self, before: &[Peer], wanted: &[Peer], done: &mut Reloaded) -> Result<(), Error> {
@@ -291,7 +286,7 @@ impl Cluster {
         let listed = self.list_peers(before, wanted, done).await;
         let reread = links.reread_mailbox_secrets().await.map(|peers| done.changed.extend(peers));
         // Reconnect even after a failure, because the earlier changes have closed links.
-        links.connect(&self.0.random).await?;
+        links.connect().await?;
         // Release the logs of trees that a peer no longer receives.
         done.freed_bytes += links.release_unlisted().await?;
         listed.and(reread)
@@ -323,32 +318,6 @@ impl Cluster {
             }
         }
         Ok(())
-    }
-}
-
-impl Inner {
-    /// Locks the settings for one change. Gives up with `Busy` after a second, because replacing a sink can take several.
-    pub(super) async fn lock_settings(&self) -> Result<MutexGuard<'_, ()>, Error> {
-        timeout(SETTINGS_LOCK_TIMEOUT, self.reloading.lock()).await.map_err(|_| {
-            Error::new(ErrorKind::Busy, "another settings change is in progress; try again in a moment")
-                .caused_by_timeout()
-        })
-    }
-
-    /// The configuration that runs.
-    pub(super) fn config(&self) -> Arc<ClusterConfig> {
-        self.config.lock().clone()
-    }
-
-    pub(super) fn set_config(&self, config: ClusterConfig) {
-        *self.config.lock() = Arc::new(config);
-        self.homes.wake();
-    }
-
-    /// Changes the configuration that runs.
-    pub(super) fn change_config(&self, change: impl FnOnce(&mut ClusterConfig)) {
-        change(Arc::make_mut(&mut *self.config.lock()));
-        self.homes.wake();
     }
 }
 

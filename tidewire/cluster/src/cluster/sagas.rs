@@ -115,7 +115,7 @@ impl SagaHost for ClusterSagas {
     }
 
     fn now_ms(&self) -> u64 {
-        let clock = &self.0.0.clock;
+        let clock = &self.0.0.context.clock;
         clock.shown_millis().max(clock.last().millis())
     }
 
@@ -129,7 +129,7 @@ impl SagaHost for ClusterSagas {
 
     async fn transact(&self, parts: Vec<SagaPart>) -> Result<Version, Error> {
         let parts: Vec<PartTransaction> = parts.into_iter().map(part_transaction).collect();
-        Ok(self.0.0.coordinator.transact(parts).await?.version)
+        Ok(self.0.0.context.coordinator.transact(parts).await?.version)
     }
 }
 

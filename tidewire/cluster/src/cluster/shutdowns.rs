@@ -107,13 +107,13 @@ impl Cluster {
     /// Loads the counts of earlier shutdowns into the status and the metrics.
     pub(super) async fn recall_shutdowns(&self) -> Result<(), Error> {
         let stored = &self.0.shutdowns.stored;
-        stored.load(self.0.meta.store(), keys::SHUTDOWNS.key().to_owned()).await?;
+        stored.load(self.0.context.meta.clone(), keys::SHUTDOWNS.key().to_owned()).await?;
         self.add_to_counters(stored.get().total);
         Ok(())
     }
 
     fn add_to_counters(&self, work: AbandonedWork) {
-        let counters = SiteSeries::new(&self.0.metrics, []).abandoned;
+        let counters = SiteSeries::new(&self.0.context.metrics, []).abandoned;
         for (kind, count) in work.by_kind() {
             counters.with(kind).inc_by(count);
         }
@@ -144,11 +144,12 @@ impl Cluster {
         };
         log_abandoned(abandoned);
         self.add_to_counters(abandoned);
-        let (before, stopped_ms) = (*history.stored.lock(), self.0.clock.wall_millis());
+        let (before, stopped_ms) = (*history.stored.lock(), self.0.context.clock.wall_millis());
         let last =
             (abandoned != AbandonedWork::default()).then_some(ShutdownReport { stopped_ms, abandoned });
         *history.stored.lock() = StoredShutdowns { total: before.total.plus(abandoned), last };
-        let stored = tokio::time::timeout(self.0.limits.commit_deadline(), history.stored.flush(Vec::new()));
+        let stored =
+            tokio::time::timeout(self.0.context.limits.commit_deadline(), history.stored.flush(Vec::new()));
         let timed_out = |_| Err(Error::new(ErrorKind::Unavailable, "the metadata store does not respond"));
         if let Err(error) = stored.await.unwrap_or_else(timed_out) {
             tracing::warn!(%error, "cannot store what the shutdown abandoned; the next start will not show it");

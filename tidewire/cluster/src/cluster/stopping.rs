@@ -3,7 +3,7 @@
 //! Each of them closes the trees, then the metadata, and unlocks the data directory last. The end of the runtime only
 //! closes the trees, and leaves the rest to a later shutdown or drop.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all, join3};
@@ -24,22 +24,20 @@ const CLOSING_TIME: Duration = Duration::from_secs(6);
 /// How far a site has stopped.
 #[derive(Default)]
 pub(super) struct StopState {
-    /// Why the trees are closed.
-    pub(super) cause: OnceLock<CloseCause>,
     /// The result of the shutdown's drain, which all callers share.
     drained: tokio::sync::OnceCell<Result<(), Error>>,
 }
 
 impl Inner {
     fn close_trees(&self, cause: CloseCause) {
-        let cause = *self.stopping.cause.get_or_init(|| cause);
+        let cause = *self.context.close_cause.get_or_init(|| cause);
         self.trees.iter().for_each(|tree| tree.close(cause));
     }
 
     /// Closes the trees without waiting, and without a runtime.
     fn abandon(&self, cause: CloseCause) {
         self.close_trees(cause);
-        self.tasks.stop();
+        self.context.tasks.stop();
         if let Some(tenure) = &self.tenure {
             tenure.ownership.resign(Error::new(ErrorKind::Unavailable, "the cluster was dropped"));
         }
@@ -52,24 +50,24 @@ impl Inner {
             tracing::warn!(%error, "the metadata store did not close cleanly; nothing acknowledged is lost");
         }
         // If a write hangs in the disk, the directory stays locked until it returns.
-        let access = self.directory.access.clone();
-        let _stuck = timeout(CLOSING_TIME, self.tasks.blocking(move || access.release())).await;
+        let access = self.directory_access.clone();
+        let _stuck = timeout(CLOSING_TIME, self.context.tasks.blocking(move || access.release())).await;
     }
 }
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        if self.stopping.cause.get().is_none() {
-            if !self.tasks.stop_token().is_cancelled() {
-                tracing::warn!(cluster = %self.id,
+        if self.context.close_cause.get().is_none() {
+            if !self.context.tasks.stop_token().is_cancelled() {
+                tracing::warn!(cluster = %self.context.id,
                     "dropped without shutdown; no acknowledged write is lost, but the next start replays more of the log");
             }
-            self.tasks.abort();
+            self.context.tasks.abort();
             self.abandon(CloseCause::Dropped);
         }
         if let Meta::Own(store) = &self.meta {
             // Handles of trees would keep the file open. The directory stays locked until it is closed.
-            store.close_in_background(self.directory.access.clone());
+            store.close_in_background(self.directory_access.clone());
         }
     }
 }
@@ -78,7 +76,7 @@ impl Cluster {
     /// Closes the site when the current runtime ends, which takes its links with it.
     pub(super) fn close_with_runtime(&self) {
         let site = Arc::downgrade(&self.0);
-        watch_runtime(&self.0.tasks, move || {
+        watch_runtime(&self.0.context.tasks, move || {
             if let Some(site) = site.upgrade() {
                 site.abandon(CloseCause::RuntimeGone);
             }
@@ -111,16 +109,17 @@ impl Cluster {
 
     /// Finishes the work in progress, ends the tasks, and stores the final positions.
     async fn drain(&self) -> Result<(), Error> {
-        if self.0.stopping.cause.get().is_some() {
+        if self.0.context.close_cause.get().is_some() {
             return Ok(());
         }
-        let (budget, began, lone_parts) = (self.0.limits.drain_budget(), Instant::now(), self.lone_parts());
+        let (budget, began, lone_parts) =
+            (self.0.context.limits.drain_budget(), Instant::now(), self.lone_parts());
         let left = || budget.saturating_sub(began.elapsed()).max(STEP_MINIMUM.min(budget));
         // Handlers come first, because acknowledging an item is a write.
         join_all(self.trees().iter().map(|tree| tree.consumer_admin().stop_handlers(budget))).await;
-        self.0.links.begin_stop();
+        self.0.context.begin_draining();
         self.0.sources.stop().await;
-        self.0.coordinator.stop(left()).await;
+        self.0.context.coordinator.stop(left()).await;
         let trees = self.trees();
         join_all(trees.iter().map(|tree| tree.drain(left()))).await;
         let standbys = self.standby_sinks();
@@ -137,23 +136,23 @@ impl Cluster {
                 tree.snapshot_before_stop().await;
             }
         }
-        if timeout(left().max(CLOSING_TIME), self.0.tasks.join()).await.is_err() || is_stuck {
+        if timeout(left().max(CLOSING_TIME), self.0.context.tasks.join()).await.is_err() || is_stuck {
             tracing::warn!(
                 "timed out waiting for background work at shutdown; no acknowledged write is lost"
             );
-            self.0.tasks.abort();
+            self.0.context.tasks.abort();
         }
         self.record_shutdown(&standbys).await;
         self.store_final_log_ends().await;
         self.forget_lone_parts(lone_parts).await;
-        self.0.clock.close().await
+        self.0.context.clock.close().await
     }
 
     #[inline(never)]
     pub(super) fn stop_now(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             join_all(self.trees().iter().map(Tree::kill)).await;
-            self.0.tasks.abort_and_join().await;
+            self.0.context.tasks.abort_and_join().await;
             self.0.close_trees(CloseCause::Aborted);
             self.0.release_directory().await;
         })

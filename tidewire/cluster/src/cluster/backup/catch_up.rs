@@ -73,7 +73,7 @@ impl<'a> Restoration<'a> {
             }
         }
         let Some(mark) = meta.get(keys::RESTORED.key()).await? else { return Ok(()) };
-        let (mark, config) = (String::from_utf8_lossy(&mark), self.cluster.0.config());
+        let (mark, config) = (String::from_utf8_lossy(&mark), self.cluster.0.context.config());
         self.state.lost.lock().recall(&mark, &config.trees);
         if !mark.starts_with(STARTED) {
             let started = self.state.lost.lock().mark(STARTED);
@@ -86,7 +86,7 @@ impl<'a> Restoration<'a> {
 
     /// Stores that the restore ends now. Streams then continue in new epochs, also after a restart.
     async fn record_restore_end(self) -> Result<(), Error> {
-        let end = self.cluster.0.clock.last();
+        let end = self.cluster.0.context.clock.last();
         let change = MetaChange::put(keys::RESTORE_END.key(), end.get().to_le_bytes().to_vec());
         self.meta.store().commit(vec![change]).await?;
         *self.state.end.lock() = end;
@@ -191,9 +191,9 @@ impl<'a> Restoration<'a> {
             "this site was restored from a backup or is rejoining, and accepts no writes until it has heard from its peers"
         );
         let (inner, mut rounds) =
-            (std::sync::Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(LOOK));
+            (std::sync::Arc::downgrade(&self.cluster.0), self.cluster.0.context.tasks.background_loop(LOOK));
         let mut seals = OldSeals::of(self.cluster);
-        self.cluster.0.tasks.spawn("catch up after a restore", async move {
+        self.cluster.0.context.tasks.spawn("catch up after a restore", async move {
             let mut requests = WriteRequests::default();
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };

@@ -118,7 +118,7 @@ impl Restoration<'_> {
                 }
             }
         };
-        self.cluster.0.tasks.spawn_until_stopped("older logs", rounds);
+        self.cluster.0.context.tasks.spawn_until_stopped("older logs", rounds);
     }
 }
 

@@ -74,11 +74,11 @@ impl Restoration<'_> {
         if self.catching_up().is_none() {
             return Ok(());
         }
-        let (config, peers) = (self.cluster.0.config(), self.read_peers(&[]).await?.show());
+        let (config, peers) = (self.cluster.0.context.config(), self.read_peers(&[]).await?.show());
         let stored = self.cluster.0.stored_trees();
         if config.trees.iter().any(|tree| !stored.contains(&tree.name)) {
             let peers: Vec<Peer> = peers.iter().filter_map(|member| member.peer.clone()).collect();
-            self.links.accept_early_offers(&self.cluster.0.tasks, &peers).await?;
+            self.links.accept_early_offers(&self.cluster.0.context.tasks, &peers).await?;
         }
         let calls: Vec<_> = config.trees.iter().map(|tree| self.prepare_opening(tree, &peers)).collect();
         join_all(calls).await.into_iter().collect()
@@ -258,7 +258,7 @@ impl Restoration<'_> {
 
     /// Returns the generator from which a tree takes the incarnation of a new log.
     pub(in crate::cluster) fn random_for_log(self, tree: &str) -> Random {
-        let random = self.cluster.0.random.fork();
+        let random = self.cluster.0.context.random.fork();
         match self.state.lost.lock().incarnations.get(tree) {
             Some(incarnation) => random.with_id(incarnation.get()),
             None => random,
@@ -288,7 +288,7 @@ impl Restoration<'_> {
         for name in lost.incarnations.keys().filter(|name| !self.cluster.0.is_damaged(name)) {
             if lost.failed.contains_key(name) {
                 // The tree may be deleted until this lock is held.
-                let _one = self.cluster.0.lock_settings().await?;
+                let _one = self.cluster.0.context.lock_settings().await?;
                 let Some(settings) = self.state.lost.lock().failed.get(name).cloned() else { continue };
                 if let Err(error) = self.cluster.start_tree(settings).await {
                     waits.push(format!(

@@ -50,7 +50,8 @@ impl Restoration<'_> {
         };
         let invalid = |error: Error| Error::new(ErrorKind::Invalid, format!("{}: {error}", path.display()));
         let (file, mut missing) = (Members::read(path)?, Members::default());
-        let (config, meta, catalog) = (self.cluster.0.config(), self.meta.store(), self.cluster.catalog());
+        let (config, meta, catalog) =
+            (self.cluster.0.context.config(), self.meta.store(), self.cluster.catalog());
         for site in &file.retired {
             let id = ClusterId::new(site).map_err(invalid)?;
             // A stored notice may be a later readmission.
@@ -93,7 +94,7 @@ impl Restoration<'_> {
     /// Adds the trees that the configuration names and the site still lacks, as if they were listed. The running
     /// configuration is then valid without the file.
     pub(in crate::cluster) async fn adopt_named_trees(self) -> Result<(), Error> {
-        let (inner, config) = (&self.cluster.0, self.cluster.0.config());
+        let (inner, config) = (&self.cluster.0, self.cluster.0.context.config());
         inner.tree_roll.lock().named = config.named_trees();
         if config.unlisted == UnlistedTrees::default() {
             return Ok(());
@@ -107,15 +108,15 @@ impl Restoration<'_> {
                 .map_err(|error| invalid(format!("{}: {error}", Members::FILE)))?;
         }
         self.adopt_members(Members { trees, ..Members::default() }).await?;
-        inner.change_config(|config| config.unlisted = UnlistedTrees::default());
-        let config = ClusterConfig::clone(&inner.config());
-        config.validate_with(&inner.types).map(drop).map_err(|error| invalid(error.to_string()))
+        inner.context.change_config(|config| config.unlisted = UnlistedTrees::default());
+        let config = ClusterConfig::clone(&inner.context.config());
+        config.validate_with(&inner.context.types).map(drop).map_err(|error| invalid(error.to_string()))
     }
 
     /// Returns the stored, configured and `added` peers. This works before the links have loaded theirs.
     pub(super) async fn read_peers(self, added: &[Peer]) -> Result<PeerRegistry, Error> {
         let mut roll = PeerRegistry::read(self.meta.store().as_ref()).await?;
-        for peer in self.cluster.0.config().peers.iter().chain(added) {
+        for peer in self.cluster.0.context.config().peers.iter().chain(added) {
             roll.list(&ClusterId::new(&peer.id)?, Some(peer.clone()));
         }
         Ok(roll)

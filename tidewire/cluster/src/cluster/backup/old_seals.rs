@@ -122,8 +122,8 @@ impl OldSeals {
             if excluded.contains(site) && !confirmed.contains(site) {
                 cluster
                     .0
+                    .context
                     .meta
-                    .store()
                     .commit(vec![MetaChange::put(keys::UNCHECKED_SEAL.of(site), "1")])
                     .await?;
                 unchecked.sites.lock().insert(site.clone());
@@ -144,7 +144,7 @@ pub(in crate::cluster) struct UncheckedSeals {
 
 impl UncheckedSeals {
     pub(super) async fn load(&self, cluster: &Cluster) -> Result<(), Error> {
-        let stored = cluster.0.meta.store().list(keys::UNCHECKED_SEAL.prefix()).await?;
+        let stored = cluster.0.context.meta.list(keys::UNCHECKED_SEAL.prefix()).await?;
         let sites = stored
             .into_iter()
             .filter_map(|(key, _)| ClusterId::new(key.strip_prefix(keys::UNCHECKED_SEAL.prefix())?).ok());
@@ -157,7 +157,7 @@ impl UncheckedSeals {
         let _turn = self.turn.lock().await;
         let is_listed = self.sites.lock().contains(site);
         if is_listed {
-            cluster.0.meta.store().commit(vec![MetaChange::delete(keys::UNCHECKED_SEAL.of(site))]).await?;
+            cluster.0.context.meta.commit(vec![MetaChange::delete(keys::UNCHECKED_SEAL.of(site))]).await?;
             self.sites.lock().remove(site);
         }
         Ok(())

@@ -27,11 +27,11 @@ const MARK: &str = keys::BACKUP_MARK.key();
 impl Cluster {
     /// Returns the mark of this data directory, and creates it for the first backup.
     pub(super) async fn backup_mark(&self) -> Result<Bytes, Error> {
-        let (_one, meta) = (self.0.backups.marking.lock().await, self.0.meta.store());
+        let (_one, meta) = (self.0.backups.marking.lock().await, self.0.context.meta.clone());
         if let Some(mark) = meta.get(MARK).await? {
             return Ok(mark);
         }
-        let mark = Bytes::from(format!("{:016x}", self.0.random.next_u64()));
+        let mark = Bytes::from(format!("{:016x}", self.0.context.random.next_u64()));
         meta.commit(vec![MetaChange::put(MARK, mark.clone())]).await?;
         Ok(mark)
     }
@@ -88,7 +88,7 @@ impl Cluster {
         let is_foreign = stored(MARK).is_some_and(|other| other != mark);
         let refuse_foreign = || refuse(&format!("another data directory of a site named {id}"));
         let refuse_lacking = |tree: &str| refuse(&format!("a tree that this site lacks ({tree})"));
-        let (meta, restore_end) = (self.0.meta.store(), keys::RESTORE_END.key());
+        let (meta, restore_end) = (self.0.context.meta.clone(), keys::RESTORE_END.key());
         if meta.get(restore_end).await?.is_none_or(|end| stored(restore_end) == Some(&end)) {
             if is_foreign {
                 return refuse_foreign();

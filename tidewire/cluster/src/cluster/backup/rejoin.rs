@@ -141,7 +141,7 @@ impl Restoration<'_> {
     async fn wait_for_answers(self) -> Result<(Members, Vec<(TreeConfig, Incarnation)>), Error> {
         let mut file = self.missing_members().await?;
         let (stored, mut trees) = (self.cluster.0.stored_trees(), Vec::new());
-        for settings in &self.cluster.0.config().trees {
+        for settings in &self.cluster.0.context.config().trees {
             if !stored.contains(&settings.name) {
                 trees.push((settings.clone(), None));
             } else if let Some(refused) = self.links.recreated_log(&TreeName::new(&settings.name)?) {
@@ -150,7 +150,7 @@ impl Restoration<'_> {
             }
         }
         let (interruption, retries) =
-            (self.cluster.0.tree_metrics.replay_monitor().interruption(), RetryLog::default());
+            (self.cluster.0.context.tree_metrics.replay_monitor().interruption(), RetryLog::default());
         let mut unreadable = None;
         loop {
             if self.active_peers(&file).await?.is_empty() {
@@ -191,7 +191,7 @@ impl Restoration<'_> {
         let added = missing.trees.iter().filter(|tree| !stored.contains(&tree.name));
         let trees: Vec<_> = listed.iter().cloned().chain(added.map(|tree| (tree.clone(), None))).collect();
         if !trees.is_empty() {
-            self.links.accept_early_offers(&self.cluster.0.tasks, &peers).await?;
+            self.links.accept_early_offers(&self.cluster.0.context.tasks, &peers).await?;
         }
         let calls: Vec<_> =
             trees.iter().map(|(tree, refused)| self.ask_all(tree, &peers, *refused)).collect();
@@ -233,11 +233,11 @@ impl Restoration<'_> {
     /// Fails if a tree has accepted writes since its log was recreated. No other site has those.
     async fn check_no_own_writes(self, settings: &TreeConfig) -> Result<(), Error> {
         let (name, tree) = (&settings.name, self.cluster.catalog().open_tree(settings).await?);
-        tree.drain(self.cluster.0.limits.drain_budget()).await;
+        tree.drain(self.cluster.0.context.limits.drain_budget()).await;
         let count = tree.tails().covered();
         self.cluster.0.trees.remove(name);
         self.cluster.catalog().close_files(&tree).await?;
-        self.cluster.0.metrics.remove_tree(name);
+        self.cluster.0.context.metrics.remove_tree(name);
         if count == 0 {
             return Ok(());
         }

@@ -41,7 +41,7 @@ fn next_time(now: i64, taken: &[i64]) -> i64 {
 
 impl Cluster {
     fn wall_seconds(&self) -> i64 {
-        i64::try_from(self.0.clock.wall_millis() / 1_000).unwrap_or_default()
+        i64::try_from(self.0.context.clock.wall_millis() / 1_000).unwrap_or_default()
     }
 
     /// Returns the name that a backup gets now, unless it is taken.
@@ -59,7 +59,7 @@ impl Cluster {
         let written = self.write_backup(&name, self.backup_destination(&name)?).await;
         if written.is_ok() {
             self.remove_old_backups(&times).await;
-        } else if self.0.config().backup.store.is_none() {
+        } else if self.0.context.config().backup.store.is_none() {
             // An empty folder would pass for the newest backup. In a store, a failed commit may still take effect.
             let failed = self.backup_destination(&name)?;
             if matches!(failed.read_list().await, Ok(None)) {

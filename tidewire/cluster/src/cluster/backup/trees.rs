@@ -121,7 +121,7 @@ impl Cluster {
     }
 
     async fn partner_records(&self, trees: &[Tree]) -> Result<Vec<Option<Bytes>>, Error> {
-        let (meta, mut records) = (self.0.meta.store(), Vec::new());
+        let (meta, mut records) = (self.0.context.meta.clone(), Vec::new());
         for tree in trees {
             records.push(meta.get(&keys::PARTNERS.of(tree.identity().tree.as_str())).await?);
         }
@@ -149,7 +149,7 @@ impl Cluster {
         let key = keys::TREE.of(name);
         remove_files(writing, name);
         records.remove(&key);
-        let record = self.0.meta.store().get(&key).await?;
+        let record = self.0.context.meta.get(&key).await?;
         let mut copied = self.copy_files(tree, &captured.files, writing).await;
         if copied.is_ok() && !self.serves(tree) {
             copied = Err(Error::new(ErrorKind::NotFound, format!("tree {name} was deleted")));
@@ -197,7 +197,7 @@ impl Cluster {
     /// Whether this very tree is neither being created nor deleted. A cluster that stops serves its trees to the end.
     fn serves(&self, tree: &Tree) -> bool {
         let name = tree.identity().tree.as_str();
-        let is_stopping = self.stop_token().is_cancelled() || self.0.links.is_stopping();
+        let is_stopping = self.0.context.is_stopping();
         let found = self.find_tree(name).filter(|_| self.0.links.consumers_of(name).is_some());
         is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
     }

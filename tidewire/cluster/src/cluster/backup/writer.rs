@@ -73,7 +73,7 @@ impl Cluster {
             let resumed = matches!(assignment, Assignment::Resume);
             if let Assignment::Run(earlier) = assignment {
                 let (cluster, job, name) = (self.clone(), job.clone(), name.clone());
-                self.0.tasks.spawn(format!("backup {name}"), async move {
+                self.0.context.tasks.spawn(format!("backup {name}"), async move {
                     let path = destination.location();
                     let backup = async {
                         let written = if is_dated {
@@ -101,10 +101,10 @@ impl Cluster {
 
     /// Returns the place for the backup `name`. A store is reopened each time, so it uses the current credentials.
     pub(super) fn backup_destination(&self, name: &str) -> Result<Box<dyn BackupDestination>, Error> {
-        let config = self.0.config();
+        let config = self.0.context.config();
         if let Some(store) = &config.backup.store {
-            let store = self.0.types.open_store(&config, store)?.store;
-            let (random, stop) = (self.0.random.fork(), self.0.tasks.stop_token());
+            let store = self.0.context.types.open_store(&config, store)?.store;
+            let (random, stop) = (self.0.context.random.fork(), self.0.context.tasks.stop_token());
             return Ok(Box::new(StoreBackup::new(store, self.id().as_str(), name, random, stop)));
         }
         let Some(root) = &config.backup.dir else {
@@ -112,10 +112,11 @@ impl Cluster {
                 "backup.dir is not set; set it, or backup.store, in the configuration and restart the node";
             return Err(Error::new(ErrorKind::Invalid, message));
         };
-        let backup = DirectoryBackup::new(self.0.disk.clone(), self.0.tasks.clone(), root.join(name));
+        let backup =
+            DirectoryBackup::new(self.0.context.disk.clone(), self.0.context.tasks.clone(), root.join(name));
         // The backup stops before the site is low on space, and so well before it refuses writes.
-        let space = &self.0.limits.disk;
-        Ok(Box::new(backup.sparing(self.0.directory.root.clone(), space.reserved() + space.margin())))
+        let space = &self.0.context.limits.disk;
+        Ok(Box::new(backup.sparing(self.0.context.directory.root.clone(), space.reserved() + space.margin())))
     }
 
     pub(super) async fn write_backup(
@@ -124,7 +125,7 @@ impl Cluster {
         mut destination: Box<dyn BackupDestination>,
     ) -> Result<BackupProgress, Error> {
         let (path, began) = (destination.location(), Instant::now());
-        if self.0.meta.store().get(keys::RESTORED.key()).await?.is_some() {
+        if self.0.context.meta.get(keys::RESTORED.key()).await?.is_some() {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
@@ -151,11 +152,11 @@ impl Cluster {
         let is_replacing = previous.is_some();
         let check_losses = || if is_replacing { self.check_nothing_is_lost(&path) } else { Ok(()) };
         check_losses()?;
-        let mut writing = BackupWriter::new(destination, previous.as_deref(), self.0.tasks.clone());
+        let mut writing = BackupWriter::new(destination, previous.as_deref(), self.0.context.tasks.clone());
         writing.find_shareable_files(self.id().as_str()).await;
         // A peer may reveal a loss while the files are being copied.
         let finished = match self.copy_all(&mut writing).await.and_then(|()| check_losses()) {
-            Ok(()) => writing.finish(self.id().to_string(), self.0.clock.wall_millis()).await,
+            Ok(()) => writing.finish(self.id().to_string(), self.0.context.clock.wall_millis()).await,
             Err(error) => Err(error),
         };
         if finished.is_err() {
@@ -183,7 +184,7 @@ impl Cluster {
     }
 
     async fn copy_all(&self, writing: &mut BackupWriter) -> Result<(), Error> {
-        let meta = self.0.meta.store();
+        let meta = self.0.context.meta.clone();
         let mut entries = meta.list("").await?;
         entries.retain(|(key, _)| BackupRule::of(key) == BackupRule::BeforeLog);
         // Use each tree's records from the time of its copy, so that the backup never names a tree without its files.
@@ -198,11 +199,12 @@ impl Cluster {
     /// Returns the `VERSION` file of a restored directory. Even a backup of a node with `[site]` restores to an
     /// ordinary one.
     fn restored_version(&self) -> Result<Vec<u8>, Error> {
-        if self.0.config().site.is_some() {
+        if self.0.context.config().site.is_some() {
             return Ok(format!("{VERSION_WITH_FEATURES}\n").into_bytes());
         }
-        let path = self.0.directory.root.join("VERSION");
-        read_whole(self.0.disk.as_ref(), &path).map_err(|error| io_error("cannot be read", &path, error))
+        let path = self.0.context.directory.root.join("VERSION");
+        read_whole(self.0.context.disk.as_ref(), &path)
+            .map_err(|error| io_error("cannot be read", &path, error))
     }
 }
 

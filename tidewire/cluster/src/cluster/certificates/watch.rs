@@ -13,6 +13,7 @@ use tidewire_core::tasks::BackgroundLoop;
 
 use super::sink_files::{Reread, WatchedSinkFiles};
 use super::{expiry_phrase, seconds_left};
+use crate::cluster::context::SiteContext;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::config::SinkConfig;
 use crate::metrics::CertificateSeries;
@@ -77,7 +78,7 @@ impl Cluster {
     /// Watches the files of a sink that has just been started with these settings.
     pub(in crate::cluster) async fn watch_sink_files(&self, sink: &SinkConfig) {
         let (Ok(tree), Ok(name)) = (TreeName::new(&sink.tree), SinkName::new(&sink.name)) else { return };
-        let Inner { certificates: watch, tasks, .. } = &**self.0;
+        let (watch, tasks) = (&self.0.certificates, &self.0.context.tasks);
         let Some(files) = sink.files() else {
             watch.sinks.lock().remove(&(tree, name));
             return;
@@ -95,7 +96,7 @@ impl Cluster {
         let watch = &self.0.certificates;
         let listeners = [watch.links.get().cloned(), watch.https.lock().clone(), watch.redis.lock().clone()];
         for certificate in listeners.into_iter().flatten() {
-            if self.0.tasks.blocking(move || renew_now(&*certificate)).await.is_err() {
+            if self.0.context.tasks.blocking(move || renew_now(&*certificate)).await.is_err() {
                 return; // the site is stopping
             }
         }
@@ -103,7 +104,8 @@ impl Cluster {
     }
 
     async fn reread_sink_files(&self, which: Reread) {
-        let Inner { certificates: watch, tasks, sinks, reloading, .. } = &**self.0;
+        let (watch, sinks) = (&self.0.certificates, &self.0.sinks);
+        let SiteContext { tasks, reloading, .. } = &*self.0.context;
         // Forget removed sinks, but not during a change of settings, when a sink is briefly missing.
         if let Ok(_no_change) = reloading.try_lock() {
             watch.sinks.lock().retain(|(tree, name), _| sinks.handle(tree, name).is_ok());
@@ -146,7 +148,7 @@ impl Cluster {
 
     /// Returns a health problem for each certificate that expires soon or does not work, and each refused renewal.
     pub(in crate::cluster) fn certificate_troubles(&self) -> Vec<HealthProblem> {
-        let (links, now_ms) = (&self.0.links, self.0.links.wall.now_millis());
+        let (links, now_ms) = (&self.0.links, self.0.context.wall.now_millis());
         let mut troubles: Vec<HealthProblem> = links.certificate_trouble().into_iter().collect();
         for (usage, report) in self.certificate_reports() {
             let is_links = matches!(usage, CertificateUse::Links);
@@ -179,7 +181,7 @@ impl Cluster {
 
     /// Sets the gauge of each use to the time until its first certificate expires.
     pub(in crate::cluster) fn show_certificates(&self) {
-        let now_ms = self.0.links.wall.now_millis();
+        let now_ms = self.0.context.wall.now_millis();
         let reports = self.certificate_reports();
         let mut gauges =
             SmallMap::from_iter(self.0.links.certificate_seconds_left().map(|left| ([""; 3], left)));
@@ -188,9 +190,9 @@ impl Cluster {
             gauges.extend(first.map(|left| (usage.labels(), left)));
         }
         for (labels, left) in &gauges {
-            CertificateSeries::new(&self.0.metrics, *labels).seconds_left.set(*left);
+            CertificateSeries::new(&self.0.context.metrics, *labels).seconds_left.set(*left);
         }
-        CertificateSeries::GROUP.retain(&self.0.metrics, &Vec::from_iter(gauges.into_keys()));
+        CertificateSeries::GROUP.retain(&self.0.context.metrics, &Vec::from_iter(gauges.into_keys()));
     }
 }
 

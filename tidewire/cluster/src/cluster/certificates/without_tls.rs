@@ -21,7 +21,7 @@ impl Cluster {
 
     pub(in crate::cluster) fn show_certificates(&self) {
         if let Some(seconds) = self.0.links.certificate_seconds_left() {
-            CertificateSeries::new(&self.0.metrics, [""; 3]).seconds_left.set(seconds);
+            CertificateSeries::new(&self.0.context.metrics, [""; 3]).seconds_left.set(seconds);
         }
     }
 }

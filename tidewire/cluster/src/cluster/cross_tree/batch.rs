@@ -74,6 +74,6 @@ impl Cluster {
             };
             found.push((tree, batch));
         }
-        self.0.coordinator.commit(found).await
+        self.0.context.coordinator.commit(found).await
     }
 }

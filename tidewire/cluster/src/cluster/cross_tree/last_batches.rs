@@ -70,7 +70,7 @@ impl Cluster {
         let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
         let is_searched = ends.last_batches.lock().searched.contains(&name.tag());
         if !is_searched
-            && self.0.tenure.is_none()
+            && self.0.context.node.is_none()
             && tree.has_cross_tree_feature()
             && !ends.is_shortened(name)
         {

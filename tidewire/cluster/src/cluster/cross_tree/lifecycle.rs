@@ -11,7 +11,7 @@ use crate::cluster::handle::Cluster;
 impl Cluster {
     /// Checks that the trees of the last batches still exist. Opening a missing one would create an empty tree.
     pub(in crate::cluster) fn check_trees_of_last_batches(&self) -> Result<(), Error> {
-        let needed = self.0.coordinator.trees_to_recover();
+        let needed = self.0.context.coordinator.trees_to_recover();
         if needed.is_empty() {
             return Ok(());
         }
@@ -20,8 +20,10 @@ impl Cluster {
         else {
             return Ok(());
         };
-        let advice =
-            format!("move its directory back to {}", self.0.directory.tree(missing.as_str()).display());
+        let advice = format!(
+            "move its directory back to {}",
+            self.0.context.directory.tree(missing.as_str()).display()
+        );
         Err(Error::new(ErrorKind::Refused, self.start_refusal(missing.as_str(), "has no files", &advice)))
     }
 
@@ -31,7 +33,7 @@ impl Cluster {
     /// does not serve a tree that was removed from its configuration.
     pub(in crate::cluster) async fn complete_last_batches(&self) -> Result<(), Error> {
         let mut opened = Vec::new();
-        for name in self.0.coordinator.trees_to_recover() {
+        for name in self.0.context.coordinator.trees_to_recover() {
             let tree = self.catalog().open_unconfigured_tree(name.as_str()).await;
             if self.0.is_damaged(name.as_str()) {
                 continue;
@@ -48,13 +50,13 @@ impl Cluster {
             })?;
             opened.push(tree);
         }
-        self.0.coordinator.finish_recovery().await?;
+        self.0.context.coordinator.finish_recovery().await?;
         for tree in opened {
             let name = tree.identity().tree.as_str();
-            tree.drain(self.0.limits.drain_budget()).await;
+            tree.drain(self.0.context.limits.drain_budget()).await;
             self.0.trees.remove(name);
             self.catalog().close_files(&tree).await?;
-            self.0.metrics.remove_tree(name);
+            self.0.context.metrics.remove_tree(name);
         }
         Ok(())
     }
@@ -63,7 +65,7 @@ impl Cluster {
         format!(
             "the last run may have left a batch across trees incomplete, and its tree {tree} {problem}; {advice}, or \
              delete {} to start without completing the batch",
-            self.0.directory.root.join(INTENTS_FILE).display()
+            self.0.context.directory.root.join(INTENTS_FILE).display()
         )
     }
 
@@ -71,8 +73,8 @@ impl Cluster {
     /// what cannot be done otherwise.
     pub(in crate::cluster) async fn pause_batches(&self, failure: &str) -> Result<Paused, Error> {
         // The coordinator reports a stuck batch by itself. This limit covers another pause that hangs on the disk.
-        let limit = self.0.limits.commit_deadline() * 2;
-        let cause = match tokio::time::timeout(limit, self.0.coordinator.pause()).await {
+        let limit = self.0.context.limits.commit_deadline() * 2;
+        let cause = match tokio::time::timeout(limit, self.0.context.coordinator.pause()).await {
             Ok(Ok(paused)) => return Ok(paused),
             Ok(Err(error)) if error.is_shutting_down() => return Err(error),
             Ok(Err(error)) => error.to_string(),

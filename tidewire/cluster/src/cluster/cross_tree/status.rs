@@ -64,7 +64,7 @@ impl FindingSource for SplitBatches {
 impl Cluster {
     /// Describes a batch that cannot be finished, and keeps its trees from accepting writes.
     pub(in crate::cluster) fn stuck_batch(&self) -> Option<HealthProblem> {
-        let status = self.0.coordinator.status();
+        let status = self.0.context.coordinator.status();
         let (waited, error) = status.stuck?;
         let trees = status.closed_trees.iter().map(TreeName::as_str).collect::<Vec<_>>().join(", ");
         let cause = if trees.is_empty() { &losses::BATCHES_PAUSED } else { &losses::BATCH_STUCK };
@@ -74,7 +74,7 @@ impl Cluster {
 
     /// Returns the cause if `tree` is one of the trees of such a batch.
     pub(in crate::cluster) fn stuck_batch_of(&self, tree: &Tree) -> Option<String> {
-        let status = tree.has_cross_tree_feature().then(|| self.0.coordinator.status())?;
+        let status = tree.has_cross_tree_feature().then(|| self.0.context.coordinator.status())?;
         let (_, cause) = status.stuck?;
         status.closed_trees.contains(&tree.identity().tree).then(|| cause.to_string())
     }
@@ -163,7 +163,7 @@ impl Cluster {
         let trees = self.trees();
         let storing = futures::future::join_all(trees.iter().map(|tree| tree.partners().store_lone_parts()));
         // If this fails, the next shutdown forgets them.
-        let _stored = tokio::time::timeout(self.0.limits.commit_deadline(), storing).await;
+        let _stored = tokio::time::timeout(self.0.context.limits.commit_deadline(), storing).await;
     }
 
     /// Returns the received writes of `tree` that wait for another tree.

@@ -73,7 +73,7 @@ impl Cluster {
                 format!("{id} cannot be accepted, because it lasts as long as its cause: {problem}");
             return Err(Error::new(ErrorKind::Conflict, message));
         }
-        self.0.health.notices.acknowledge(self.0.meta.store().as_ref(), id).await?;
+        self.0.health.notices.acknowledge(self.0.context.meta.as_ref(), id).await?;
         Ok(logged(problem))
     }
 

@@ -16,7 +16,7 @@ impl Cluster {
         let is_closed = !tree.admits(Access::Read) && !is_restoring && !is_log_behind;
         let first_catch_up = if is_closed { Some("catching_up") } else { first_catch_up };
         let gaps = [
-            ("restoring", is_restoring && !self.0.is_isolated),
+            ("restoring", is_restoring && !self.0.context.is_isolated),
             ("log_went_back", !is_restoring && (is_log_behind || links.has_lost_writes(name))),
             ("log_shortened", self.0.log_ends.is_shortened(name)),
             ("reseeding", tree.seed_wish().is_some() || links.seed_of(name).is_some()),

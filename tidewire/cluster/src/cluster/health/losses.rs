@@ -83,13 +83,13 @@ pub(super) struct LostMetadata;
 
 impl FindingSource for LostMetadata {
     fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        Vec::from_iter(cluster.0.directory.lost_metadata())
+        Vec::from_iter(cluster.0.context.directory.lost_metadata())
     }
 
     fn accept<'a>(&'a self, cluster: &'a Cluster, _: &'a HealthProblem) -> Accepting<'a> {
-        Box::pin(
-            async move { cluster.0.directory.accept_lost_metadata(cluster.0.meta.store().as_ref()).await },
-        )
+        Box::pin(async move {
+            cluster.0.context.directory.accept_lost_metadata(cluster.0.context.meta.as_ref()).await
+        })
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) fn panicked_observer(tree: &Tree) -> Option<HealthProblem> {
 impl Cluster {
     /// Reports and removes the site's unreadable entries about a tree that is being opened. The tree checks its own.
     pub(in crate::cluster) async fn discard_damaged_records(&self, tree: &Tree) -> Result<(), Error> {
-        let (meta, name) = (self.0.meta.store(), &tree.identity().tree);
+        let (meta, name) = (self.0.context.meta.clone(), &tree.identity().tree);
         let (mailboxes, end, refusal) = try_join3(
             tidewire_mailbox::damaged_keys(meta.as_ref(), name),
             damaged_log_end(meta.as_ref(), name),

@@ -59,7 +59,7 @@ impl Cluster {
         let (peers, sinks, sources) = (self.links(), self.0.sinks.status(), self.sources());
         let problems = levels::without_consequences(self.problems_of(&peers, &sinks, &sources));
         let problems = RecreatedLogs::of(self, &peers).replace_consequences(problems);
-        let redis = self.0.redis.lock().clone();
+        let redis = self.0.context.redis.lock().clone();
         #[cfg(feature = "server")]
         let (backup, latency) = (self.backup_status(), self.0.latencies.status());
         #[cfg(not(feature = "server"))]
@@ -68,7 +68,7 @@ impl Cluster {
             cluster: self.id().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             boot: format!("{:016x}", self.boot().get()),
-            uptime_seconds: self.0.started.elapsed().as_secs(),
+            uptime_seconds: self.0.context.started.elapsed().as_secs(),
             listen: ListenStatus {
                 http: None,
                 replication: self.replication_address(),
@@ -86,15 +86,15 @@ impl Cluster {
             sources,
             last_shutdown: self.last_shutdown(),
             problems,
-            settings: Some(SharedSettings::of(&self.0.config())),
-            clock_ms: Some(self.0.links.wall.now_millis()),
+            settings: Some(SharedSettings::of(&self.0.context.config())),
+            clock_ms: Some(self.0.context.wall.now_millis()),
             joined_peers: self.0.links.joined_peers(),
             // An isolated site only stands in for the homes.
-            homes: if self.0.is_isolated { Default::default() } else { self.0.homes.statuses(self) },
+            homes: if self.0.context.is_isolated { Default::default() } else { self.0.homes.statuses(self) },
             evicting_sites: self.eviction().evicting_sites(),
             sink_streams: self.sink_streams(),
             values: self.value_statuses(),
-            memory: crate::memory::status(&self.0.limits.memory),
+            memory: crate::memory::status(&self.0.context.limits.memory),
             backup,
             latency,
             token_secrets: None,
@@ -160,7 +160,8 @@ impl Cluster {
             // Load balancers use this form, and clients need the site in order to free its memory.
             problems.retain(|problem| !problem.is(problem_kinds::MEMORY_FULL));
         }
-        let problems = self.0.health.problem_starts.date_some(|| self.0.clock.wall_millis(), problems);
+        let problems =
+            self.0.health.problem_starts.date_some(|| self.0.context.clock.wall_millis(), problems);
         Readiness::of(RecreatedLogs::of(self, &links).replace_consequences(problems))
     }
 
@@ -206,7 +207,7 @@ impl Cluster {
             problems.extend(self.0.links.doubtful());
             problems.extend(self.0.links.unknown_callers());
             problems.extend(self.0.links.unstored_site_names());
-            if !self.0.is_isolated {
+            if !self.0.context.is_isolated {
                 problems.extend(self.stalls(links, sinks));
             }
             problems.extend(self.dead_letter_problems(sinks));
@@ -215,14 +216,14 @@ impl Cluster {
             problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
             problems.extend(self.repairs().comparison_problems());
-            let redis = self.0.redis.lock().clone();
+            let redis = self.0.context.redis.lock().clone();
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));
             // These come from the background loops of the site and of all its trees.
-            problems.extend(self.0.tasks.problems());
+            problems.extend(self.0.context.tasks.problems());
             self.0.health.notices.apply(&mut problems);
             problems
         };
-        self.0.health.problem_starts.date_all(|| self.0.clock.wall_millis(), find_all)
+        self.0.health.problem_starts.date_all(|| self.0.context.clock.wall_millis(), find_all)
     }
 
     /// Asks the components that can keep the site from being ready, apart from the sinks. Probes are frequent, so they
@@ -236,7 +237,7 @@ impl Cluster {
         problems.extend(culprit(self.id().as_str(), links));
         problems.extend(node_warnings);
         problems.extend(self.0.links.transports.listen_problems());
-        if !self.0.is_isolated {
+        if !self.0.context.is_isolated {
             problems.extend(self.restoration().restore_problems());
         }
         problems.extend(self.refused_log_problems());
@@ -249,18 +250,18 @@ impl Cluster {
     }
 
     fn stopping(&self) -> Option<HealthProblem> {
-        let stops = self.stop_token().is_cancelled() || self.0.links.is_stopping();
+        let stops = self.0.context.is_stopping();
         stops.then(|| causes::site::SHUTTING_DOWN.problem(ProblemSubject::site(), &[]))
     }
 
     fn failures(&self) -> Vec<HealthProblem> {
         let of_site =
             |cause: &Cause, error: String| cause.problem(ProblemSubject::site(), &[("error", &error)]);
-        if let Some(loss) = self.0.site_files.loss() {
+        if let Some(loss) = self.0.context.site_files.loss() {
             // Every tree and the metadata store fail for this one reason.
             return vec![of_site(&causes::site::FILES_LOST, loss.to_string())];
         }
-        let (clock, memory) = (&self.0.clock, &self.0.limits.memory);
+        let (clock, memory) = (&self.0.context.clock, &self.0.context.limits.memory);
         let doubt = clock.doubt().map(|error| of_site(&causes::site::CLOCK_DISTRUSTED, error.to_string()));
         let unstored =
             || Some(of_site(&causes::site::CLOCK_NOT_STORED, clock.renewal_failure()?.to_string()));
@@ -273,7 +274,7 @@ impl Cluster {
         problems.extend(self.stuck_batch());
         problems.extend(memory.refuses(0).map(|error| self.full_memory_problem(&error)));
         problems.extend(self.retirement().own_retirement());
-        problems.extend(panicked_tasks(&self.0.tasks, &ProblemSubject::site()));
+        problems.extend(panicked_tasks(&self.0.context.tasks, &ProblemSubject::site()));
         problems
     }
 
@@ -309,7 +310,7 @@ impl Cluster {
                 covered: last.covered.to_string(),
                 entries: last.entries,
                 bytes: last.bytes,
-                age_seconds: self.0.clock.wall_millis().saturating_sub(last.written_ms) / 1_000,
+                age_seconds: self.0.context.clock.wall_millis().saturating_sub(last.written_ms) / 1_000,
             }),
             waiting: self.0.links.waiting(&tree.identity().tree),
             held_parts: self.held_parts(tree),

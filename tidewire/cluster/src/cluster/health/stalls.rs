@@ -58,7 +58,7 @@ impl Cluster {
     /// Starts the tasks that sample progress and that look after the clock.
     pub(in crate::cluster) fn watch_progress(&self) {
         self.watch_rolled_back_items();
-        let (inner, clock) = (Arc::downgrade(&self.0), self.0.clock.clone());
+        let (inner, clock) = (Arc::downgrade(&self.0), self.0.context.clock.clone());
         let sampling = async move {
             let mut outages = PeerOutages::default();
             loop {
@@ -84,7 +84,7 @@ impl Cluster {
             loop {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = site.upgrade().map(Cluster) else { return };
-                cluster.0.health.notices.forget_ended(cluster.0.meta.store().as_ref()).await;
+                cluster.0.health.notices.forget_ended(cluster.0.context.meta.as_ref()).await;
                 let held = cluster.held_writes();
                 // The next round tries again. Until then, a restart only delays a warning.
                 let _best_effort = cluster.0.links.note_held_logs(&held).await;
@@ -97,7 +97,7 @@ impl Cluster {
             }
         };
         let confirming = self.confirm_clock();
-        self.0.tasks.spawn_until_stopped("progress watch", async move {
+        self.0.context.tasks.spawn_until_stopped("progress watch", async move {
             tokio::select! { biased;
                 () = sampling => {}
                 () = remembering => {}
@@ -114,7 +114,7 @@ impl Cluster {
             loop {
                 sleep(CLOCK_CHECK_EVERY).await;
                 let Some(cluster) = site.upgrade().map(Cluster) else { return };
-                if cluster.0.clock.doubt().is_some() {
+                if cluster.0.context.clock.doubt().is_some() {
                     cluster.trees().iter().for_each(|tree| tree.reports().freshness().request());
                 }
             }
@@ -198,7 +198,7 @@ impl Cluster {
         let (of_held, of_others) = of_others.split_at(held.len());
         let (of_ahead, of_others) = of_others.split_at(ahead.len());
         let (of_gaps, of_absences) = of_others.split_at(gaps.len());
-        problems.extend(absences.overdue(of_absences, self.0.links.wall.now_millis()));
+        problems.extend(absences.overdue(of_absences, self.0.context.wall.now_millis()));
         let stalled_links = links
             .iter()
             .zip(of_links)
@@ -247,7 +247,7 @@ impl Cluster {
     fn stalled_trim(&self, tree: &Tree) -> Option<HealthProblem> {
         let (name, OldestTrim { path, since_ms, awaited }) =
             (&tree.identity().tree, tree.stream_admin().oldest_waiting_trim()?);
-        let waited = Duration::from_millis(self.0.clock.wall_millis().saturating_sub(since_ms));
+        let waited = Duration::from_millis(self.0.context.clock.wall_millis().saturating_sub(since_ms));
         // A confirmation can take a mailbox there and back, even if the awaited site is behind that peer.
         let slowest = self.0.links.longest_mailbox_delay(tree).max(self.0.links.longest_absence(tree));
         if waited < self.0.links.timeout_for_all(TRIM_STALLED_AFTER).max(slowest.saturating_mul(2)) {
@@ -374,7 +374,7 @@ impl Cluster {
             None if oldest.hlc <= tree.progress().reaped => (&causes::links::STALE_LETTERS, ""),
             None => (&causes::links::DEAD_LETTERS, ""),
         };
-        let seconds = self.0.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000;
+        let seconds = self.0.context.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000;
         let (records, reason) = (records(letters.len() as u64), &oldest.reason);
         let facts: Facts<'_> =
             &[("records", &records), ("seconds", &seconds), ("reason", &reason), ("stream", &stream)];

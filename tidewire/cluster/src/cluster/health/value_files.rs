@@ -32,7 +32,7 @@ impl Cluster {
     /// Updates the metrics of a tree's values. They exist with either setting.
     pub(in crate::cluster) fn show_values(&self, tree: &Tree) {
         let usage = tree.value_usage();
-        let series = ValueSeries::new(&self.0.metrics, [tree.identity().tree.as_str()]);
+        let series = ValueSeries::new(&self.0.context.metrics, [tree.identity().tree.as_str()]);
         series.memory_bytes.set(tree.size().state_bytes);
         series.buffered_bytes.set(usage.buffered_bytes);
         series.file_bytes.set(usage.file_bytes);
@@ -72,7 +72,8 @@ impl Cluster {
             let usage = tree.value_usage();
             (!usage.is_on_disk).then(|| (usage.buffered_bytes, tree.identity().tree.to_string()))
         });
-        match movable.max().filter(|(bytes, _)| *bytes > self.0.limits.memory.most() / MOVABLE_SHARE) {
+        match movable.max().filter(|(bytes, _)| *bytes > self.0.context.limits.memory.most() / MOVABLE_SHARE)
+        {
             Some((bytes, tree)) => causes::site::VALUES_FILL_MEMORY.problem(
                 ProblemSubject::site(),
                 &[("error", &error), ("tree", &tree), ("size", &bytes.div_ceil(1 << 20))],

@@ -78,7 +78,7 @@ impl HomeSurvey<'_> {
 
     /// Moves the clock of a starting home past the horizons in the answers, so that none of its writes is stale.
     pub(super) async fn pass_horizons(self, others: &[OtherSite]) -> Result<(), Error> {
-        let clock = &self.cluster.0.clock;
+        let clock = &self.cluster.0.context.clock;
         for site in others {
             let reaped = Hlc::new(site.bulletin().map_or(0, |theirs| theirs.reaped));
             if reaped > clock.last() && clock.excess_skew(reaped).is_some() {

@@ -145,7 +145,7 @@ impl HomeKeeper {
     pub(super) async fn save(&self, cluster: &Cluster, stored: StoredHome) -> Result<(), Error> {
         let tree = &self.tree.identity().tree;
         let change = MetaChange::put(keys::HOME.of(tree), stored.encode_to_vec());
-        cluster.0.meta.store().commit(vec![change]).await?;
+        cluster.0.context.meta.commit(vec![change]).await?;
         let mut state = self.state.lock();
         if let Some(record) = stored.record.as_ref().filter(|_| stored.record != state.stored.record) {
             tracing::info!(%tree, home = record.home, "the tree has a new home");
@@ -163,7 +163,7 @@ impl HomeKeeper {
     pub(super) fn run_round<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let _turn = self.turn.lock().await;
-            if cluster.0.links.is_stopping() || self.is_idle(cluster) {
+            if cluster.0.context.is_draining() || self.is_idle(cluster) {
                 return false;
             }
             let others = self.survey(cluster).other_sites();

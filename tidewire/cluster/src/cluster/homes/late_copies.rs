@@ -158,7 +158,7 @@ impl HomeSurvey<'_> {
     pub(super) fn lateness(self, stored: &StoredHome) -> Option<String> {
         let (me, tree) = (self.cluster.id(), &self.tree.identity().tree);
         stored.is_late.then(|| {
-            let remedy = if self.cluster.0.tenure.is_some() {
+            let remedy = if self.cluster.0.context.node.is_some() {
                 format!("stop all nodes of {me}, run `tidewire peers retire {me}` on another site, and add a new site, \
                      because one with several nodes cannot rejoin")
             } else {

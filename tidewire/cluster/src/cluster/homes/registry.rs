@@ -48,7 +48,7 @@ impl TreeHomes {
     /// Reads the home of a tree that is being opened. Must run before any caller can write to the tree.
     pub(in crate::cluster) async fn load(&self, cluster: &Cluster, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.to_string();
-        let bytes = cluster.0.meta.store().get(&keys::HOME.of(&name)).await?.unwrap_or_default();
+        let bytes = cluster.0.context.meta.get(&keys::HOME.of(&name)).await?.unwrap_or_default();
         let stored = StoredHome::decode(&bytes[..]).ok();
         let Some(mut stored) =
             stored.filter(|stored| stored.record.as_ref().is_none_or(HomeRecord::is_valid))
@@ -69,7 +69,8 @@ impl TreeHomes {
     /// Starts to look after the home of a tree, once its peers are known. A home without peers has started on return.
     pub(in crate::cluster) async fn start(&self, cluster: &Cluster, tree: &Tree) {
         let Some(keeper) = self.of(tree) else { return };
-        let (mut reports, mut settings) = (tree.reports().follow_reports(), self.changed.follow());
+        let (mut reports, mut woken) = (tree.reports().follow_reports(), self.changed.follow());
+        let mut config = cluster.0.context.config_changed.follow();
         let mut is_unfinished = keeper.run_round(cluster).await;
         let inner = Arc::downgrade(&cluster.0);
         tree.tasks().spawn_until_stopped(format!("home of {}", tree.identity().tree), async move {
@@ -78,12 +79,14 @@ impl TreeHomes {
                 if !is_unfinished {
                     tokio::select! { biased;
                         () = reports.changed() => {}
-                        () = settings.changed() => {}
+                        () = woken.changed() => {}
+                        () = config.changed() => {}
                         () = sleep(ROUND_INTERVAL), if keeper.tree.home() != TreeHome::None => {}
                     }
                 }
                 reports.mark_seen();
-                settings.mark_seen();
+                woken.mark_seen();
+                config.mark_seen();
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 is_unfinished = keeper.run_round(&cluster).await;
             }

@@ -21,17 +21,17 @@ pub(super) struct HomeSurvey<'a> {
 
 impl HomeSurvey<'_> {
     pub(super) fn serves_redis(self) -> bool {
-        let port = self.cluster.0.redis.lock().clone();
+        let port = self.cluster.0.context.redis.lock().clone();
         port.is_some_and(|port| (port.has_database)(&self.tree.identity().tree))
     }
 
     pub(super) fn now(self) -> Hlc {
-        let clock = &self.cluster.0.clock;
+        let clock = &self.cluster.0.context.clock;
         clock.last().max(Hlc::from_millis(clock.wall_millis()))
     }
 
     fn read_settings<T>(self, read: impl FnOnce(&TreeConfig) -> T) -> Option<T> {
-        let (config, name) = (self.cluster.0.config(), self.tree.identity().tree.as_str());
+        let (config, name) = (self.cluster.0.context.config(), self.tree.identity().tree.as_str());
         config.trees.iter().find(|settings| settings.name == name).map(read)
     }
 
@@ -109,7 +109,7 @@ impl HomeSurvey<'_> {
     }
 
     pub(super) fn begin_wait(self, others: &[OtherSite]) -> HomeWait {
-        HomeWait::begin(self.cluster.0.random.next_u64(), self.now(), others)
+        HomeWait::begin(self.cluster.0.context.random.next_u64(), self.now(), others)
     }
 
     pub(super) fn sealed(self) -> BTreeSet<ClusterId> {

@@ -19,7 +19,7 @@ impl Cluster {
     pub async fn add_peer(&self, peer: Peer) -> Result<(), Error> {
         let id = self.other(&peer)?;
         self.0.links.list(&id, peer).await?;
-        self.0.links.connect(&self.0.random).await
+        self.0.links.connect().await
     }
 
     /// Adds a peer and stores it in the data directory, so that it remains after a restart until it is
@@ -31,7 +31,7 @@ impl Cluster {
     pub async fn keep_peer(&self, peer: Peer) -> Result<(), Error> {
         let id = self.other(&peer)?;
         self.0.links.keep(&id, peer).await?;
-        self.0.links.connect(&self.0.random).await
+        self.0.links.connect().await
     }
 
     fn other(&self, peer: &Peer) -> Result<ClusterId, Error> {
@@ -82,7 +82,7 @@ impl Cluster {
             self.0.links.resume(&id).await?;
             self.restoration().unchecked_seals().remove(self, &id).await?;
         }
-        self.0.links.connect(&self.0.random).await
+        self.0.links.connect().await
     }
 
     /// Closes the links to and from a peer, clears its recorded refusals, and reconnects immediately.
@@ -91,7 +91,7 @@ impl Cluster {
     /// Returns `NotFound` if there is no such peer, and `Conflict` if it is paused or sealed.
     pub async fn restart_peer(&self, id: &str) -> Result<(), Error> {
         self.0.links.restart(&ClusterId::new(id)?).await?;
-        self.0.links.connect(&self.0.random).await
+        self.0.links.connect().await
     }
 
     /// Returns all configured and added peers, and whether each is paused or sealed.
@@ -129,9 +129,9 @@ impl Cluster {
     /// # Errors
     /// Fails if the change cannot be stored.
     pub async fn release_unlisted_peers(&self) -> Result<u64, Error> {
-        if let Some(tenure) = self.0.tenure.as_ref().filter(|tenure| tenure.has_unconfirmed_settings()) {
+        if let Some(node) = self.0.context.node.as_ref().filter(|node| node.has_unconfirmed_settings()) {
             for peer in self.0.links.unlisted_holders() {
-                tenure.postpone(format!("releasing the log that is retained for {peer}"));
+                node.postpone(format!("releasing the log that is retained for {peer}"));
             }
             return Ok(0);
         }

@@ -41,7 +41,7 @@ impl Links {
 
     /// Returns how long the certificate is still valid: 0 once it has expired, and `None` without one.
     pub(in crate::cluster) fn certificate_seconds_left(&self) -> Option<u64> {
-        Some(seconds_left(self.certificate()?.expires_ms, self.wall.now_millis()))
+        Some(seconds_left(self.certificate()?.expires_ms, self.context.wall.now_millis()))
     }
 
     /// Returns a health problem if the certificate has expired or expires soon.

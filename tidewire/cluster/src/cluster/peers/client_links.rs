@@ -32,7 +32,7 @@ fn check_release(links: &Links, tree: &TreeName, peer: &ClusterId) -> Result<(),
     let key = (peer.clone(), tree.clone());
     let failure = links.state.lock().shippers.get(&key).and_then(|shipper| shipper.failure());
     match failure {
-        Some(ShipError::Refused { detail, .. }) if detail == upgrade_advice(&links.id, peer) => {
+        Some(ShipError::Refused { detail, .. }) if detail == upgrade_advice(&links.context.id, peer) => {
             Err(unavailable(detail))
         }
         _ => Ok(()),
@@ -41,7 +41,7 @@ fn check_release(links: &Links, tree: &TreeName, peer: &ClusterId) -> Result<(),
 
 fn address_of(links: &Links, tree: &TreeName, home: &ClusterId) -> Result<PeerAddress, Error> {
     check_release(links, tree, home)?;
-    let (own, state) = (&links.id, links.state.lock());
+    let (own, state) = (&links.context.id, links.state.lock());
     let indirect = || {
         unavailable(format!(
             "{own} has no direct link to it, and relays and mailboxes carry no connections; connect to {home}, or \
@@ -68,7 +68,7 @@ fn address_of(links: &Links, tree: &TreeName, home: &ClusterId) -> Result<PeerAd
 #[async_trait]
 impl ClientLinks for Cluster {
     fn register(&self, frontend: Weak<dyn RedisFrontend>) {
-        if let Some(port) = self.0.redis.lock().as_mut() {
+        if let Some(port) = self.0.context.redis.lock().as_mut() {
             let (frontend, databases) = (frontend.clone(), frontend.clone());
             port.has_database =
                 Arc::new(move |tree| databases.upgrade().is_some_and(|port| port.has_database(tree)));

@@ -25,7 +25,7 @@ impl Cluster {
         settings: BTreeMap<String, Value>,
     ) -> Result<ConfiguredPeer, Error> {
         // Another command could otherwise change the peer between reading and storing its settings.
-        let _one = self.0.lock_settings().await?;
+        let _one = self.0.context.lock_settings().await?;
         let current = self.0.links.kept(&ClusterId::new(id)?)?;
         let sets_mailbox = settings.contains_key("mailbox");
         let peer = peer_with(&current, settings).map_err(|error| invalid_peer(id, &error))?;
@@ -66,16 +66,17 @@ impl Cluster {
 
     fn with_permitted_mailbox(&self, peer: Peer) -> Result<Peer, Error> {
         let Some(mailbox) = &peer.mailbox else { return Ok(peer) };
-        let config = self.0.config();
-        let mailbox = mailbox_of_command(mailbox, config.cluster.secrets_dir.as_deref(), &self.0.types);
+        let config = self.0.context.config();
+        let mailbox =
+            mailbox_of_command(mailbox, config.cluster.secrets_dir.as_deref(), &self.0.context.types);
         Ok(Peer { mailbox: Some(mailbox.map_err(|error| invalid_peer(&peer.id, &error))?), ..peer })
     }
 
     /// Validates a peer against the rules of the configuration.
     fn check_against_configuration(&self, peer: &Peer) -> Result<(), Error> {
-        let mut config = ClusterConfig::clone(&self.0.config());
+        let mut config = ClusterConfig::clone(&self.0.context.config());
         config.peers = vec![peer.clone()];
-        config.validate_with(&self.0.types).map(drop).map_err(|error| invalid_peer(&peer.id, &error))
+        config.validate_with(&self.0.context.types).map(drop).map_err(|error| invalid_peer(&peer.id, &error))
     }
 }
 

@@ -72,7 +72,7 @@ struct IncomingTree {
 impl Cluster {
     /// Reads the marker. Must run after the trees are enrolled and before any peer is admitted.
     pub(in crate::cluster) async fn recall_first_catch_up(&self) -> Result<(), Error> {
-        let Some(marker) = self.0.meta.store().get(keys::CATCHING_UP.key()).await? else { return Ok(()) };
+        let Some(marker) = self.0.context.meta.get(keys::CATCHING_UP.key()).await? else { return Ok(()) };
         let names = String::from_utf8_lossy(&marker);
         let given_up = names.split_whitespace().filter_map(|name| ClusterId::new(name).ok()).collect();
         *self.0.first_catch_up.0.lock() = Some(CatchUpState { given_up, timers: SmallMap::new() });
@@ -154,8 +154,8 @@ impl Cluster {
             return;
         }
         let (inner, began) = (Arc::downgrade(&self.0), Instant::now());
-        let mut rounds = self.0.tasks.background_loop(CHECK_EVERY.0);
-        self.0.tasks.spawn("first catch-up", async move {
+        let mut rounds = self.0.context.tasks.background_loop(CHECK_EVERY.0);
+        self.0.context.tasks.spawn("first catch-up", async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 match cluster.update_marker().await {
                     Ok(true) => return,
@@ -192,7 +192,7 @@ impl Cluster {
         } else {
             MetaChange::put(keys::CATCHING_UP.key(), names.clone().into_bytes())
         };
-        self.0.meta.store().commit(vec![change]).await?;
+        self.0.context.meta.commit(vec![change]).await?;
         {
             let mut state = self.0.first_catch_up.0.lock();
             *state = state.take().filter(|_| !is_complete).map(|state| CatchUpState { given_up, ..state });

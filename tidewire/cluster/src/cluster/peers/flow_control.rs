@@ -1,4 +1,4 @@
-//! [`FlowControl`] holds the rate limits and latency probes for each peer. [`show_freshness`] shows how far
+//! [`FlowControl`] holds the rate limit of each peer. [`show_freshness`] shows how far
 //! this site lags behind each peer.
 
 use std::time::Duration;
@@ -12,39 +12,30 @@ use tidewire_core::tree::Tree;
 use tidewire_shipper::{RateLimit, Settings};
 
 use super::links::Links;
-use crate::config::{Peer, TreeConfig};
+use crate::config::Peer;
 use crate::metrics::FreshnessSeries;
 
 /// The configuration of the flow on links.
+#[derive(Default)]
 pub(in crate::cluster) struct FlowControl {
-    latency_probes: Mutex<SmallMap<String, Duration>>,
     /// One limit for each peer, over the links of all trees.
     rates: Mutex<SmallMap<ClusterId, RateLimit>>,
 }
 
 impl FlowControl {
-    pub(in crate::cluster) fn new(trees: &[TreeConfig]) -> Self {
-        let flows = Self { latency_probes: Mutex::default(), rates: Mutex::default() };
-        trees.iter().for_each(|tree| flows.know(tree));
-        flows
-    }
-
-    /// Applies a tree's settings. Must be called before its links start.
-    pub(in crate::cluster) fn know(&self, tree: &TreeConfig) {
-        let mut latency_probes = self.latency_probes.lock();
-        match tree.canary.get() {
-            every if every.is_zero() => _ = latency_probes.remove(&tree.name),
-            every => _ = latency_probes.insert(tree.name.clone(), every),
-        }
-    }
-
     /// The settings of a link that sends a tree to a peer.
-    pub(in crate::cluster) fn settings(&self, id: &ClusterId, peer: &Peer, tree: &TreeName) -> Settings {
+    pub(in crate::cluster) fn settings(
+        &self,
+        id: &ClusterId,
+        peer: &Peer,
+        tree: &TreeName,
+        canary: Duration,
+    ) -> Settings {
         Settings {
             compression: peer.compression,
             readable: peer.readable_keys(tree),
             rate: self.rate(id, peer.rate_limit.get()),
-            canary: self.latency_probes.lock().get(tree.as_str()).copied(),
+            canary: (!canary.is_zero()).then_some(canary),
             // `PeerOutages` warns once for all trees.
             pump: PumpSettings { caller_warns: true, ..Settings::default().pump },
             ..Settings::default()
@@ -90,19 +81,16 @@ mod tests {
 
     #[test]
     fn the_links_to_one_peer_share_its_limit_and_a_new_limit_replaces_it() {
-        let flows = FlowControl::new(&[TreeConfig {
-            canary: Duration::from_secs(10).into(),
-            ..TreeConfig::new("t")
-        }]);
+        let flows = FlowControl::default();
         let (b, c) = (ClusterId::new("b").unwrap(), ClusterId::new("c").unwrap());
         let (t, u) = (TreeName::new("t").unwrap(), TreeName::new("u").unwrap());
         let peer = |rate| Peer { rate_limit: ByteSize::new(rate), ..Peer::new("b", "http://127.0.0.1:1") };
-        let one = flows.settings(&b, &peer(5), &t);
+        let one = flows.settings(&b, &peer(5), &t, Duration::from_secs(10));
         assert_eq!(
-            (one.canary, flows.settings(&b, &peer(5), &u).canary),
+            (one.canary, flows.settings(&b, &peer(5), &u, Duration::ZERO).canary),
             (Some(Duration::from_secs(10)), None)
         );
-        let limits = |id, rate, tree| flows.settings(id, &peer(rate), tree).rate;
+        let limits = |id, rate, tree| flows.settings(id, &peer(rate), tree, Duration::ZERO).rate;
         let same = |a: Option<RateLimit>, b: Option<RateLimit>| a.unwrap().is(&b.unwrap());
         assert!(same(one.rate.clone(), limits(&b, 5, &u)));
         assert!(!same(one.rate.clone(), limits(&c, 5, &t)), "another peer");

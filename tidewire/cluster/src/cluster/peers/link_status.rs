@@ -57,7 +57,7 @@ impl Links {
                 && RefusalCause::find(reason) == Some(RefusalCause::LogRecreated(peer));
         }
         let failure = self.state.lock().shippers.get(&(peer, tree)).and_then(|shipper| shipper.failure());
-        failure.is_some_and(|failure| failure.is_log_recreated(&self.id))
+        failure.is_some_and(|failure| failure.is_log_recreated(&self.context.id))
     }
 
     /// Returns the peers that refuse a tree because their copies are late, each with its remedy.
@@ -103,7 +103,7 @@ impl Links {
 
     /// Every link: one entry for each peer, tree and direction.
     pub(in crate::cluster) fn status(&self) -> Vec<PeerStatus> {
-        let now = self.wall.now_millis();
+        let now = self.context.wall.now_millis();
         let state = self.state.lock();
         let sending = state.shippers.iter().map(|((peer, tree), shipper)| {
             let pins = state.trees.get(tree).map_or(0, |enrolled| pinned(enrolled, peer));
@@ -154,7 +154,7 @@ impl Links {
         let Some(enrolled) = self.state.lock().trees.get(tree).cloned() else { return Vec::new() };
         let held = enrolled.applier.held();
         let Some(server) = self.server().filter(|_| !held.is_empty()) else { return Vec::new() };
-        let now = self.wall.now_millis();
+        let now = self.context.wall.now_millis();
         let links = self.status();
         let waits = |held: BlockedOrigin| {
             let on = enrolled.tree.origin_name(held.on);

@@ -1,21 +1,16 @@
 //! [`Links`]: runs the sending and receiving sides of replication for all trees and peers.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_applier::{Applier, ApplierMetrics, PartnerTrees, Server, ServerConfig};
-use tidewire_core::clock::{HybridClock, WallClock};
+use tidewire_applier::{Applier, ApplierMetrics, Server, ServerConfig};
+use tidewire_core::clock::HybridClock;
 use tidewire_core::cursors::{Registry, SINK};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{Keeper, LogBounds, Pressure};
 use tidewire_core::id::{BootId, ClusterId, TreeName};
 use tidewire_core::latest::Latest;
-use tidewire_core::limits::Limits;
-use tidewire_core::meta::MetaStore;
 use tidewire_core::metrics::{BufferMetrics, Metrics};
-use tidewire_core::random::Random;
 use tidewire_core::sink::RetrySignal;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
@@ -32,8 +27,9 @@ use super::registry::PeerRegistry;
 use super::reports;
 use super::rights::read_only_refusal;
 use super::transports::Transports;
+use crate::cluster::context::SiteContext;
 use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
-use crate::config::{Dial, Peer};
+use crate::config::{Dial, OnStall, Peer};
 use crate::metrics::SiteSeries;
 
 /// A tree that takes part in the exchange.
@@ -124,16 +120,14 @@ impl LinksState {
 
 /// The links of a cluster.
 pub(in crate::cluster) struct Links {
-    pub(in crate::cluster) id: ClusterId,
+    pub(in crate::cluster) context: Arc<SiteContext>,
     /// The boot id that peers see.
     pub(in crate::cluster) boot: BootId,
-    pub(in crate::cluster) meta: Arc<dyn MetaStore>,
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) mailboxes: Mailboxes,
     pub(super) offers: Offers,
     pub(super) refused_logs: RefusedLogs,
     pub(super) new_trees: NewTrees,
-    pub(in crate::cluster) wall: Arc<dyn WallClock>,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
     pub(in crate::cluster) flows: FlowControl,
@@ -147,67 +141,47 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) state: Mutex<LinksState>,
     /// One change of the peers at a time.
     pub(in crate::cluster) changing: tokio::sync::Mutex<()>,
-    stopping: AtomicBool,
 }
 
 impl Links {
     pub(in crate::cluster) fn new(
-        id: &ClusterId,
+        context: &Arc<SiteContext>,
         boot: BootId,
-        meta: Arc<dyn MetaStore>,
         transports: Transports,
-        wall: Arc<dyn WallClock>,
-        metrics: &Metrics,
-        flows: FlowControl,
+        dials_urls: bool,
     ) -> Self {
         Self {
-            id: id.clone(),
+            context: context.clone(),
             boot,
-            meta,
             transports,
-            mailboxes: Mailboxes::default(),
+            mailboxes: Mailboxes::new(&context.types, &context.config()),
             offers: Offers::default(),
             refused_logs: RefusedLogs::default(),
             new_trees: NewTrees::default(),
-            wall,
-            shipper_metrics: ShipperMetrics::new(metrics),
-            applier_metrics: ApplierMetrics::new(metrics),
-            flows,
-            dials_urls: false,
+            shipper_metrics: ShipperMetrics::new(&context.metrics),
+            applier_metrics: ApplierMetrics::new(&context.metrics),
+            flows: FlowControl::default(),
+            dials_urls,
             news: RetrySignal::default(),
             changes: Arc::new(Latest::new(())),
             server: Mutex::default(),
-            state: Mutex::default(),
+            state: Mutex::new(LinksState { clock: Some(context.clock.clone()), ..LinksState::default() }),
             changing: tokio::sync::Mutex::default(),
-            stopping: AtomicBool::new(false),
         }
-    }
-
-    /// Sets whether peers are dialled by their URLs, in which case the URLs are validated.
-    pub(in crate::cluster) fn dialling_urls(self, dials_urls: bool) -> Self {
-        Self { dials_urls, ..self }
-    }
-
-    /// The cluster's clock learns who the peers are.
-    pub(in crate::cluster) fn declaring_peers_to(self, clock: Arc<HybridClock>) -> Self {
-        self.state.lock().clock = Some(clock);
-        self
     }
 
     /// Starts to take links. Every peer is refused until it is allowed and its tree is enrolled.
     pub(in crate::cluster) async fn listen(&self, tasks: &Tasks, listed: &[Peer]) -> Result<(), Error> {
-        let stored = PeerRegistry::read(self.meta.as_ref()).await?;
+        let stored = PeerRegistry::read(self.context.meta.as_ref()).await?;
         // An embedding program adds its mailbox peers only after the start.
-        let (has_mail, clock) =
-            (tidewire_mailbox::was_used(self.meta.as_ref()).await?, self.state.lock().clock.clone());
-        if let Some(clock) = clock.filter(|_| has_mail) {
-            clock.guard_downtime();
+        if tidewire_mailbox::was_used(self.context.meta.as_ref()).await? {
+            self.context.clock.guard_downtime();
         }
         let is_unlisted = |peer: &&Peer| listed.iter().all(|other| other.id != peer.id);
         let peers: Vec<&Peer> =
             stored.peers().map(|(_, peer)| peer).filter(is_unlisted).chain(listed).collect();
         let listener = self.mailboxes.listen(self.transports.listen(&peers).await?);
-        let (cluster, news) = (self.id.clone(), self.news.clone());
+        let (cluster, news) = (self.context.id.clone(), self.news.clone());
         let config = ServerConfig { cluster, boot: self.boot, news };
         *self.server.lock() = Some(Server::spawn(tasks, listener, config));
         self.offers.run_with(tasks);
@@ -237,24 +211,18 @@ impl Links {
     }
 
     /// Starts the applier of a tree, once.
-    pub(in crate::cluster) async fn enroll_tree(
-        &self,
-        tree: &Tree,
-        limits: &Limits,
-        random: &Random,
-        apply_after: Option<Duration>,
-        bounds: LogBounds,
-        partners: &PartnerTrees,
-    ) -> Result<(), Error> {
+    pub(in crate::cluster) async fn enroll_tree(&self, tree: &Tree, bounds: LogBounds) -> Result<(), Error> {
+        let SiteContext { limits, partners, .. } = &*self.context;
         let tasks = tree.tasks();
         let name = tree.identity().tree.clone();
         let log = tree.clone();
-        let cursors = Arc::new(Registry::open(self.meta.clone(), &name).await?.over(move || window(&log)));
+        let cursors =
+            Arc::new(Registry::open(self.context.meta.clone(), &name).await?.over(move || window(&log)));
         // Check every sink, even those that do not start now. Once the log has grown, it no longer shows what it lost.
         for (consumer, _) in cursors.stored().iter().filter(|(consumer, _)| consumer.starts_with(SINK)) {
             cursors.check_history(consumer).await?;
         }
-        let learned = reports::recall_sites(self.meta.as_ref(), tree).await?;
+        let learned = reports::recall_sites(self.context.meta.as_ref(), tree).await?;
         let mut state = self.state.lock();
         if state.trees.contains_key(&name) {
             return Ok(());
@@ -265,13 +233,14 @@ impl Links {
         keep_cursors(tasks, &name, cursors.clone());
         reports::declare_audience(&state.roll, tree);
         tree.reports().declare(reports::policy(&state.roll, &name, state.complete));
-        let names_failure = reports::keep_reporting(self.meta.clone(), tree, learned);
+        let names_failure = reports::keep_reporting(self.context.meta.clone(), tree, learned);
+        let own = self.context.tree_settings(name.as_str());
         let settings = tidewire_applier::Settings {
             max_record_bytes: limits.max_record_bytes,
             // Half of what may be pending, so that local writes leave room for it.
             apply_bytes: (limits.pending_bytes as u64 / 2).max(4 * 1024),
             relay_after: limits.relay_after(),
-            apply_after,
+            apply_after: (own.on_stall == OnStall::ApplyAfter).then(|| own.apply_after.get()),
             buffer_bytes: limits.apply_buffer_bytes,
             ..tidewire_applier::Settings::default()
         };
@@ -300,7 +269,7 @@ impl Links {
             pressure: enrolled.pressure.clone(),
             limits: limits.clone(),
             bounds: enrolled.bounds.clone(),
-            random: random.fork(),
+            random: self.context.random.fork(),
         };
         keep_collected(tasks, keeper);
         state.trees.insert(name, enrolled);
@@ -318,9 +287,9 @@ impl Links {
 
     /// Starts the shippers that are missing: one for each peer that is sent to, and tree; at rest where the peer is paused.
     /// Each is registered as a consumer of the log, durably, before it reads.
-    pub(in crate::cluster) async fn start_missing(&self, random: &Random) -> Result<(), Error> {
+    pub(in crate::cluster) async fn start_missing(&self) -> Result<(), Error> {
         self.changes.set(());
-        self.start_offers(random);
+        self.start_offers();
         let missing = self.missing()?;
         register(&missing).await?;
         for missing in missing {
@@ -337,6 +306,7 @@ impl Links {
             let known_clusters = self.known_clusters(&state, is_edge.then_some(&missing.enrolled.tree));
             let news = is_edge.then(|| self.transports.offered_by(&missing.settings).returned);
             let certificate = state.proofs.get(&missing.peer).cloned();
+            let canary = self.context.tree_settings(place.1.as_str()).canary.get();
             let config = ShipperConfig {
                 peer: DialTarget { peer: missing.peer, url: missing.url },
                 forward: missing.settings.forwarding(),
@@ -348,9 +318,9 @@ impl Links {
                     certificate,
                     sealed: Some(self.changes.clone()),
                     paused: Some(missing.enrolled.applier.pause_flag(&place.0)),
-                    ..self.flows.settings(&place.0, &missing.settings, &place.1)
+                    ..self.flows.settings(&place.0, &missing.settings, &place.1, canary)
                 },
-                wall: self.wall.clone(),
+                wall: self.context.wall.clone(),
                 metrics: self.shipper_metrics.clone(),
                 news: news.unwrap_or_else(|| self.news.clone()),
             };
@@ -359,16 +329,22 @@ impl Links {
             let shipper = if missing.paused {
                 ShipperHandle::resting(config, log, checkpoint)
             } else if missing.settings.mailbox.is_some() {
-                self.start_mailbox_sender(&missing.settings, log, config, random.fork(), checkpoint)?
+                self.start_mailbox_sender(
+                    &missing.settings,
+                    log,
+                    config,
+                    self.context.random.fork(),
+                    checkpoint,
+                )?
             } else {
                 let durable = Arc::new(move |cursor| {
                     cursors.report(&consumer, cursor);
                 });
-                tidewire_shipper::spawn(&tasks, config, log, random.fork(), checkpoint, durable)
+                tidewire_shipper::spawn(&tasks, config, log, self.context.random.fork(), checkpoint, durable)
             };
             state.shippers.insert(place, shipper);
         }
-        self.start_mailbox_receivers(random)
+        self.start_mailbox_receivers()
     }
 
     /// Returns the source of the names in a Hello: this site and all its peers, or only the writers of one tree.
@@ -377,7 +353,7 @@ impl Links {
         state: &LinksState,
         only_writers_of: Option<&Tree>,
     ) -> Arc<dyn Fn() -> Vec<ClusterId> + Send + Sync> {
-        let (names, me) = (state.names.clone(), self.id.clone());
+        let (names, me) = (state.names.clone(), self.context.id.clone());
         match only_writers_of.cloned() {
             Some(tree) => Arc::new(move || {
                 tree.origins().into_iter().map(|(name, _)| name).chain([me.clone()]).collect()
@@ -440,16 +416,6 @@ impl Links {
             pressure: enrolled.pressure.clone(),
             bounds: enrolled.bounds.get(),
         })
-    }
-
-    /// From now on the cluster is not ready.
-    pub(in crate::cluster) fn begin_stop(&self) {
-        self.stopping.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether stopping has begun.
-    pub(in crate::cluster) fn is_stopping(&self) -> bool {
-        self.stopping.load(Ordering::Relaxed)
     }
 
     /// Updates the metrics of the appliers' buffers.

@@ -161,7 +161,7 @@ pub(in crate::cluster) fn has_another_tree(failure: &ShipError, has_taken_writes
 impl Links {
     /// Loads the stored refusals. Must run before any tree opens, because a tree may write on its own.
     pub(in crate::cluster) async fn recall_refused_logs(&self) -> Result<(), Error> {
-        let stored = self.meta.list(keys::REFUSED_LOG.prefix()).await?;
+        let stored = self.context.meta.list(keys::REFUSED_LOG.prefix()).await?;
         let decoded = stored.iter().filter_map(|(key, value)| {
             Some((
                 TreeName::new(key.strip_prefix(keys::REFUSED_LOG.prefix())?).ok()?,
@@ -175,7 +175,7 @@ impl Links {
     /// Returns the key of a tree's stored refusal, if that cannot be decoded.
     pub(in crate::cluster) async fn damaged_refusal(&self, tree: &TreeName) -> Result<Option<String>, Error> {
         let key = keys::REFUSED_LOG.of(tree);
-        let stored = self.meta.get(&key).await?;
+        let stored = self.context.meta.get(&key).await?;
         Ok(stored.is_some_and(|bytes| RefusedLog::decode(&bytes).is_none()).then_some(key))
     }
 
@@ -248,7 +248,7 @@ impl Links {
         let link = (peer.clone(), identity.tree.clone());
         let Some(shipper) = state.shippers.get(&link) else { return PeerAnswer::Unknown };
         let is_open = match shipper.failure() {
-            Some(failure) if failure.is_log_recreated(&self.id) => return PeerAnswer::Recreated,
+            Some(failure) if failure.is_log_recreated(&self.context.id) => return PeerAnswer::Recreated,
             Some(failure) if failure.is_site_duplicate() => return PeerAnswer::TwoCopies,
             Some(ShipError::LogWentBack { .. }) => return PeerAnswer::WentBack,
             Some(_) => false,
@@ -320,7 +320,7 @@ impl Cluster {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let changes = cluster.0.links.changes.follow();
                 let is_refused = cluster.update_refused_logs(&mut unstored);
-                let meta = cluster.0.links.meta.clone();
+                let meta = cluster.0.links.context.meta.clone();
                 drop(cluster);
                 // A refusal takes effect before it is stored, and a failed attempt is repeated in the next round.
                 if !unstored.is_empty() && meta.commit(unstored.values().cloned().collect()).await.is_ok() {
@@ -332,7 +332,7 @@ impl Cluster {
                 }
             }
         };
-        self.0.tasks.spawn_until_stopped("refused logs", rounds);
+        self.0.context.tasks.spawn_until_stopped("refused logs", rounds);
     }
 
     /// Applies the current answers, and adds the changes to `unstored`. Returns whether any log is refused.

@@ -13,7 +13,7 @@ impl Links {
     /// # Errors
     /// Returns `NotFound` if it is unknown, `Conflict` if it is connected, and `Invalid` if it is this site.
     pub(in crate::cluster) fn check_sealable(&self, id: &ClusterId) -> Result<(), Error> {
-        if *id == self.id {
+        if *id == self.context.id {
             let said = format!("{id} is this site itself; seal it on the other sites");
             return Err(Error::new(ErrorKind::Invalid, said));
         }

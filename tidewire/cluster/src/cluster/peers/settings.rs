@@ -21,7 +21,7 @@ impl Cluster {
         let (id, links) = (ClusterId::new(&peer.id)?, &self.0.links);
         let replaced = links.replace_kept(&id, peer).await;
         // Reconnect even after a failure, which may have come after the links were closed.
-        links.connect(&self.0.random).await?;
+        links.connect().await?;
         replaced
     }
 }

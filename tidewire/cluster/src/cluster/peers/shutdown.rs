@@ -5,7 +5,6 @@ use std::time::Duration;
 use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
 use tidewire_core::logging::RetryLog;
-use tidewire_core::random::Random;
 use tidewire_shipper::ShipperState;
 
 use super::links::Links;
@@ -76,15 +75,10 @@ impl Links {
     }
 
     /// Restarts a tree's shippers with its new latency probe interval.
-    pub(in crate::cluster) async fn probe(
-        &self,
-        settings: &TreeConfig,
-        random: &Random,
-    ) -> Result<(), Error> {
+    pub(in crate::cluster) async fn probe(&self, settings: &TreeConfig) -> Result<(), Error> {
         let name = TreeName::new(&settings.name)?;
         let _one = self.changing.lock().await;
-        self.flows.know(settings);
         self.end_shippers_of(&name).await;
-        self.start_missing(random).await
+        self.start_missing().await
     }
 }

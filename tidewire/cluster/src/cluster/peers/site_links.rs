@@ -46,7 +46,7 @@ pub(in crate::cluster) fn links_by_tree(links: &[PeerStatus]) -> LinksByTree<'_>
 impl Cluster {
     /// Attaches the states of this site's links to the reports of each tree.
     pub(in crate::cluster) fn report_links(&self, links: &[PeerStatus]) {
-        let (now, by_tree) = (self.0.clock.wall_millis(), links_by_tree(links));
+        let (now, by_tree) = (self.0.context.clock.wall_millis(), links_by_tree(links));
         let (before, mut reported) = (self.0.links.state.lock().reported_links.clone(), LinkLists::new());
         for tree in self.trees() {
             let name = tree.identity().tree.as_str();

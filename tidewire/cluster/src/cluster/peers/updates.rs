@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
-use tidewire_core::random::Random;
 use tidewire_shipper::ShipperHandle;
 
 use super::links::{Links, PEER, ReplicatedTree, consumer};
@@ -22,7 +21,7 @@ impl Links {
     /// Loads the stored peers. The peers in `listed` replace stored peers with the same id.
     pub(in crate::cluster) async fn recall(&self, listed: &[Peer]) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        let mut roll = PeerRegistry::read(self.meta.as_ref()).await?;
+        let mut roll = PeerRegistry::read(self.context.meta.as_ref()).await?;
         let doubtful = roll.doubt(|peer| self.check_peer(peer));
         for (id, why) in &doubtful {
             tracing::error!(peer = %id, why,
@@ -64,7 +63,7 @@ impl Links {
     /// # Errors
     /// Returns `Invalid` with every problem found.
     pub(in crate::cluster) fn check_peer(&self, peer: &Peer) -> Result<(), Error> {
-        let mut problems = peer.problems(&self.id, self.dials_urls);
+        let mut problems = peer.problems(&self.context.id, self.dials_urls);
         if self.dials_urls && peer.uses_tls() && self.certificate().is_none() {
             problems.push("url: requires TLS, but this site has no certificate; configure [tls]".to_owned());
         }
@@ -291,9 +290,9 @@ impl Links {
     }
 
     /// Starts the shippers that are not running yet.
-    pub(in crate::cluster) async fn connect(&self, random: &Random) -> Result<(), Error> {
+    pub(in crate::cluster) async fn connect(&self) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        self.start_missing(random).await
+        self.start_missing().await
     }
 
     /// All clusters on the roll.
@@ -344,7 +343,7 @@ impl Links {
     pub(super) async fn remember(&self, id: &ClusterId, note: StoredPeer) -> Result<(), Error> {
         let doubted = self.entry(id).is_some_and(|entry| entry.bad.is_some());
         if note != self.note(id) || doubted {
-            store(&self.meta, id, &note).await?;
+            store(&self.context.meta, id, &note).await?;
             let mut state = self.state.lock();
             state.roll.set_note(id, note);
             state.declare();

@@ -147,7 +147,7 @@ impl<'a> RetirementDriver<'a> {
 
     pub(super) async fn pause_command(self) -> Result<(), Error> {
         sleep(POLL_INTERVAL).await;
-        if self.cluster.stop_token().is_cancelled() || self.links.is_stopping() {
+        if self.cluster.0.context.is_stopping() {
             return Err(Error::shutting_down());
         }
         Ok(())
@@ -222,7 +222,7 @@ impl<'a> RetirementDriver<'a> {
         }
         let retirements = self.state;
         let _one = retirements.inquiring.lock().await;
-        let (id, started) = (self.cluster.0.random.next_u64().max(1), Instant::now());
+        let (id, started) = (self.cluster.0.context.random.next_u64().max(1), Instant::now());
         let _open = OpenInquiry::new(retirements, Inquiry { id, sites: heirs.keys().cloned().collect() });
         loop {
             self.pause_command().await?;

@@ -154,7 +154,7 @@ impl RetirementDriver<'_> {
 
     /// Loads the stored notices. Must run before any tree opens, because a retired site must not write.
     pub(in crate::cluster) async fn recall_retirements(self) -> Result<(), Error> {
-        let table = store::load(self.links.meta.as_ref()).await?;
+        let table = store::load(self.links.context.meta.as_ref()).await?;
         self.state.state.lock().table = table;
         Ok(())
     }
@@ -169,8 +169,8 @@ impl RetirementDriver<'_> {
             hidden.extend((*stage >= RetirementStage::Sealed).then(|| notice.site.to_string()));
             refusals.insert(notice.site.clone(), notice.refusal());
         }
-        self.cluster.0.metrics.hide_sites(hidden);
-        SiteSeries::new(&self.cluster.0.metrics, [])
+        self.cluster.0.context.metrics.hide_sites(hidden);
+        SiteSeries::new(&self.cluster.0.context.metrics, [])
             .retired
             .set(Some(table.is_retired(self.cluster.id()).into()));
         self.cluster.0.homes.enforce(self.cluster);
@@ -203,7 +203,7 @@ impl RetirementDriver<'_> {
             }
         };
         let probes = self.probe_retired_sites();
-        self.cluster.0.tasks.spawn_until_stopped("retirements", async move {
+        self.cluster.0.context.tasks.spawn_until_stopped("retirements", async move {
             tokio::select! { biased;
                 () = rounds => {}
                 () = probes => {}
@@ -219,7 +219,7 @@ impl RetirementDriver<'_> {
     /// Runs one round, and returns how soon the next one is needed.
     async fn run_round(self) -> Pace {
         let mut turn = self.state.turn.lock().await;
-        if self.links.is_stopping() {
+        if self.cluster.0.context.is_draining() {
             return Pace::Watchful;
         }
         let mut problems = Vec::new();
@@ -323,7 +323,7 @@ impl RetirementDriver<'_> {
     }
 
     pub(super) async fn save_records(self, records: Vec<NoticeRecord>) -> Result<(), Error> {
-        store::save(self.links.meta.as_ref(), &records).await?;
+        store::save(self.links.context.meta.as_ref(), &records).await?;
         let mut state = self.state.state.lock();
         records.into_iter().for_each(|record| state.table.insert(record));
         drop(state);
@@ -435,7 +435,7 @@ impl RetirementDriver<'_> {
         if site != self.cluster.id() {
             self.links.resume(site).await.or_else(unless_missing)?;
             self.cluster.restoration().unchecked_seals().remove(self.cluster, site).await?;
-            self.links.connect(&self.cluster.0.random).await?;
+            self.links.connect().await?;
         }
         // The sinks of a damaged tree could not be resumed, so the record has to keep them.
         record.paused_sinks.iter().try_for_each(|(tree, _)| self.cluster.0.check_intact(tree))?;

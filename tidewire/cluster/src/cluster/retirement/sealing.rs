@@ -132,8 +132,9 @@ impl<'a> RetirementDriver<'a> {
             // A peer that is only listed because a relay forwards its writes never connects.
             let has_link = self.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.sends());
             let heard_ms = link.mailbox.as_ref().and_then(|mailbox| mailbox.last_heard_ms);
-            let silence = heard_ms
-                .map(|at| Duration::from_millis(self.cluster.0.clock.wall_millis().saturating_sub(at)));
+            let silence = heard_ms.map(|at| {
+                Duration::from_millis(self.cluster.0.context.clock.wall_millis().saturating_sub(at))
+            });
             let is_outdated = link.state == PeerState::CaughtUp && silence > Some(MAILBOX_CURRENT_FOR);
             if peer != *lost && (has_link || writes.is_some()) {
                 sources.push(Source {

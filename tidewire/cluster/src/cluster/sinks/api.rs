@@ -41,17 +41,17 @@ impl Cluster {
         sink: impl Sink + 'static,
         mut options: SinkOptions,
     ) -> Result<(), Error> {
-        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+        if self.0.context.is_stopping() {
             return Err(Error::shutting_down());
         }
         self.eviction()
             .check_eviction_allows(tree, &EvictionTerms { has_sink: true, ..EvictionTerms::default() })?;
-        select_items(&self.0.config(), (tree, name), &sink, &mut options.settings)?;
+        select_items(&self.0.context.config(), (tree, name), &sink, &mut options.settings)?;
         let tree = self.tree(tree).await?;
         let cursors = self.0.links.cursors(&tree.identity().tree)?;
         let collecting = self.collecting(&tree);
         let _turn = collecting.lock().await;
-        self.0.sinks.add(&self.0.random, (&tree, cursors), name, Box::new(sink), options).await
+        self.0.sinks.add((&tree, cursors), name, Box::new(sink), options).await
     }
 
     /// Waits until a sink or a [destination](Tree::deliver_to) has delivered the writes of `token`, which may be from
@@ -81,7 +81,7 @@ impl Cluster {
         };
         match visible {
             Ok(true) => Ok(()),
-            Ok(false) if self.0.links.is_stopping() => Err(Error::shutting_down()),
+            Ok(false) if self.0.context.is_draining() => Err(Error::shutting_down()),
             Ok(false) => Err(Error::new(ErrorKind::Conflict, format!("sink {name} was removed or changed"))),
             Err(_) => {
                 let (status, ms) = (sink.status(), wait.as_millis());
@@ -123,7 +123,7 @@ impl Cluster {
     ) -> Result<T, Error> {
         let (name, tree) = (SinkName::new(name)?, TreeName::new(tree)?);
         let doing = format!("{doing} sink {name} of {tree}");
-        self.0.tasks.finish(doing, work(self.clone(), tree, name)).await
+        self.0.context.tasks.finish(doing, work(self.clone(), tree, name)).await
     }
 
     /// An open tree and the consumers of its log.
@@ -233,7 +233,7 @@ impl Cluster {
                     // `unseen` wakes a dormant sink. A sink with hidden fields, which is never dormant, would take it
                     // for `sinks accept` and deliver new columns.
                     let unseen = cluster.0.sinks.runs_while_idle.lock().get(&place) == Some(&false);
-                    let begun = StoredSink { unseen, ..StoredSink::begun(&cluster.0.random) };
+                    let begun = StoredSink { unseen, ..StoredSink::begun(&cluster.0.context.random) };
                     // A PostgreSQL sink would take it for the permission to overwrite the rows of others.
                     if cluster.0.sinks.handle(&place.0, &name)?.status().kind == "postgres" {
                         let instance = begun.instance.get().to_string();
@@ -241,7 +241,7 @@ impl Cluster {
                         cluster.0.sinks.update_findings(&place, note).await?;
                     }
                     let (from, sink) = match to {
-                        Start::Beginning => (None, StoredSink::anew(&cluster.0.random)),
+                        Start::Beginning => (None, StoredSink::anew(&cluster.0.context.random)),
                         Start::Now => (Some(tree.end()), begun),
                         Start::At(cursor) => (Some(cursor), begun),
                     };
@@ -276,7 +276,8 @@ impl Cluster {
                     let (cursors, consumer) = (cluster.0.links.cursors(&tree)?, consumer_of(&name));
                     let accepts = async {
                         // Invalidate any position that another destination has stored for this sink.
-                        let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
+                        let begun =
+                            StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.context.random) };
                         let StoredSink { resnapshot, emptied, .. } =
                             cursors.sink(&consumer).unwrap_or_default();
                         let accepted = StoredSink { resnapshot, emptied, ..begun };
@@ -347,18 +348,18 @@ impl Cluster {
         let cursors = self.0.links.cursors(&tree.identity().tree)?;
         let collecting = self.collecting(&tree);
         let _turn = collecting.lock().await;
-        let (sinks, random) = (&self.0.sinks, &self.0.random);
-        sinks.replace(random, (&tree, cursors), &sink.name, built, options, store).await?;
+        self.0.sinks.replace((&tree, cursors), &sink.name, built, options, store).await?;
         self.watch_sink_files(sink).await;
         Ok(())
     }
 
     fn build_sink(&self, sink: &SinkConfig) -> Result<(Box<dyn Sink>, SinkOptions), Error> {
         let invalid = |said: String| Error::new(ErrorKind::Invalid, format!("sink {}: {said}", sink.name));
-        let built = self.0.types.sink(sink).map_err(|error| invalid(error.to_string()))?;
+        let built = self.0.context.types.sink(sink).map_err(|error| invalid(error.to_string()))?;
         let mut options = SinkOptions::default();
         let has_events = built.block_source().is_some();
-        if sink.delivery == config::Delivery::ExactlyOnce || has_events && !self.0.types.can_wrap(&sink.kind)
+        if sink.delivery == config::Delivery::ExactlyOnce
+            || has_events && !self.0.context.types.can_wrap(&sink.kind)
         {
             options.settings.pump.window_bytes = config::TRANSACTION_WINDOW_BYTES;
         }
@@ -384,7 +385,7 @@ impl Cluster {
         };
         let built = KeyPrefixes::new(built, sink.key_prefixes.clone());
         #[cfg(any(feature = "server", feature = "jsonl", feature = "http"))]
-        if self.0.types.is_plugin_sink(&sink.kind) {
+        if self.0.context.types.is_plugin_sink(&sink.kind) {
             return Ok((Box::new(built.with_hidden_fields(sink.hidden_fields())), options));
         }
         Ok((Box::new(built), options))

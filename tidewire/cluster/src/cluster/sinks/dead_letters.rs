@@ -79,8 +79,8 @@ impl Cluster {
 
     /// Returns the fields that a sink hides according to its current settings.
     async fn sink_redactor(&self, tree: &str, name: &str) -> Result<RowRedactor, Error> {
-        let kept = self.0.meta.store().get(&kept_key(tree, name)).await?.and_then(|bytes| stored(&bytes));
-        let config = self.0.config();
+        let kept = self.0.context.meta.get(&kept_key(tree, name)).await?.and_then(|bytes| stored(&bytes));
+        let config = self.0.context.config();
         // The file may still list a sink that was removed and then added again by a command.
         let sink = kept.as_ref().or(config.sinks.iter().find(|sink| sink.tree == tree && sink.name == name));
         let view: Arc<dyn ChangeView> = Arc::new(self.tree(tree).await?);

@@ -65,7 +65,7 @@ impl Sinks {
         let Ok(handle) = self.handle(tree, name) else { return Ok(None) };
         let findings = handle.findings().clone();
         if !findings.is_loaded() {
-            findings.load(&self.meta.get(&stored_promise_key(tree, name)).await?.unwrap_or_default());
+            findings.load(&self.context.meta.get(&stored_promise_key(tree, name)).await?.unwrap_or_default());
         }
         Ok(Some(findings))
     }
@@ -79,7 +79,7 @@ impl Sinks {
         let _one = self.gaps.storing_findings.lock().await;
         let Some(findings) = self.load_findings(place).await? else { return Ok(()) };
         change(&findings);
-        findings.store(self.meta.as_ref(), stored_promise_key(&place.0, &place.1)).await
+        findings.store(self.context.meta.as_ref(), stored_promise_key(&place.0, &place.1)).await
     }
 
     /// Stores the findings of a tree's sinks, and exchanges them with the other sites. The next call repeats what has

@@ -108,7 +108,7 @@ impl Sinks {
         self.gaps.known.lock().unchecked.remove(place);
         let search = async {
             self.migrate_gaps(place).await?;
-            let stored = self.meta.get(&prefixes_key(place)).await?;
+            let stored = self.context.meta.get(&prefixes_key(place)).await?;
             let (complete, mut dropped) = stored.as_deref().and_then(stored_prefixes).unwrap_or_default();
             // The owner of a sink answers for its destination, and `start = "now"` asks for no existing keys.
             let is_owner = self.handle(&place.0, &place.1)?.check_owner().is_ok();
@@ -129,7 +129,7 @@ impl Sinks {
                     let added = AddedKeys {
                         sink: self.handle(&place.0, &place.1)?,
                         ranges: added_ranges(&complete, &prefixes),
-                        meta: self.meta.clone(),
+                        meta: self.context.meta.clone(),
                         stored: (prefixes_key(place), stored),
                         completion: store_prefixes(place, &prefixes, &dropped),
                     };
@@ -140,7 +140,7 @@ impl Sinks {
             }
             self.gaps.known.lock().lacking_keys.remove(place);
             if complete != prefixes {
-                self.meta.commit(vec![store_prefixes(place, &prefixes, &dropped)]).await?;
+                self.context.meta.commit(vec![store_prefixes(place, &prefixes, &dropped)]).await?;
             }
             Ok::<_, Error>(())
         };
@@ -154,7 +154,7 @@ impl Sinks {
     /// Notes that the destination has the keys under all current prefixes, or that the operator does not want them.
     pub(super) async fn settle_prefixes(&self, place: &SinkKey) -> Result<(), Error> {
         let Some(prefixes) = self.gaps.known.lock().lacking_keys.get(place).cloned() else { return Ok(()) };
-        self.meta.commit(vec![store_prefixes(place, &prefixes, &[])]).await?;
+        self.context.meta.commit(vec![store_prefixes(place, &prefixes, &[])]).await?;
         self.gaps.known.lock().lacking_keys.remove(place);
         Ok(())
     }
@@ -167,7 +167,7 @@ impl Sinks {
         for (key, cause) in
             [(deletes_key(place), &causes::MISSED_DELETES), (shared_row_key(place), &causes::SHARED_ROW)]
         {
-            if let Some(stored) = self.meta.get(&key).await? {
+            if let Some(stored) = self.context.meta.get(&key).await? {
                 findings.recall(cause, &[("start", &String::from_utf8_lossy(&stored))]);
                 deletes.push(MetaChange::delete(key));
             }
@@ -175,7 +175,7 @@ impl Sinks {
         if deletes.is_empty() {
             return Ok(());
         }
-        findings.store_with(self.meta.as_ref(), stored_promise_key(&place.0, &place.1), deletes).await
+        findings.store_with(self.context.meta.as_ref(), stored_promise_key(&place.0, &place.1), deletes).await
     }
 
     /// Notes that the operator takes the destination as it is.
@@ -202,8 +202,9 @@ impl Sinks {
 impl Cluster {
     /// Starts the task that notices when an append-only destination misses deletes, and stores the findings of sinks.
     pub(in crate::cluster) fn watch_missed_deletes(&self) {
-        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(CHECK_EVERY));
-        self.0.tasks.spawn_until_stopped("check for missed deletes", async move {
+        let (inner, mut rounds) =
+            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(CHECK_EVERY));
+        self.0.context.tasks.spawn_until_stopped("check for missed deletes", async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 let places: Vec<SinkKey> = cluster.0.sinks.running.lock().keys().cloned().collect();
                 for place in places {

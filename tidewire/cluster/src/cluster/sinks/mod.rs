@@ -22,14 +22,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_core::clock::WallClock;
 use tidewire_core::cursors::{Registry, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{BootId, SinkName, TreeName};
-use tidewire_core::limits::{Limits, MemoryBound};
-use tidewire_core::meta::{KeyFamily, MetaChange, MetaStore, keys};
-use tidewire_core::metrics::{BufferMetrics, Metrics};
-use tidewire_core::random::Random;
+use tidewire_core::id::{SinkName, TreeName};
+use tidewire_core::meta::{KeyFamily, MetaChange, keys};
+use tidewire_core::metrics::BufferMetrics;
 use tidewire_core::sink::causes::STATELESS;
 use tidewire_core::sink::{
     DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
@@ -44,6 +41,7 @@ use self::registry::kept_key;
 use self::selection::Selection;
 use self::status::status_of;
 use self::unstarted::UnstartedSink;
+use super::context::SiteContext;
 use super::log_maintenance::release;
 use crate::status::causes::delivery as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject, SinkStatus};
@@ -93,9 +91,9 @@ impl Drop for ResumeOnDrop {
 
 /// The sinks of a cluster.
 pub(super) struct Sinks {
-    meta: Arc<dyn MetaStore>,
+    context: Arc<SiteContext>,
     leases: Leases,
-    wall: Arc<dyn WallClock>,
+
     metrics: SinkMetrics,
     running: Mutex<SmallMap<SinkKey, SinkHandle>>,
     /// Whether each running sink starts a run even if its tree is idle.
@@ -105,38 +103,35 @@ pub(super) struct Sinks {
     /// Since when a site that a sink depends on has been out of reach, by tree and site.
     unreachable: Mutex<SmallMap<(TreeName, String), Instant>>,
     gaps: SinkGaps,
-    memory: Arc<MemoryBound>,
     /// One addition, removal or change at a time.
     changing: tokio::sync::Mutex<()>,
 }
 
 impl Sinks {
-    pub(super) fn new(
-        meta: Arc<dyn MetaStore>,
-        boot: BootId,
-        wall: Arc<dyn WallClock>,
-        limits: &Limits,
-        metrics: &Metrics,
-    ) -> Self {
+    pub(super) fn new(context: &Arc<SiteContext>) -> Self {
         Self {
             // The data directory's lock keeps other processes out, so any earlier lease holder is gone.
-            leases: Leases::with_limits(meta.clone(), boot, Others::Gone, limits.clone()),
-            meta,
-            wall,
-            metrics: SinkMetrics::new(metrics),
+            leases: Leases::with_limits(
+                context.meta.clone(),
+                context.boot,
+                Others::Gone,
+                context.limits.clone(),
+            ),
+            context: context.clone(),
+            metrics: SinkMetrics::new(&context.metrics),
             running: Mutex::default(),
             runs_while_idle: Mutex::default(),
             unstarted: Mutex::default(),
             unreachable: Mutex::default(),
             gaps: SinkGaps::default(),
-            memory: limits.memory.clone(),
+
             changing: tokio::sync::Mutex::default(),
         }
     }
 
     pub(super) async fn add(
         &self,
-        random: &Random,
+
         (tree, cursors): (&Tree, Arc<Registry>),
         name: &str,
         mut sink: Box<dyn Sink>,
@@ -156,7 +151,7 @@ impl Sinks {
         }
         options.settings.fit_to(sink.as_ref());
         let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
-        let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
+        let prepared = self.prepare((tree, cursors), &place, options).await?;
         self.start_over_if_returned(&prepared.0).await?;
         self.run(tree, prepared, sink);
         self.find_gaps(tree, &place, selection).await;
@@ -167,7 +162,7 @@ impl Sinks {
     /// continues.
     pub(super) async fn replace(
         &self,
-        random: &Random,
+
         (tree, cursors): (&Tree, Arc<Registry>),
         name: &str,
         sink: Box<dyn Sink>,
@@ -177,14 +172,14 @@ impl Sinks {
         let _one = self.changing.lock().await;
         let place = (tree.identity().tree.clone(), SinkName::new(name)?);
         let before = self.running.lock().get(&place).cloned();
-        let is_paused = self.meta.get(&paused_key(&place)).await?.is_some();
+        let is_paused = self.context.meta.get(&paused_key(&place)).await?.is_some();
         let mut resumes = ResumeOnDrop(before.clone().filter(|_| !is_paused));
         if let Some(before) = &before {
             before.pause().await;
         }
         options.settings.fit_to(sink.as_ref());
         let selection = Selection::of(&place.1, sink.as_ref(), &options.settings, &cursors);
-        let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
+        let prepared = self.prepare((tree, cursors), &place, options).await?;
         store.await?;
         // Nothing can fail from here on.
         resumes.0 = None;
@@ -199,7 +194,7 @@ impl Sinks {
     /// Everything that a sink needs to run, and whether it is paused.
     async fn prepare(
         &self,
-        random: &Random,
+
         (tree, cursors): (&Tree, Arc<Registry>),
         place: &SinkKey,
         mut options: SinkOptions,
@@ -208,17 +203,18 @@ impl Sinks {
         const WINDOW_DIVISOR: u64 = 64;
         if tree.has_values_on_disk() {
             let window = &mut options.settings.pump.window_bytes;
-            *window = crate::memory::buffer_bytes(&self.memory, *window, WINDOW_DIVISOR);
+            *window = crate::memory::buffer_bytes(&self.context.limits.memory, *window, WINDOW_DIVISOR);
         }
         let letters =
-            DeadLetters::open(self.meta.clone(), &place.0, &place.1, options.dead_letter_bytes).await?;
+            DeadLetters::open(self.context.meta.clone(), &place.0, &place.1, options.dead_letter_bytes)
+                .await?;
         let (incarnation, end) = (tree.identity().incarnation, tree.size().log.next);
         let gone = letters.forget_behind(incarnation, end).await?;
         if gone > 0 {
             tracing::warn!(tree = %place.0, sink = %place.1, gone,
                 "the log went back; discarded the dead letters past its end");
         }
-        let paused = self.meta.get(&paused_key(place)).await?.is_some();
+        let paused = self.context.meta.get(&paused_key(place)).await?.is_some();
         // Before the sink is visible: from here on the log keeps the entries that it needs.
         cursors.register(&consumer_of(&place.1)).await?;
         cursors.expiry_marks().set_enabled(&consumer_of(&place.1), options.settings.expiry_deletes).await?;
@@ -230,8 +226,8 @@ impl Sinks {
             leases: self.leases.clone(),
             letters: Arc::new(letters),
             settings: options.settings,
-            wall: self.wall.clone(),
-            random: random.fork(),
+            wall: self.context.wall.clone(),
+            random: self.context.random.fork(),
             metrics: self.metrics.clone(),
         };
         let sharing = SinkSharing::open(&runner, Arc::new(tree.clone())).await?;
@@ -298,15 +294,15 @@ impl Sinks {
         // crash.
         let kept = kept_key(place.0.as_str(), place.1.as_str());
         let mark = returning::mark_removal(&place, cursors);
-        self.meta.commit([MetaChange::delete(kept)].into_iter().chain(mark).collect()).await?;
+        self.context.meta.commit([MetaChange::delete(kept)].into_iter().chain(mark).collect()).await?;
         if let Some(handle) = &handle {
             handle.stop().await;
         }
         takeover::withdraw(tree, name, handle.as_ref()).await;
         let freed = release(tree, cursors, &consumer).await?;
-        let rest = KeyFamily::removals(self.meta.as_ref(), &place.0, Some(name)).await?;
+        let rest = KeyFamily::removals(self.context.meta.as_ref(), &place.0, Some(name)).await?;
         let _no_findings = self.gaps.storing_findings.lock().await;
-        self.meta.commit(rest).await?;
+        self.context.meta.commit(rest).await?;
         self.forget_unstarted(|key| *key == place);
         self.forget_running(&place);
         Ok(freed)
@@ -334,7 +330,7 @@ impl Sinks {
         let _one = self.changing.lock().await;
         let handle = self.handle(tree, name)?;
         let key = paused_key(&(tree.clone(), name.clone()));
-        self.meta.commit(vec![MetaChange::put(key, "")]).await?;
+        self.context.meta.commit(vec![MetaChange::put(key, "")]).await?;
         handle.pause().await;
         Ok(())
     }
@@ -344,7 +340,7 @@ impl Sinks {
         let _one = self.changing.lock().await;
         let handle = self.handle(tree, name)?;
         let key = paused_key(&(tree.clone(), name.clone()));
-        self.meta.commit(vec![MetaChange::delete(key)]).await?;
+        self.context.meta.commit(vec![MetaChange::delete(key)]).await?;
         handle.resume();
         Ok(())
     }
@@ -359,7 +355,7 @@ impl Sinks {
         let _one = self.changing.lock().await;
         let handle = self.handle(tree, name)?;
         handle.check_owner()?;
-        let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
+        let is_paused = self.context.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
         let _resumes = ResumeOnDrop((!is_paused).then(|| handle.clone()));
         handle.pause().await;
         change.await
@@ -442,7 +438,7 @@ impl Sinks {
         let mut all: Vec<SinkStatus> =
             running.iter().map(|((tree, name), handle)| status_of(tree, name, handle)).collect();
         let unstarted = self.unstarted.lock().clone();
-        all.extend(unstarted.iter().map(|(place, sink)| sink.status(place, self.wall.now_millis())));
+        all.extend(unstarted.iter().map(|(place, sink)| sink.status(place, self.context.wall.now_millis())));
         all
     }
 

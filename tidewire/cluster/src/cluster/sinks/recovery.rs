@@ -23,7 +23,7 @@ impl Cluster {
         if file.sinks.is_empty() {
             return Ok(());
         }
-        let (stored, config) = (self.kept_sinks().await?, self.0.config());
+        let (stored, config) = (self.kept_sinks().await?, self.0.context.config());
         for sink in &file.sinks {
             let own = stored.iter().find(|own| own.is_same_sink(sink));
             if own.is_some_and(|own| !is_former(file, own))
@@ -47,7 +47,7 @@ impl Cluster {
         if file.former_sinks.is_empty() {
             return Ok(());
         }
-        let (stored, config) = (self.kept_sinks().await?, self.0.config());
+        let (stored, config) = (self.kept_sinks().await?, self.0.context.config());
         for sink in stored.iter().filter(|own| is_former(file, own)) {
             if file.sinks.iter().chain(&config.sinks).any(|current| current.is_same_sink(sink)) {
                 continue;
@@ -56,7 +56,7 @@ impl Cluster {
                 // It has no position, or its tree is not open.
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     let settings = MetaChange::delete(kept_key(&sink.tree, &sink.name));
-                    self.0.meta.store().commit(vec![settings]).await?;
+                    self.0.context.meta.commit(vec![settings]).await?;
                 }
                 removed => _ = removed?,
             }

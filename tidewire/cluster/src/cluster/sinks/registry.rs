@@ -29,8 +29,8 @@ impl Cluster {
         }
         // A sink that a program has added is not replaced.
         let is_replaced = self.0.sinks.handle(&tree, &name).is_ok()
-            && (self.0.config().sinks.iter().any(|known| known.is_same_sink(sink))
-                || self.0.meta.store().get(&kept_key(&sink.tree, &sink.name)).await?.is_some());
+            && (self.0.context.config().sinks.iter().any(|known| known.is_same_sink(sink))
+                || self.0.context.meta.get(&kept_key(&sink.tree, &sink.name)).await?.is_some());
         if is_replaced {
             self.replace_sink(sink, forget_kept).await?;
         } else {
@@ -53,7 +53,7 @@ impl Cluster {
 
     /// Returns the sinks of the configuration that run with its settings. Commands may have removed or replaced others.
     pub(in crate::cluster) async fn running_listed_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
-        let (kept, mut sinks) = (self.kept_sinks().await?, self.0.config().sinks.clone());
+        let (kept, mut sinks) = (self.kept_sinks().await?, self.0.context.config().sinks.clone());
         let running = self.0.sinks.running.lock();
         sinks.retain(|sink| {
             running.keys().any(|(tree, name)| tree.as_str() == sink.tree && name.as_str() == sink.name)
@@ -70,7 +70,7 @@ impl Cluster {
 
     /// Returns the settings of the kept sinks, as they were given.
     pub(crate) async fn kept_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
-        let kept = self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await?;
+        let kept = self.0.context.meta.list(keys::SINK_SETTINGS.prefix()).await?;
         Ok(kept.iter().filter_map(|(_, settings)| stored(settings)).collect())
     }
 
@@ -80,12 +80,12 @@ impl Cluster {
                 .with_source(error)
         })?;
         let put = MetaChange::put(kept_key(&sink.tree, &sink.name), text.into_bytes());
-        Ok(self.0.meta.store().commit(vec![put]).await?)
+        Ok(self.0.context.meta.commit(vec![put]).await?)
     }
 
     /// Deletes a sink's stored settings, if any, because the configuration lists it.
     async fn forget_kept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
-        let (meta, key) = (self.0.meta.store(), kept_key(tree, name));
+        let (meta, key) = (self.0.context.meta.clone(), kept_key(tree, name));
         if meta.get(&key).await?.is_some() {
             tracing::info!(
                 tree,
@@ -99,8 +99,9 @@ impl Cluster {
 
     /// Starts the kept sinks that are not listed. One that cannot start still holds the log, but does not affect the others.
     pub(in crate::cluster) async fn recall_sinks(&self) -> Result<(), Error> {
-        for (key, value) in self.0.meta.store().list(keys::SINK_SETTINGS.prefix()).await? {
-            if self.0.config().sinks.iter().any(|listed| kept_key(&listed.tree, &listed.name) == key) {
+        for (key, value) in self.0.context.meta.list(keys::SINK_SETTINGS.prefix()).await? {
+            if self.0.context.config().sinks.iter().any(|listed| kept_key(&listed.tree, &listed.name) == key)
+            {
                 continue;
             }
             let (place, sink) = (&key[keys::SINK_SETTINGS.prefix().len()..], stored(&value));
@@ -144,11 +145,11 @@ mod orders {
         pub(crate) async fn keep_sink(&self, settings: BTreeMap<String, Value>) -> Result<SinkConfig, Error> {
             let cluster = self.clone();
             let work = async move { cluster.keep_now(settings).await };
-            self.0.tasks.finish("adding a sink", work).await
+            self.0.context.tasks.finish("adding a sink", work).await
         }
 
         async fn keep_now(&self, settings: BTreeMap<String, Value>) -> Result<SinkConfig, Error> {
-            let _one = self.0.lock_settings().await?;
+            let _one = self.0.context.lock_settings().await?;
             let sink = sink_of(settings).map_err(|error| unfit("", &error))?;
             let whole = self.checked(&sink)?;
             self.check_modes(&sink).await?;
@@ -160,7 +161,7 @@ mod orders {
             self.store_kept(&sink).await?;
             if let Err(error) = self.start_sink(&whole).await {
                 let key = kept_key(&sink.tree, &sink.name);
-                if self.0.meta.store().commit(vec![MetaChange::delete(key)]).await.is_err() {
+                if self.0.context.meta.commit(vec![MetaChange::delete(key)]).await.is_err() {
                     // The sink stays stored and will start next time, so show it in the status.
                     let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
                     self.show_unstarted(tree, name, &sink.kind, Some(&error)).await;
@@ -176,7 +177,11 @@ mod orders {
             // The command has succeeded, even if the other sinks cannot be read now.
             let mut sinks = self.running_sink_configs().await.unwrap_or_default();
             sinks.retain(|known| known.tree == tree);
-            ConfiguredSink { sink, tree, warnings: self.0.config().event_warnings(&sinks, &self.0.types) }
+            ConfiguredSink {
+                sink,
+                tree,
+                warnings: self.0.context.config().event_warnings(&sinks, &self.0.context.types),
+            }
         }
 
         /// Changes the settings of a sink that was added at run time.
@@ -190,7 +195,7 @@ mod orders {
             let what = format!("changing sink {name}");
             // Run to completion even if the caller is gone, because the sink does not exist between its two runs.
             let work = async move { cluster.change_now(&tree, &name, settings).await };
-            self.0.tasks.finish(what, work).await
+            self.0.context.tasks.finish(what, work).await
         }
 
         async fn change_now(
@@ -199,8 +204,8 @@ mod orders {
             name: &str,
             settings: BTreeMap<String, Value>,
         ) -> Result<(), Error> {
-            let _one = self.0.lock_settings().await?;
-            let kept = self.0.meta.store().get(&kept_key(tree, name)).await?;
+            let _one = self.0.context.lock_settings().await?;
+            let kept = self.0.context.meta.get(&kept_key(tree, name)).await?;
             let Some(kept) = kept else {
                 self.0.sinks.handle(&TreeName::new(tree)?, &SinkName::new(name)?)?;
                 let said = format!(
@@ -233,7 +238,7 @@ mod orders {
             sinks.retain(|known| (&known.tree, &known.name) != (&sink.tree, &sink.name));
             let key = format!("sinks[{}].source", sinks.len());
             sinks.push(sink.clone());
-            let last = self.0.config().mode_mismatches(&sinks, &self.0.types).pop();
+            let last = self.0.context.config().mode_mismatches(&sinks, &self.0.context.types).pop();
             last.filter(|problem| problem.key == key)
                 .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Invalid, problem.message)))
         }
@@ -247,14 +252,14 @@ mod orders {
 
         /// Validates a sink together with the configured ones, and returns it with the paths of its secrets resolved.
         fn checked(&self, sink: &SinkConfig) -> Result<SinkConfig, Error> {
-            self.0.types.check_order(sink)?;
-            let mut config = ClusterConfig::clone(&self.0.config());
+            self.0.context.types.check_order(sink)?;
+            let mut config = ClusterConfig::clone(&self.0.context.config());
             let secrets = config.cluster.secrets_dir.as_deref();
             let whole = with_secrets(sink, secrets).map_err(|error| unfit(&sink.name, &error))?;
             config.sinks.retain(|known| (&known.tree, &known.name) != (&sink.tree, &sink.name));
             let place = format!("sinks[{}].", config.sinks.len());
             config.sinks.push(whole.clone());
-            let Err(error) = config.validate_with(&self.0.types) else { return Ok(whole) };
+            let Err(error) = config.validate_with(&self.0.context.types) else { return Ok(whole) };
             let told = error.problems().iter().map(|problem| {
                 let key = problem.key.strip_prefix(&place).unwrap_or(&problem.key);
                 format!("{key}: {}", problem.message)

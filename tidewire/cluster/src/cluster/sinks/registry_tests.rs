@@ -221,7 +221,7 @@ async fn the_status_names_the_topic_of_a_kafka_sink_and_not_its_template() {
 #[tokio::test(start_paused = true)]
 async fn a_reload_starts_a_listed_sink_that_was_removed() {
     let bench = Bench::new().await;
-    let mut config = ClusterConfig::clone(&bench.cluster.0.config());
+    let mut config = ClusterConfig::clone(&bench.cluster.0.context.config());
     let mut sink = SinkConfig::new("listed", "t", "http");
     sink.settings.insert("url".to_owned(), "http://127.0.0.1:7639/listed".into());
     config.sinks.push(sink);
@@ -235,7 +235,7 @@ async fn a_reload_starts_a_listed_sink_that_was_removed() {
 async fn a_sink_that_has_left_the_configuration_is_reported_once_it_holds_records_but_the_site_stays_ready() {
     let bench = Bench::new().await;
     bench.cluster.remove_sink("t", "out").await.expect("it runs");
-    let without = ClusterConfig::clone(&bench.cluster.0.config());
+    let without = ClusterConfig::clone(&bench.cluster.0.context.config());
     let mut sink = SinkConfig::new("listed", "t", "http");
     sink.settings.insert("url".to_owned(), "http://127.0.0.1:7639/listed".into());
     bench.cluster.reload(ClusterConfig { sinks: vec![sink], ..without.clone() }).await.expect("reloaded");

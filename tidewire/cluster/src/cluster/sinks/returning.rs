@@ -24,7 +24,7 @@ impl Sinks {
     pub(super) async fn start_over_if_returned(&self, runner: &SinkRunner) -> Result<(), Error> {
         let SinkRunner { name, cursors, settings, random, .. } = runner;
         let (key, consumer) = (keys::SINK_REMOVED.of_pair(&runner.tree, name), consumer_of(name));
-        if self.meta.get(&key).await?.is_none() {
+        if self.context.meta.get(&key).await?.is_none() {
             return Ok(());
         }
         let has_lost_deletes = runner.log.first().lsn > Lsn::ZERO || runner.log.seeded() > SeedNumber::ZERO;
@@ -38,6 +38,6 @@ impl Sinks {
         {
             cursors.begin_anew(&consumer, None, StoredSink::anew(random), None).await?;
         }
-        Ok(self.meta.commit(vec![MetaChange::delete(key)]).await?)
+        Ok(self.context.meta.commit(vec![MetaChange::delete(key)]).await?)
     }
 }

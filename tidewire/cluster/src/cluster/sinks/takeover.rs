@@ -147,7 +147,8 @@ impl Sinks {
             let handle = {
                 let _one = self.changing.lock().await;
                 let handle = self.handle(tree, name)?;
-                let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
+                let is_paused =
+                    self.context.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
                 if is_paused && handle.check_owner().is_err() {
                     let message =
                         format!("it is paused here; run `tidewire sinks resume {name} --tree {tree}` first");

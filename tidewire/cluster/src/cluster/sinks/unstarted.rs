@@ -118,7 +118,7 @@ impl Cluster {
     ) {
         let sinks = &self.0.sinks;
         // No dead letters are added, so they need no room.
-        let letters = DeadLetters::open(sinks.meta.clone(), &tree, &name, 0).await;
+        let letters = DeadLetters::open(sinks.context.meta.clone(), &tree, &name, 0).await;
         let reason = match error {
             None => format!(
                 "it is no longer configured, but holds the log; put it back, or run `tidewire sinks remove {name} --tree \

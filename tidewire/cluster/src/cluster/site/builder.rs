@@ -1,7 +1,8 @@
 //! [`ClusterBuilder`], which opens a [`Cluster`] with custom components.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use dashmap::DashMap;
 use futures::future::BoxFuture;
@@ -11,6 +12,7 @@ use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::disk::Disk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::latest::Latest;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MetaStore;
 use tidewire_core::metrics::BufferMetrics;
@@ -34,13 +36,12 @@ use crate::cluster::backup::BackupJobs;
 use crate::cluster::backup::RestoreState;
 use crate::cluster::backup::members_file::MembersFile;
 use crate::cluster::backup::rejoin::Rejoin;
+use crate::cluster::context::SiteContext;
 use crate::cluster::directory_watch::SiteFiles;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::homes::TreeHomes;
 use crate::cluster::peers::first_catch_up::FirstCatchUp;
-use crate::cluster::peers::flow_control::FlowControl;
 use crate::cluster::peers::links::Links;
-use crate::cluster::peers::mailboxes::Mailboxes;
 use crate::cluster::retirement::Retirements;
 use crate::cluster::sinks::Sinks;
 use crate::cluster::trees::log_providers::LogProviders;
@@ -372,47 +373,58 @@ impl ClusterBuilder {
         let config = checked(self.config, &types)?;
         let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
         let (random, dials_urls) = (self.random.unwrap_or_else(Random::from_os), self.transport.is_none());
-        let (directory, disk, meta) = open_directory(&config, self.disk, self.meta, &limits, &tasks).await?;
+        let (directory, directory_access, disk, meta) =
+            open_directory(&config, self.disk, self.meta, &limits, &tasks).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
         let (runner, metrics) = (commit_runner(self.commit_latency, &tasks, &random), new_metrics(node));
         let (transports, certificates) = transports(self.transport, &config, &types)?;
-        let ((boot, link_boot), flows) = (boot_ids(&random, node), FlowControl::new(&config.trees));
-        let mut links = Links::new(&id, link_boot, meta.store(), transports, wall.clone(), &metrics, flows);
-        links.mailboxes = Mailboxes::new(&types, &config);
+        let (boot, link_boot) = boot_ids(&random, node);
         let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
         let coordinator =
             open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;
-        Cluster::start(Inner {
-            logs: LogProviders::open(meta.store()).await?,
-            sinks: Sinks::new(meta.store(), boot, wall, &limits, &metrics),
+        let context = Arc::new(SiteContext {
             partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
             wal_metrics: WalMetrics::new(&metrics),
             tree_metrics: tree_metrics(&metrics, node, self.replay_monitor),
             buffers: BufferMetrics::new(&metrics),
             config: Mutex::new(Arc::new(config)),
+            config_changed: Latest::new(()),
             reloading: tokio::sync::Mutex::default(),
             id,
             boot,
             random,
-            site_files,
-            health: Default::default(),
-            redis: Mutex::default(),
             limits,
+            types,
             tasks,
             disk,
             directory,
-            meta,
-            clock: clock.clone(),
+            site_files,
+            meta: meta.store(),
+            wall,
+            clock,
             runner,
             coordinator,
-            saga_locks: Default::default(),
             metrics,
+            redis: Mutex::default(),
+            started: Instant::now(),
+            is_isolated: self.is_isolated,
+            node: node.map(|tenure| tenure.shared.clone()),
+            is_draining: AtomicBool::new(false),
+            close_cause: OnceLock::new(),
+        });
+        Cluster::start(Inner {
+            logs: LogProviders::open(meta.store()).await?,
+            sinks: Sinks::new(&context),
+            links: Links::new(&context, link_boot, transports, dials_urls),
+            context,
+            directory_access,
+            meta,
+            health: Default::default(),
+            saga_locks: Default::default(),
             trees: DashMap::new(),
             opening: tokio::sync::Mutex::default(),
             tree_roll: Mutex::default(),
-            types,
-            links: links.dialling_urls(dials_urls).declaring_peers_to(clock),
             sources: Default::default(),
             certificates,
             #[cfg(feature = "server")]
@@ -431,8 +443,6 @@ impl ClusterBuilder {
             volumes: Mutex::default(),
             pending_interests: Default::default(),
             webhooks: Mutex::default(),
-            started: Instant::now(),
-            is_isolated: self.is_isolated,
             tenure,
         })
         .await

@@ -112,7 +112,7 @@ impl Cluster {
                 Some(files) => format!("moving the site to stores {to} and {files}"),
                 None => format!("moving the site to store {to}"),
             };
-            let (ownership, random) = (tenure.ownership.clone(), self.0.random.fork());
+            let (ownership, random) = (tenure.ownership.clone(), self.0.context.random.fork());
             let work = async move {
                 if view.store != target.name || view.files_store != files_name {
                     check_store(&target, &random).await?;
@@ -120,7 +120,7 @@ impl Cluster {
                 }
                 Ok(0)
             };
-            tenure.jobs.run(job, &self.0.tasks, work).await.map(drop)
+            tenure.jobs.run(job, &self.0.context.tasks, work).await.map(drop)
         })
     }
 
@@ -134,7 +134,7 @@ impl Cluster {
         let tenure = self.tenure()?;
         let (node, name) = (tenure.node.0.node.clone(), tenure.node.named_store(name)?.name);
         let job = format!("reclaiming store {name}");
-        tenure.jobs.run(job, &self.0.tasks, async move { node.reclaim(&name).await }).await
+        tenure.jobs.run(job, &self.0.context.tasks, async move { node.reclaim(&name).await }).await
     }
 }
 

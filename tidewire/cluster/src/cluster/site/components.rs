@@ -19,7 +19,7 @@ use tidewire_core::wal::{CommitRunner, LogSource};
 
 use super::Tenure;
 use crate::cluster::certificates::CertificateWatch;
-use crate::cluster::directory::DataDirectory;
+use crate::cluster::directory::{DataDirectory, DirectoryAccess};
 use crate::cluster::directory_watch::SiteFiles;
 use crate::cluster::meta_store::Meta;
 use crate::cluster::peers::transports::Transports;
@@ -35,7 +35,7 @@ async fn lock_directory(
     config: &ClusterConfig,
     disk: &Arc<dyn Disk>,
     tasks: &Tasks,
-) -> Result<DataDirectory, Error> {
+) -> Result<(DataDirectory, Arc<DirectoryAccess>), Error> {
     let mut retries = 0..LOCK_RETRIES;
     loop {
         let (disk, root, is_node) = (disk.clone(), config.cluster.data_dir.clone(), config.site.is_some());
@@ -57,9 +57,9 @@ pub(super) async fn open_directory(
     given_meta: Option<Arc<dyn MetaStore>>,
     limits: &Limits,
     tasks: &Tasks,
-) -> Result<(DataDirectory, Arc<dyn Disk>, Meta), Error> {
+) -> Result<(DataDirectory, Arc<DirectoryAccess>, Arc<dyn Disk>, Meta), Error> {
     let disk = given_disk.unwrap_or_else(|| Arc::new(RealDisk));
-    let mut directory = lock_directory(config, &disk, tasks).await?;
+    let (mut directory, access) = lock_directory(config, &disk, tasks).await?;
     let reserve = ReserveFile::new(disk.clone(), &directory.root, limits);
     let (listed, trees) = (disk.clone(), directory.root.join("trees"));
     // A node has opened its logs already.
@@ -72,8 +72,8 @@ pub(super) async fn open_directory(
     let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
     directory.pin_cluster(&disk, &meta.store(), &ClusterId::new(&config.cluster.id)?).await?;
     // A node revokes its disk itself, after it has stored its last checkpoint.
-    let disk = if config.site.is_some() { disk } else { directory.access.disk.clone() };
-    Ok((directory, disk, meta))
+    let disk = if config.site.is_some() { disk } else { access.disk.clone() };
+    Ok((directory, access, disk, meta))
 }
 
 /// Returns the id of this run, and the boot id that peers see.

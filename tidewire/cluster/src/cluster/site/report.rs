@@ -217,7 +217,7 @@ impl Tenure {
         }
         warnings.extend(self.node.unfit_nodes());
         warnings.extend(self.node.missing_clusters());
-        for change in self.postponed.lock().iter() {
+        for change in self.shared.postponed.lock().iter() {
             warnings.push(causes::CHANGE_POSTPONED.problem(of_node(name), &[("change", change)]));
         }
         warnings.extend(self.replication_notices());

@@ -94,7 +94,7 @@ impl Cluster {
         let Some(tenure) = &self.0.tenure else { return Ok(()) };
         tenure.node.reload(wanted.clone())?;
         let stores = tenure.node.0.template.lock().config.stores.clone();
-        self.0.change_config(|config| config.stores = stores);
-        tenure.confirm_settings(tenure.node.settings_checksum()).await
+        self.0.context.change_config(|config| config.stores = stores);
+        tenure.shared.confirm_settings(tenure.node.settings_checksum()).await
     }
 }

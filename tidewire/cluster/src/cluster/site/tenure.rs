@@ -3,7 +3,6 @@
 //! One task of the node performs every kind of stop. A handover can therefore be requested by one of the cluster's own
 //! tasks, it continues if its caller is gone, and a resignation can interrupt it.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,13 +11,14 @@ use parking_lot::Mutex;
 use tidewire_core::clock::HybridClock;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::Latest;
-use tidewire_core::meta::{MetaChange, keys};
+use tidewire_core::meta::keys;
 use tidewire_core::opaque::Opaque;
 use tidewire_site::node::Ownership;
 
 use super::jobs::StoreJobs;
 use super::node::SiteNode;
 use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::node_ownership::NodeOwnership;
 
 /// How long a handover waits for lost objects to be replaced. The cluster keeps serving meanwhile.
 const LAST_REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
@@ -31,10 +31,7 @@ pub(in crate::cluster) struct Tenure {
     pub(in crate::cluster) ownership: Ownership,
     pub(super) lifecycle: Arc<Lifecycle>,
     pub(super) jobs: StoreJobs,
-    /// Whether the node's settings may be outdated, so that nothing must be discarded because of them.
-    settings_unconfirmed: AtomicBool,
-    /// The changes that wait for the settings to be confirmed.
-    pub(super) postponed: Mutex<Vec<String>>,
+    pub(super) shared: Arc<NodeOwnership>,
 }
 
 /// The request to stop a cluster, and the outcome.
@@ -91,54 +88,18 @@ impl Drop for EndingGuard {
 impl Tenure {
     /// Prepares for opening a cluster whose shared settings have the checksum `settings`.
     pub(super) async fn begin(node: SiteNode, ownership: Ownership, settings: u64) -> Result<Self, Error> {
-        // The checksum is kept in the metadata, because the one in the descriptor changes with every takeover. Two nodes
-        // with the same outdated file would confirm each other.
-        let confirmed = ownership.meta().get(keys::CONFIRMED_SETTINGS.key()).await?;
-        let differs = confirmed.as_ref().is_some_and(|stored| *stored != format!("{settings:016x}"));
+        let shared = Arc::new(NodeOwnership::begin(ownership.clone(), settings).await?);
         let lifecycle = Arc::new(Lifecycle {
             handover: Latest::new(None),
             before_handover: Mutex::default(),
             ending: Latest::new(None),
         });
-        let tenure = Self {
-            node,
-            ownership,
-            lifecycle,
-            jobs: StoreJobs::default(),
-            settings_unconfirmed: AtomicBool::new(differs),
-            postponed: Mutex::default(),
-        };
-        if confirmed.is_none() {
-            tenure.confirm_settings(settings).await?;
-        }
-        Ok(tenure)
+        Ok(Self { node, ownership, lifecycle, jobs: StoreJobs::default(), shared })
     }
 
     /// Returns the node's metrics, which the cluster shows with its own.
     pub(in crate::cluster) fn node_metrics(&self) -> &tidewire_core::metrics::Metrics {
         self.node.metrics()
-    }
-
-    /// Whether the node took over with other shared settings than the site had, and has not been reloaded since.
-    pub(in crate::cluster) fn has_unconfirmed_settings(&self) -> bool {
-        self.settings_unconfirmed.load(Ordering::SeqCst)
-    }
-
-    /// Notes a change that is not made until the settings are confirmed.
-    pub(in crate::cluster) fn postpone(&self, change: String) {
-        let mut postponed = self.postponed.lock();
-        if !postponed.contains(&change) {
-            tracing::warn!(change, "this node took over with different settings; a change waits for SIGHUP");
-            postponed.push(change);
-        }
-    }
-
-    pub(super) async fn confirm_settings(&self, checksum: u64) -> Result<(), Error> {
-        let change = MetaChange::put(keys::CONFIRMED_SETTINGS.key(), format!("{checksum:016x}"));
-        self.ownership.meta().commit(vec![change]).await?;
-        self.settings_unconfirmed.store(false, Ordering::SeqCst);
-        self.postponed.lock().clear();
-        Ok(())
     }
 
     /// Starts a handover, unless one has already started.
@@ -236,7 +197,7 @@ impl Cluster {
         let Some(tenure) = &self.0.tenure else { return };
         self.publish_trees();
         let (inner, ownership, clock) =
-            (Arc::downgrade(&self.0), tenure.ownership.clone(), self.0.clock.clone());
+            (Arc::downgrade(&self.0), tenure.ownership.clone(), self.0.context.clock.clone());
         let reason = Error::new(ErrorKind::Unavailable, "the node was stopped");
         let guard = EndingGuard(tenure.lifecycle.clone(), Ending { reason, is_clean: false });
         tenure.node.0.tasks.spawn("tenure", async move {
@@ -269,8 +230,7 @@ impl Cluster {
     /// # Errors
     /// Returns `Unavailable` if the node has resigned, or cannot renew its lease within `site.lease`.
     pub async fn check_lease(&self) -> Result<(), Error> {
-        let Some(tenure) = &self.0.tenure else { return Ok(()) };
-        tenure.ownership.owner().lease().wait().await
+        self.0.context.check_lease().await
     }
 
     /// Registers a future that runs to completion when a handover is requested, before the cluster starts to stop.
@@ -292,7 +252,9 @@ impl Cluster {
 
     /// Waits for at most one lease until the stored descriptor names a new tree.
     pub(in crate::cluster) async fn await_published(&self, tree: &str) {
-        let (Some(tenure), Some(site)) = (&self.0.tenure, self.0.config().site.clone()) else { return };
+        let (Some(tenure), Some(site)) = (&self.0.tenure, self.0.context.config().site.clone()) else {
+            return;
+        };
         let published = async {
             while !tenure.ownership.owner().descriptor().trees.iter().any(|name| name == tree) {
                 tokio::time::sleep(DESCRIPTOR_POLL).await;

@@ -57,17 +57,22 @@ impl Cluster {
                 let message = format!("source {name} of tree {} already exists; remove it first", key.0);
                 return Err(Error::new(ErrorKind::Conflict, message));
             }
-            let is_paused = self.0.meta.store().get(&paused_key(key)).await?.is_some();
+            let is_paused = self.0.context.meta.get(&paused_key(key)).await?.is_some();
             // No tree is deleted while this lock is held.
             let _open = self.0.opening.lock().await;
-            if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+            if self.0.context.is_stopping() {
                 return Err(Error::shutting_down());
             }
             if self.find_tree(&key.0).is_none_or(|open| open.identity() != tree.identity()) {
                 return Err(Error::new(ErrorKind::NotFound, format!("tree {} was deleted", key.0)));
             }
-            let handle =
-                sources.host(&tree, &self.0.limits).start(tree.tasks(), name, source, settings, is_paused);
+            let handle = sources.host(&tree, &self.0.context.limits).start(
+                tree.tasks(),
+                name,
+                source,
+                settings,
+                is_paused,
+            );
             sources.running.lock().insert(key.clone(), handle);
             Ok(())
         })
@@ -88,8 +93,12 @@ impl Cluster {
         if !self.0.sources.removed().contains(&key) {
             self.0.sources.handle(&key)?;
         }
-        let done =
-            self.0.tasks.finish(format!("{verb} source {name} of {tree}"), work(self.clone(), key)).await;
+        let done = self
+            .0
+            .context
+            .tasks
+            .finish(format!("{verb} source {name} of {tree}"), work(self.clone(), key))
+            .await;
         done.map_err(|error| error.reworded(format!("cannot {verb} source {name}: {error}")))
     }
 
@@ -143,10 +152,10 @@ impl Cluster {
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(self.finish_source_command("remove", (tree, name), async move |cluster, key| {
             let sources = &cluster.0.sources;
-            let _no_reload = cluster.0.lock_settings().await?;
+            let _no_reload = cluster.0.context.lock_settings().await?;
             let _one = sources.changing.lock().await;
             let Ok(handle) = sources.handle(&key) else { return cluster.end_source(&key, drops_slot).await };
-            let was_paused = cluster.0.meta.store().get(&paused_key(&key)).await?.is_some();
+            let was_paused = cluster.0.context.meta.get(&paused_key(&key)).await?.is_some();
             // The database does not drop a slot that is being read.
             handle.pause().await?;
             let removed = cluster.end_source(&key, drops_slot).await;
@@ -172,7 +181,7 @@ impl Cluster {
         } else if let Ok((host, owner)) = self.host_and_owner(key) {
             host.remove(&key.1, owner.as_ref()).await?;
         }
-        self.0.meta.store().commit(vec![MetaChange::delete(paused_key(key))]).await?;
+        self.0.context.meta.commit(vec![MetaChange::delete(paused_key(key))]).await?;
         self.replace_sections(key, Vec::new()).await
     }
 
@@ -185,7 +194,7 @@ impl Cluster {
         self.finish_source_command("pause", (tree, name), async move |cluster, key| {
             let _one = cluster.0.sources.changing.lock().await;
             let handle = cluster.0.sources.handle(&key)?;
-            cluster.0.meta.store().commit(vec![MetaChange::put(paused_key(&key), "")]).await?;
+            cluster.0.context.meta.commit(vec![MetaChange::put(paused_key(&key), "")]).await?;
             handle.pause().await
         })
         .await
@@ -199,7 +208,7 @@ impl Cluster {
         self.finish_source_command("resume", (tree, name), async move |cluster, key| {
             let _one = cluster.0.sources.changing.lock().await;
             let handle = cluster.0.sources.handle(&key)?;
-            cluster.0.meta.store().commit(vec![MetaChange::delete(paused_key(&key))]).await?;
+            cluster.0.context.meta.commit(vec![MetaChange::delete(paused_key(&key))]).await?;
             handle.resume().await
         })
         .await
@@ -239,7 +248,7 @@ impl Cluster {
 
     /// Returns the status of each source on this site, sorted by tree and name.
     pub fn sources(&self) -> Vec<SourceStatus> {
-        let (running, now_ms) = (self.0.sources.running.lock().clone(), self.0.clock.wall_millis());
+        let (running, now_ms) = (self.0.sources.running.lock().clone(), self.0.context.clock.wall_millis());
         let running = running.into_iter().map(|(key, handle)| status_of(key, &handle, self.id(), now_ms));
         let removed = self.0.sources.removed().into_iter().map(|key| self.removed_status(key));
         let mut all: Vec<SourceStatus> = running.chain(removed).collect();

@@ -11,7 +11,7 @@ use crate::config::{ClusterConfig, SourceConfig};
 impl Cluster {
     /// Returns the sources of the configuration that run. A command or a program may have removed others.
     pub(in crate::cluster) fn running_listed_sources(&self) -> Vec<SourceConfig> {
-        let mut sources = self.0.config().sources.clone();
+        let mut sources = self.0.context.config().sources.clone();
         sources.retain(|source| self.0.sources.handle(&key_of(source)).is_ok());
         sources
     }
@@ -28,7 +28,7 @@ impl Cluster {
         }
         let invalid =
             |cause: String| Error::new(ErrorKind::Invalid, format!("source {}: {cause}", source.name));
-        let built = self.0.types.source(source).map_err(|error| invalid(error.to_string()))?;
+        let built = self.0.context.types.source(source).map_err(|error| invalid(error.to_string()))?;
         let owner = source.owner.as_ref().map(ClusterId::new).transpose();
         let mut settings = SourceSettings::default();
         settings.owner = owner.map_err(|error| invalid(format!("owner: {error}")))?;
@@ -60,8 +60,8 @@ impl Cluster {
             !wanted.sinks.iter().any(|new| (&new.tree, &new.name) == (&sink.tree, &sink.name))
         });
         sinks.extend_from_slice(&wanted.sinks);
-        let circle = wanted.source_loops(&sinks, &self.0.types).first().map(ToString::to_string);
-        let mismatch = || Some(wanted.mode_mismatches(&sinks, &self.0.types).pop()?.message);
+        let circle = wanted.source_loops(&sinks, &self.0.context.types).first().map(ToString::to_string);
+        let mismatch = || Some(wanted.mode_mismatches(&sinks, &self.0.context.types).pop()?.message);
         let Some(problem) = circle.or_else(mismatch) else {
             return Ok(());
         };

@@ -25,7 +25,7 @@ impl Cluster {
     /// Loads the stored sections. A source whose sections cannot be read is listed without them.
     pub(in crate::cluster) async fn recall_sources(&self) -> Result<(), Error> {
         let prefix = keys::SOURCE_SETTINGS.prefix();
-        for (key, value) in self.0.meta.store().list(prefix).await? {
+        for (key, value) in self.0.context.meta.list(prefix).await? {
             let Some((tree, name)) = key[prefix.len()..].split_once('/') else { continue };
             let stored: StoredSections = toml::from_str(&String::from_utf8_lossy(&value)).unwrap_or_default();
             self.0.sources.sections.lock().insert((tree.to_owned(), name.to_owned()), stored.sources);
@@ -53,7 +53,7 @@ impl Cluster {
         key: &SourceKey,
         sources: Vec<SourceConfig>,
     ) -> Result<(), Error> {
-        let (meta, meta_key) = (self.0.meta.store(), keys::SOURCE_SETTINGS.of_pair(&key.0, &key.1));
+        let (meta, meta_key) = (self.0.context.meta.clone(), keys::SOURCE_SETTINGS.of_pair(&key.0, &key.1));
         if sources.is_empty() {
             meta.commit(vec![MetaChange::delete(meta_key)]).await?;
             self.0.sources.sections.lock().remove(key);
@@ -77,7 +77,9 @@ impl Cluster {
             }
         }
         for tree in self.trees() {
-            for (name, position) in SourceHost::new(tree.clone(), self.0.limits.clone()).own_positions() {
+            for (name, position) in
+                SourceHost::new(tree.clone(), self.0.context.limits.clone()).own_positions()
+            {
                 let key = (tree.identity().tree.to_string(), name);
                 // Each format of such a position starts with "pg" and its version.
                 if matches!(position[..], [b'p', b'g', 1..32, ..]) && self.0.sources.handle(&key).is_err() {
@@ -221,7 +223,7 @@ impl Cluster {
     /// Returns the status of a source that does not run, but may have a slot.
     pub(super) fn removed_status(&self, key: SourceKey) -> SourceStatus {
         let (built, advice) = (self.build_sections(&key), removal_advice(&key));
-        let is_listed = self.0.config().sources.iter().any(|source| key_of(source) == key);
+        let is_listed = self.0.context.config().sources.iter().any(|source| key_of(source) == key);
         let reason = match built.first().and_then(|source| source.slot()).map(ReplicationSlot::name) {
             None => format!(
                 "it is no longer configured, and may have left a replication slot; put it back to resume or remove it, \
@@ -284,7 +286,7 @@ impl Cluster {
         })?;
         let owner =
             self.sections(key).first().and_then(|section| ClusterId::new(section.owner.as_ref()?).ok());
-        Ok((self.0.sources.host(&tree, &self.0.limits), owner))
+        Ok((self.0.sources.host(&tree, &self.0.context.limits), owner))
     }
 
     fn sections(&self, key: &SourceKey) -> Vec<SourceConfig> {
@@ -292,12 +294,12 @@ impl Cluster {
     }
 
     fn build_sections(&self, key: &SourceKey) -> Vec<Box<dyn Source>> {
-        self.sections(key).iter().filter_map(|section| self.0.types.source(section).ok()).collect()
+        self.sections(key).iter().filter_map(|section| self.0.context.types.source(section).ok()).collect()
     }
 
     /// Returns the name and the location of a section's slot.
     fn slot_address(&self, section: &SourceConfig) -> Option<(String, String)> {
-        let source = self.0.types.source(section).ok()?;
+        let source = self.0.context.types.source(section).ok()?;
         source.slot().map(|slot| (slot.name().to_owned(), slot.location().to_owned()))
     }
 }

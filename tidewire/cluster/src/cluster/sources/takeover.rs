@@ -35,7 +35,8 @@ impl OwnedWork for Sources {
     }
 
     fn owned_by(&self, cluster: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
-        let (host, tree) = (SourceHost::new(tree.clone(), cluster.0.limits.clone()), &tree.identity().tree);
+        let (host, tree) =
+            (SourceHost::new(tree.clone(), cluster.0.context.limits.clone()), &tree.identity().tree);
         let mut names = host.remote_sources();
         names.extend(self.of_tree(tree));
         let item = |name: String| {

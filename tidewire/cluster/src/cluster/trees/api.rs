@@ -97,7 +97,7 @@ impl Cluster {
 
     /// Returns every tree that is open or has files on this site, with the source of its settings.
     pub fn tree_members(&self) -> Vec<TreeMember> {
-        let config = self.0.config();
+        let config = self.0.context.config();
         let open = self.trees().into_iter().map(|tree| tree.identity().tree.to_string());
         let mut names: Vec<String> = open.chain(self.0.stored_trees()).collect();
         names.extend(self.0.damaged_trees().into_keys());
@@ -123,10 +123,10 @@ impl<'a> TreeCatalog<'a> {
     }
 
     async fn create(self, settings: TreeConfig, rejoins: bool) -> Result<Tree, Error> {
-        let _one = self.cluster.0.lock_settings().await?;
+        let _one = self.cluster.0.context.lock_settings().await?;
         let name = settings.name.clone();
         if self.cluster.0.source_of(&name) != TreeSource::None {
-            if rejoins && self.cluster.0.config().trees.contains(&settings) {
+            if rejoins && self.cluster.0.context.config().trees.contains(&settings) {
                 return self.cluster.tree(&name).await;
             }
             let said = format!("tree {name} already exists; change it with `tidewire trees set`");
@@ -137,10 +137,10 @@ impl<'a> TreeCatalog<'a> {
             self.note_kept(&name);
             self.cluster.start_tree(settings).await?
         } else {
-            let before = self.cluster.0.config();
+            let before = self.cluster.0.context.config();
             self.configure(&settings);
             self.open_and_keep(settings).await.inspect_err(|_| {
-                self.cluster.0.change_config(|config| config.trees.clone_from(&before.trees));
+                self.cluster.0.context.change_config(|config| config.trees.clone_from(&before.trees));
             })?
         };
         self.cluster.0.bound_logs();
@@ -151,11 +151,10 @@ impl<'a> TreeCatalog<'a> {
 
     /// Adds a tree to the running configuration.
     pub(in crate::cluster) fn configure(self, settings: &TreeConfig) {
-        self.cluster.0.change_config(|config| {
+        self.cluster.0.context.change_config(|config| {
             config.trees.retain(|tree| tree.name != settings.name);
             config.trees.push(settings.clone());
         });
-        self.links.flows.know(settings);
     }
 
     /// Opens a tree, and stores its settings if they fit the files that it may have adopted.
@@ -193,7 +192,7 @@ impl<'a> TreeCatalog<'a> {
     #[inline(never)]
     fn set_tree_boxed(self, settings: TreeConfig, force: bool) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
-            let _one = self.cluster.0.lock_settings().await?;
+            let _one = self.cluster.0.context.lock_settings().await?;
             let before = self.tree_settings(&settings.name)?;
             self.cluster.0.check_intact(&settings.name)?;
             if matches!(self.cluster.0.source_of(&settings.name), TreeSource::Listed) {
@@ -220,13 +219,13 @@ impl<'a> TreeCatalog<'a> {
             }
             let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
             store(&self.meta.store(), &settings.name, &note).await?;
-            self.cluster.0.change_config(|config| {
+            self.cluster.0.context.change_config(|config| {
                 let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
                 of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
             });
             self.cluster.0.bound_logs();
             if before.canary != settings.canary {
-                self.links.probe(&settings, &self.cluster.0.random).await?;
+                self.links.probe(&settings).await?;
             }
             self.cluster.hold(&settings).await?;
             Ok(before.waits_for_restart(&settings))
@@ -235,7 +234,7 @@ impl<'a> TreeCatalog<'a> {
 
     /// Returns the settings of a tree, provided that an admin command may change them or confirm its pending interest.
     pub(crate) fn tree_settings(self, name: &str) -> Result<TreeConfig, Error> {
-        let config = self.cluster.0.config();
+        let config = self.cluster.0.context.config();
         let known = config.trees.iter().find(|tree| tree.name == name);
         match (self.cluster.0.source_of(name), known) {
             (TreeSource::Kept, Some(known)) => Ok(known.clone()),
@@ -262,10 +261,10 @@ impl<'a> TreeCatalog<'a> {
 
     /// Validates a tree against the rules of the configuration.
     pub(in crate::cluster) fn check_tree(self, tree: &TreeConfig) -> Result<(), Error> {
-        let mut config = ClusterConfig::clone(&self.cluster.0.config());
+        let mut config = ClusterConfig::clone(&self.cluster.0.context.config());
         config.trees.retain(|known| known.name != tree.name);
         config.trees.insert(0, tree.clone());
-        let Err(error) = config.validate_with(&self.cluster.0.types) else { return Ok(()) };
+        let Err(error) = config.validate_with(&self.cluster.0.context.types) else { return Ok(()) };
         // The next start would fail if a sink of the configuration did not fit the tree any more.
         let is_named = self.named_trees().contains(&tree.name);
         let own = |problem: &Problem| {

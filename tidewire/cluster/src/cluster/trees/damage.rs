@@ -60,25 +60,25 @@ impl TreeDamage<'_> {
     /// Passes on the result of reading a tree's files, and records the tree as damaged if they are.
     pub(super) async fn note_damage<T>(self, tree: &TreeName, result: Result<T, Error>) -> Result<T, Error> {
         let cause = match result {
-            Err(error) if self.cluster.0.tenure.is_none() => error,
+            Err(error) if self.cluster.0.context.node.is_none() => error,
             result => return result,
         };
         if !self.shows_damage(tree, &cause).await? {
             return Err(cause);
         }
-        let features = self.cluster.0.meta.store().get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
+        let features = self.cluster.0.context.meta.get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
         if String::from_utf8_lossy(&features).split_whitespace().any(|name| name == Feature::CrossTree.name())
         {
             self.cluster.0.tree_roll.lock().damaged_with_sagas.insert(tree.to_string());
         }
-        self.cluster.0.coordinator.set_aside(tree).await?;
+        self.cluster.0.context.coordinator.set_aside(tree).await?;
         tracing::error!(%tree, error = %cause, "a tree is damaged; it is not served, and its files are kept");
         let damage = Error::new(
             ErrorKind::Corrupt,
             format!("tree {tree} is damaged on {}: {cause}", self.cluster.id()),
         );
         self.cluster.0.tree_roll.lock().damaged.insert(tree.to_string(), damage.clone());
-        self.cluster.0.tree_metrics.replay_monitor().forget(tree.as_str());
+        self.cluster.0.context.tree_metrics.replay_monitor().forget(tree.as_str());
         self.announce_damage();
         Err(damage)
     }
@@ -90,15 +90,16 @@ impl TreeDamage<'_> {
         if error.kind() != ErrorKind::Unavailable || error.is_shutting_down() || !is_starting {
             return Ok(error.kind() == ErrorKind::Corrupt);
         }
-        let (disk, dir) = (self.cluster.0.disk.clone(), self.cluster.0.directory.tree(tree.as_str()));
-        self.cluster.0.tasks.blocking(move || has_unreadable_file(disk.as_ref(), &dir)).await
+        let (disk, dir) =
+            (self.cluster.0.context.disk.clone(), self.cluster.0.context.directory.tree(tree.as_str()));
+        self.cluster.0.context.tasks.blocking(move || has_unreadable_file(disk.as_ref(), &dir)).await
     }
 
     /// Tells the receiving side of replication which trees are damaged.
     pub(in crate::cluster) fn announce_damage(self) {
         let damaged = self.cluster.0.damaged_trees();
         let names: BTreeSet<TreeName> = damaged.keys().filter_map(|name| TreeName::new(name).ok()).collect();
-        self.cluster.0.partners.set_damaged_trees(&names);
+        self.cluster.0.context.partners.set_damaged_trees(&names);
         if let Some(server) = self.cluster.0.links.server() {
             server.set_damaged_trees(names);
         }
@@ -121,7 +122,7 @@ impl TreeDamage<'_> {
     /// Returns a health problem for each damaged tree.
     pub(in crate::cluster) fn damage_problems(self) -> Vec<HealthProblem> {
         let describe = |(tree, damage): (String, Error)| {
-            let dir = self.cluster.0.directory.tree(&tree).display().to_string();
+            let dir = self.cluster.0.context.directory.tree(&tree).display().to_string();
             let facts: Facts<'_> = &[("error", &damage), ("dir", &dir)];
             causes::DAMAGED.problem(ProblemSubject::of_tree(&tree), facts)
         };

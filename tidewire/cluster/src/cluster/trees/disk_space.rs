@@ -86,9 +86,9 @@ pub(in crate::cluster) struct Volume {
 impl LogRetention<'_> {
     /// Returns the limits for a tree in `dir`, and starts to watch its volume if no other tree is on it.
     pub(super) async fn limits_on_volume(self, dir: &Path) -> Result<Limits, Error> {
-        let site = &self.cluster.0;
+        let site = &self.cluster.0.context;
         // The logs of a node use the limits of the node.
-        if site.tenure.is_some() || site.is_isolated {
+        if site.node.is_some() || site.is_isolated {
             return Ok(self.limits.clone());
         }
         let (disk, root, dir) = (site.disk.clone(), site.directory.root.clone(), dir.to_owned());
@@ -99,7 +99,7 @@ impl LogRetention<'_> {
                 .filter(|id| Some(*id) != disk.volume(&root))
         };
         let Some(id) = site.tasks.blocking(identify).await? else { return Ok(self.limits.clone()) };
-        let mut volumes = site.volumes.lock();
+        let mut volumes = self.cluster.0.volumes.lock();
         let volume = match volumes.iter().find(|volume| volume.id == Some(id)) {
             Some(known) => known.clone(),
             None => {
@@ -114,15 +114,15 @@ impl LogRetention<'_> {
 
     /// Starts to watch the volume of the data directory, and measures all volumes before the first write.
     pub(in crate::cluster) async fn watch_disk_space(self) -> Result<(), Error> {
-        let site = &self.cluster.0;
+        let site = &self.cluster.0.context;
         let dir = &site.directory.root;
         // A node's directory holds only what its store has too, and a standby is its way out.
         let reserve_file =
-            site.tenure.is_none().then(|| Arc::new(ReserveFile::new(site.disk.clone(), dir, self.limits)));
+            site.node.is_none().then(|| Arc::new(ReserveFile::new(site.disk.clone(), dir, self.limits)));
         let own = Volume { id: None, space: self.limits.disk.clone(), reserve_file };
-        site.volumes.lock().insert(0, own.clone());
+        self.cluster.0.volumes.lock().insert(0, own.clone());
         self.watch(own);
-        let volumes = site.volumes.lock().clone();
+        let volumes = self.cluster.0.volumes.lock().clone();
         for volume in &volumes {
             self.measure(volume).await?;
         }
@@ -130,8 +130,8 @@ impl LogRetention<'_> {
     }
 
     fn watch(self, volume: Volume) {
-        let site = &self.cluster.0;
-        let inner = Arc::downgrade(site);
+        let site = &self.cluster.0.context;
+        let inner = Arc::downgrade(&self.cluster.0);
         site.tasks.spawn_until_stopped("disk space", async move {
             let (retries, mut logged) = (RetryLog::default(), None);
             loop {
@@ -176,7 +176,7 @@ impl LogRetention<'_> {
 
     /// Returns the site's directories on the volume.
     fn dirs_on(self, volume: &Volume) -> Vec<PathBuf> {
-        let directory = &self.cluster.0.directory;
+        let directory = &self.cluster.0.context.directory;
         match volume.id {
             None => vec![directory.root.clone()],
             Some(_) => {
@@ -197,7 +197,7 @@ impl LogRetention<'_> {
             needs.uncovered_snapshot = needs.uncovered_snapshot.max(uncovered);
             needs.logs += if self.has_log_in_files(&tree) { tree.bounds().retained_bytes } else { 0 };
         }
-        let (disk, limits) = (self.cluster.0.disk.clone(), self.limits.clone());
+        let (disk, limits) = (self.cluster.0.context.disk.clone(), self.limits.clone());
         let (Volume { id, space, reserve_file }, dirs) = (volume.clone(), self.dirs_on(volume));
         let measure = move || {
             let capacity = existing_dir(disk.as_ref(), id, &dirs).and_then(|dir| disk.capacity(dir));
@@ -208,7 +208,7 @@ impl LogRetention<'_> {
                 space.update(needs, &limits);
             }
         };
-        self.cluster.0.tasks.blocking(measure).await
+        self.cluster.0.context.tasks.blocking(measure).await
     }
 
     /// Collects the logs that can release space. They take turns, because the reserve has room for one snapshot.
@@ -314,7 +314,7 @@ impl LogRetention<'_> {
     }
 
     pub(in crate::cluster) fn show_disk_space(self) {
-        let (series, space) = (DiskSeries::new(&self.cluster.0.metrics, []), &self.limits.disk);
+        let (series, space) = (DiskSeries::new(&self.cluster.0.context.metrics, []), &self.limits.disk);
         series.free.set(space.free());
         series.reserved.set(space.free().map(|_| space.reserved()));
     }

@@ -45,14 +45,14 @@ impl SiteEviction<'_> {
     /// Starts the task that updates the terms of all trees, and reports those that cannot evict.
     pub(in crate::cluster) fn watch_eviction(self) {
         let (inner, mut rounds) =
-            (Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(UPDATE_INTERVAL));
-        self.cluster.0.tasks.spawn_until_stopped("eviction terms", async move {
+            (Arc::downgrade(&self.cluster.0), self.cluster.0.context.tasks.background_loop(UPDATE_INTERVAL));
+        self.cluster.0.context.tasks.spawn_until_stopped("eviction terms", async move {
             // Each blocked tree has a loop that only holds its problem, which ends when the loop is dropped.
             let mut blocked = BTreeMap::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 let mut before = std::mem::take(&mut blocked);
                 // A tree's settings exist before it opens, so they are read after the list of trees.
-                let (trees, config) = (cluster.trees(), cluster.0.config());
+                let (trees, config) = (cluster.trees(), cluster.0.context.config());
                 let mut configured = config.all_eviction_terms();
                 for tree in trees {
                     let terms = configured.remove(tree.identity().tree.as_str()).unwrap_or_default();
@@ -82,7 +82,7 @@ impl SiteEviction<'_> {
     fn eviction_terms(self, tree: &Tree) -> EvictionTerms {
         self.with_running_connectors(
             tree,
-            self.cluster.0.config().eviction_terms(tree.identity().tree.as_str()),
+            self.cluster.0.context.config().eviction_terms(tree.identity().tree.as_str()),
         )
     }
 
@@ -102,7 +102,7 @@ impl SiteEviction<'_> {
         tree: &str,
         added: &EvictionTerms,
     ) -> Result<(), Error> {
-        refusal(tree, self.cluster.0.config().eviction_terms(tree).conflict_with(added))
+        refusal(tree, self.cluster.0.context.config().eviction_terms(tree).conflict_with(added))
     }
 
     /// Refuses new settings for eviction if a source or a sink of the tree forbids them.

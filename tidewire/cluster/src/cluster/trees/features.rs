@@ -27,7 +27,7 @@ fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
 impl Inner {
     /// Finds a tree that is open, or is configured and may not have opened yet.
     fn find_tree_name(&self, tag: TreeTag) -> Option<String> {
-        let config = self.config();
+        let config = self.context.config();
         if let Some(tree) = config.trees.iter().find(|tree| TreeTag::of(&tree.name) == tag) {
             return Some(tree.name.clone());
         }
@@ -42,7 +42,7 @@ impl TreeCatalog<'_> {
         let (meta, key) = (self.meta.store(), keys::FEATURES.of(name));
         let stored = parse_features(name, &meta.get(&key).await?.unwrap_or_default())?;
         let (layout, disk, tasks) =
-            (self.directory.layout.clone(), self.cluster.0.disk.clone(), self.tasks.clone());
+            (self.directory.layout.clone(), self.cluster.0.context.disk.clone(), self.tasks.clone());
         let store = move |features: &[Feature]| {
             let (layout, disk, tasks) = (layout.clone(), disk.clone(), tasks.clone());
             let names: Vec<&str> = features.iter().map(|feature| feature.name()).collect();

@@ -31,14 +31,14 @@ impl Cluster {
     /// Updates the gauges of a tree's write buffer.
     pub(in crate::cluster) fn show_saturation(&self, tree: &Tree) {
         let saturation = tree.saturation();
-        let series = TreeSeries::new(&self.0.metrics, [tree.identity().tree.as_str()]);
+        let series = TreeSeries::new(&self.0.context.metrics, [tree.identity().tree.as_str()]);
         series.saturation.set(saturation.percent);
         series.waiting_writers.set(saturation.waiting_writers);
     }
 
     /// Updates the gauges of a tree's dead letters, including those from origins without a link.
     pub(in crate::cluster) fn show_dead_letters(&self, tree: &Tree) {
-        let series = TreeSeries::new(&self.0.metrics, [tree.identity().tree.as_str()]);
+        let series = TreeSeries::new(&self.0.context.metrics, [tree.identity().tree.as_str()]);
         for (origin, count) in all_origins(tree) {
             series.dead_letters.with(&origin).set(count);
         }
@@ -46,6 +46,6 @@ impl Cluster {
 
     /// Removes the buffer gauges of a sink that no longer exists.
     pub(in crate::cluster) fn forget_sink_gauges(&self, tree: &TreeName, sink: &SinkName) {
-        self.0.buffers.forget(tree.as_str(), &format!("{SINK}{sink}"));
+        self.0.context.buffers.forget(tree.as_str(), &format!("{SINK}{sink}"));
     }
 }

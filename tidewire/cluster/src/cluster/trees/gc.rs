@@ -29,7 +29,7 @@ pub(crate) struct LogRetention<'a> {
 
 impl Cluster {
     pub(crate) fn retention(&self) -> LogRetention<'_> {
-        LogRetention { cluster: self, limits: &self.0.limits, links: &self.0.links }
+        LogRetention { cluster: self, limits: &self.0.context.limits, links: &self.0.links }
     }
 
     /// Runs one garbage collection pass on a tree, trimming the log records that neither a consumer nor recovery needs.
@@ -49,11 +49,13 @@ impl<'a> LogRetention<'a> {
     /// Starts the task that asks for passes while memory is nearly full. The collector of a quiet tree may otherwise sleep for
     /// an hour, and its tombstones stay in memory until then.
     pub(in crate::cluster) fn collect_while_memory_is_full(self) {
-        let (inner, mut rounds) =
-            (Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(FULL_MEMORY_INTERVAL));
-        self.cluster.0.tasks.spawn_until_stopped("collect while memory is full", async move {
+        let (inner, mut rounds) = (
+            Arc::downgrade(&self.cluster.0),
+            self.cluster.0.context.tasks.background_loop(FULL_MEMORY_INTERVAL),
+        );
+        self.cluster.0.context.tasks.spawn_until_stopped("collect while memory is full", async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                let memory = &cluster.0.limits.memory;
+                let memory = &cluster.0.context.limits.memory;
                 if memory.refuses(0).is_none() && !memory.is_nearly_full() {
                     continue;
                 }
@@ -113,7 +115,7 @@ impl<'a> LogRetention<'a> {
                 held_entries: from.map_or(0, |from| bounds.next.since(from)),
                 held_bytes: from.map_or(0, |from| tree.bytes_after(from)),
                 held_seconds: written_ms
-                    .map_or(0, |ms| self.cluster.0.clock.wall_millis().saturating_sub(ms) / 1_000),
+                    .map_or(0, |ms| self.cluster.0.context.clock.wall_millis().saturating_sub(ms) / 1_000),
             }
         });
         statuses.collect()

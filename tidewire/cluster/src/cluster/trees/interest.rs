@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{OriginTag, TreeName};
 use tidewire_core::limits::MAX_KEY_BYTES;
-use tidewire_core::random::Random;
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Tree, TreeConfig};
@@ -65,12 +64,7 @@ impl Links {
     ///
     /// # Errors
     /// Fails like [`Applier::hold`](tidewire_applier::Applier::hold). The links are reopened in any case.
-    pub(in crate::cluster) async fn hold(
-        &self,
-        tree: &TreeName,
-        interest: Interest,
-        random: &Random,
-    ) -> Result<bool, Error> {
+    pub(in crate::cluster) async fn hold(&self, tree: &TreeName, interest: Interest) -> Result<bool, Error> {
         let _one = self.changing.lock().await;
         let enrolled =
             self.state.lock().trees.get(tree).cloned().ok_or_else(|| {
@@ -82,8 +76,8 @@ impl Links {
         TreeHomes::check_interest(&enrolled.tree, &interest)?;
         self.end_shippers_of(tree).await;
         let held = enrolled.applier.hold(interest).await;
-        if !self.is_stopping() {
-            self.start_missing(random).await?;
+        if !self.context.is_draining() {
+            self.start_missing().await?;
         }
         held.map(|()| true)
     }
@@ -139,7 +133,7 @@ impl Interests<'_> {
         if pending.settings(name).is_some_and(|earlier| earlier.interest != settings.interest) {
             self.forget_pending_interest(name);
         }
-        let mut search = CopySearch::new(wanted, self.cluster.0.clock.last());
+        let mut search = CopySearch::new(wanted, self.cluster.0.context.clock.last());
         // A confirmation by mail can take days, so it must not fail the reload.
         let has_mailboxes = !self.cluster.0.links.longest_mailbox_delay(&tree).is_zero();
         search.needs_confirmation = !has_mailboxes;
@@ -181,8 +175,9 @@ impl Interests<'_> {
         let what = format!("adding prefixes to {name}");
         self.cluster
             .0
+            .context
             .tasks
-            .finish(what, async move { cluster.0.links.hold(&name, both, &cluster.0.random).await })
+            .finish(what, async move { cluster.0.links.hold(&name, both).await })
             .await
     }
 
@@ -206,7 +201,7 @@ impl Interests<'_> {
     /// Narrows a tree that was just opened with its previous prefixes too, if that removes nothing. Otherwise the change
     /// waits for the other sites.
     pub(super) async fn narrow_opened(self, tree: &Tree, settings: &config::TreeConfig, wanted: Interest) {
-        let mut search = CopySearch::new(wanted.clone(), self.cluster.0.clock.last());
+        let mut search = CopySearch::new(wanted.clone(), self.cluster.0.context.clock.last());
         let narrowing = async {
             TreeHomes::check_interest(tree, &wanted)?;
             self.search_copies(tree, &mut search).await.map_err(|missing| missing.error)?;
@@ -240,10 +235,10 @@ impl Interests<'_> {
             "the new interest waits until other sites have the keys that it removes"
         );
         let (inner, name) = (Arc::downgrade(&self.cluster.0), name.clone());
-        let mut search = CopySearch::new(wanted, self.cluster.0.clock.last());
+        let mut search = CopySearch::new(wanted, self.cluster.0.context.clock.last());
         let (first, longest) = CHECK_PAUSES;
-        let mut rounds = self.cluster.0.tasks.background_loop(first).with_backoff(first, longest);
-        self.cluster.0.tasks.spawn_until_stopped(format!("interest of {name}"), async move {
+        let mut rounds = self.cluster.0.context.tasks.background_loop(first).with_backoff(first, longest);
+        self.cluster.0.context.tasks.spawn_until_stopped(format!("interest of {name}"), async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 match cluster.interests().try_pending_interest(&name, &mut search).await {
                     Ok(()) => return,
@@ -256,7 +251,7 @@ impl Interests<'_> {
 
     /// Succeeds once the tree has no pending interest.
     async fn try_pending_interest(self, name: &TreeName, search: &mut CopySearch) -> Result<(), Error> {
-        let _one = self.cluster.0.reloading.lock().await;
+        let _one = self.cluster.0.context.reloading.lock().await;
         let pending = self.cluster.find_tree(name.as_str()).zip(self.pending.settings(name));
         let Some((tree, settings)) = pending else { return Ok(()) };
         if !settings.interest().is_ok_and(|wanted| wanted == search.wanted) {

@@ -85,7 +85,7 @@ impl LogRetention<'_> {
     /// Updates the gauges for the extent of a log and for its limits.
     pub(in crate::cluster) fn show_log_limits(self, tree: &Tree) {
         let Some(log) = self.log_consumers(tree) else { return };
-        let series = RetentionSeries::new(&self.cluster.0.metrics, [tree.identity().tree.as_str()]);
+        let series = RetentionSeries::new(&self.cluster.0.context.metrics, [tree.identity().tree.as_str()]);
         series.records.set(tree.bounds().records);
         series.seconds.set(tree.oldest_record_age().as_secs());
         let exceeded = self.check_limits(&log);

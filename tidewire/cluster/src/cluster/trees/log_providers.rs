@@ -64,19 +64,22 @@ impl LogProviders {
 impl Inner {
     /// Returns the name of the provider that the settings of a tree select.
     fn wanted_provider(&self, settings: &TreeConfig) -> String {
-        settings.log_provider.clone().unwrap_or_else(|| self.types.default_log(&self.config().log).to_owned())
+        settings
+            .log_provider
+            .clone()
+            .unwrap_or_else(|| self.context.types.default_log(&self.context.config().log).to_owned())
     }
 
     /// Returns the provider called `name`, and creates it on first use. `None` stands for files.
     fn log_provider(&self, name: &str) -> Result<Option<Arc<dyn LogSource>>, Error> {
-        let (config, mut started) = (self.config(), self.logs.started.lock());
+        let (config, mut started) = (self.context.config(), self.logs.started.lock());
         if let Some(source) = started.get(name) {
             return Ok(Some(source.clone()));
         }
-        let source = self.types.log_source(name, &config.log).map_err(|error| {
+        let source = self.context.types.log_source(name, &config.log).map_err(|error| {
             Error::new(ErrorKind::Invalid, format!("cannot use the log provider {name:?}: {error}"))
         })?;
-        if source.is_some() && self.is_isolated {
+        if source.is_some() && self.context.is_isolated {
             let message = format!(
                 "--isolated cannot use the log provider {name:?}, because the real site may use the same logs"
             );
@@ -111,7 +114,7 @@ impl Inner {
         let Some(source) = self.log_provider(&name)? else {
             // The tree's directory may have been copied or restored without the metadata.
             if self.has_provider_file(tree.as_str()).await? && files.find(&tree).await?.is_none() {
-                let dir = self.directory.tree(tree.as_str());
+                let dir = self.context.directory.tree(tree.as_str());
                 let message = format!(
                     "tree {tree}: its log is not stored in files, but by the provider that {} names; set the tree's \
                      log_provider to that provider, or move {} away to start with an empty tree",
@@ -132,13 +135,13 @@ impl Inner {
                 "tree {tree}: the log provider {name:?} has no log at {}, although the tree had one; check \
                  [log.{name}], or, if the log is lost, move {} away to start with an empty tree",
                 source.location(&tree),
-                self.directory.tree(tree.as_str()).display()
+                self.context.directory.tree(tree.as_str()).display()
             );
             return Err(Error::new(ErrorKind::Refused, message));
         }
         if pinned.is_none() {
-            self.meta
-                .store()
+            self.context
+                .meta
                 .commit(vec![MetaChange::put(keys::LOG_PROVIDER.of(&tree), name.clone())])
                 .await?;
             self.logs.pinned.lock().insert(tree.to_string(), name);
@@ -155,8 +158,8 @@ impl Inner {
     }
 
     async fn has_provider_file(&self, tree: &str) -> Result<bool, Error> {
-        let (disk, path) = (self.disk.clone(), self.directory.tree(tree).join(PROVIDER_FILE));
-        let exists = self.tasks.blocking(move || disk.exists(&path)).await?;
+        let (disk, path) = (self.context.disk.clone(), self.context.directory.tree(tree).join(PROVIDER_FILE));
+        let exists = self.context.tasks.blocking(move || disk.exists(&path)).await?;
         exists.map_err(|error| file_error("read", tree, error))
     }
 
@@ -166,12 +169,12 @@ impl Inner {
         if self.has_provider_file(tree).await? {
             return Ok(());
         }
-        let (disk, dir) = (self.disk.clone(), self.directory.tree(tree));
+        let (disk, dir) = (self.context.disk.clone(), self.context.directory.tree(tree));
         let write = move || {
             disk.create_dir_all(&dir)?;
             write_atomically(disk.as_ref(), &dir.join(PROVIDER_FILE), format!("{name}\n").as_bytes())
         };
-        self.tasks.blocking(write).await?.map_err(|error| file_error("write", tree, error))
+        self.context.tasks.blocking(write).await?.map_err(|error| file_error("write", tree, error))
     }
 
     /// Removes the log of a deleted tree from the provider that it was created with, unless it is stored in files.
@@ -188,7 +191,7 @@ impl Inner {
             return Err(Error::new(ErrorKind::Unavailable, message));
         };
         source.remove(&TreeName::new(tree)?).await?;
-        self.meta.store().commit(vec![MetaChange::delete(keys::LOG_PROVIDER.of(tree))]).await?;
+        self.context.meta.commit(vec![MetaChange::delete(keys::LOG_PROVIDER.of(tree))]).await?;
         self.logs.pinned.lock().remove(tree);
         Ok(())
     }

@@ -48,7 +48,7 @@ impl<'a> TreeCatalog<'a> {
         for (tree, opened) in trees.iter().zip(self.open_all(&trees).await) {
             match opened {
                 // A node recovers from a failed start by downloading its files again.
-                Err(error) if error.is_shutting_down() || self.cluster.0.tenure.is_some() => {
+                Err(error) if error.is_shutting_down() || self.cluster.0.context.node.is_some() => {
                     return Err(error);
                 }
                 Err(error) if !self.cluster.0.is_damaged(&tree.name) => {
@@ -101,16 +101,16 @@ impl<'a> TreeCatalog<'a> {
             self.finish_removal(name.as_str()).await?;
             let most = settings.dead_letter_bytes.get();
             let letters = TreeLetters::open(self.meta.store(), &name, most).await?;
-            let disk = Arc::new(FencedDisk::new(self.cluster.0.disk.clone()));
+            let disk = Arc::new(FencedDisk::new(self.cluster.0.context.disk.clone()));
             let (dir, tasks) = (self.directory.tree(&settings.name), self.tasks.part());
             let limits = self.cluster.retention().limits_on_volume(&dir).await?;
             let files = FileSource::new(disk.clone(), &dir, limits.clone(), tasks.clone());
-            let log = match &self.cluster.0.tenure {
-                Some(tenure) => tenure.ownership.journaled().log_source(),
+            let log = match &self.cluster.0.context.node {
+                Some(node) => node.ownership.journaled().log_source(),
                 None => self.cluster.0.log_source(settings, files).await?,
             };
             let mut tree_config = TreeConfig {
-                cluster: self.cluster.0.id.clone(),
+                cluster: self.cluster.0.context.id.clone(),
                 name,
                 dir,
                 partitions: settings.partitions,
@@ -127,13 +127,13 @@ impl<'a> TreeCatalog<'a> {
                 limits: settings.limits(&limits),
                 disk: disk.clone(),
                 log,
-                clock: self.cluster.0.clock.clone(),
+                clock: self.cluster.0.context.clock.clone(),
                 letters: Some(Arc::new(letters)),
                 tasks,
-                runner: self.cluster.0.runner.clone(),
+                runner: self.cluster.0.context.runner.clone(),
                 random: self.cluster.restoration().random_for_log(&settings.name),
-                wal_metrics: self.cluster.0.wal_metrics.clone(),
-                tree_metrics: self.cluster.0.tree_metrics.clone(),
+                wal_metrics: self.cluster.0.context.wal_metrics.clone(),
+                tree_metrics: self.cluster.0.context.tree_metrics.clone(),
             };
             let narrowing = self.choose_interest(&mut tree_config, source).await;
             let narrowing = self.cluster.damage().note_damage(&tree_config.name, narrowing).await?;
@@ -156,7 +156,7 @@ impl<'a> TreeCatalog<'a> {
             // The reason and the limits may have changed while the tree was not listed.
             self.cluster.restoration().hold_writes(&tree);
             tree.resize_cache();
-            if let Some(cause) = self.cluster.0.stopping.cause.get() {
+            if let Some(cause) = self.cluster.0.context.close_cause.get() {
                 tree.close(*cause);
             }
             self.cluster.check_last_batches().await;
@@ -165,13 +165,13 @@ impl<'a> TreeCatalog<'a> {
     }
 
     fn check_may_open(self, tree: &str) -> Result<(), Error> {
-        if let Some(cause @ CloseCause::RuntimeGone) = self.cluster.0.stopping.cause.get() {
+        if let Some(cause @ CloseCause::RuntimeGone) = self.cluster.0.context.close_cause.get() {
             return Err(cause.error(tree));
         }
-        if self.cluster.stop_token().is_cancelled() || self.links.is_stopping() {
+        if self.cluster.0.context.is_stopping() {
             return Err(Error::shutting_down());
         }
-        self.cluster.0.site_files.loss().map_or_else(|| self.cluster.0.check_intact(tree), Err)
+        self.cluster.0.context.site_files.loss().map_or_else(|| self.cluster.0.check_intact(tree), Err)
     }
 
     /// Replays a tree's log, completes its last batches, and checks that the log has not lost its end.
@@ -185,7 +185,7 @@ impl<'a> TreeCatalog<'a> {
             self.cluster.restoration().hold_writes(tree);
             self.cluster.0.apply_tree_settings(tree);
         };
-        let tree = self.cluster.0.coordinator.open_tree_with(config, prepare).await;
+        let tree = self.cluster.0.context.coordinator.open_tree_with(config, prepare).await;
         let tree = self.cluster.damage().note_damage(&name, tree).await?;
         if let Some(opened) = &opened {
             self.cluster.check_log_end(&tree, opened).await?;
@@ -201,7 +201,7 @@ impl<'a> TreeCatalog<'a> {
         source: InterestSource,
     ) -> Result<Option<Interest>, Error> {
         if source == InterestSource::Files
-            || self.cluster.0.is_isolated
+            || self.cluster.0.context.is_isolated
             || self.postpones_narrowing(config).await?
         {
             config.interest = config.stored_interest().await?;
@@ -219,13 +219,13 @@ impl<'a> TreeCatalog<'a> {
 
     /// Whether a tree keeps its interest, because the new one would remove keys and may come from an outdated file.
     async fn postpones_narrowing(self, wanted: &TreeConfig) -> Result<bool, Error> {
-        let Some(tenure) = self.cluster.0.tenure.as_ref().filter(|tenure| tenure.has_unconfirmed_settings())
+        let Some(node) = self.cluster.0.context.node.as_ref().filter(|node| node.has_unconfirmed_settings())
         else {
             return Ok(false);
         };
         let narrows = narrows(wanted).await?;
         if narrows {
-            tenure.postpone(format!("removing the keys outside the interest of tree {}", wanted.name));
+            node.postpone(format!("removing the keys outside the interest of tree {}", wanted.name));
         }
         Ok(narrows)
     }

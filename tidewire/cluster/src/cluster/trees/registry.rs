@@ -124,8 +124,8 @@ impl Cluster {
     pub(crate) fn catalog(&self) -> TreeCatalog<'_> {
         TreeCatalog {
             cluster: self,
-            tasks: &self.0.tasks,
-            directory: &self.0.directory,
+            tasks: &self.0.context.tasks,
+            directory: &self.0.context.directory,
             meta: &self.0.meta,
             links: &self.0.links,
         }
@@ -145,7 +145,7 @@ impl TreeCatalog<'_> {
     /// Makes later starts open a tree, unless it has settings.
     pub(in crate::cluster) async fn remember_tree(self, name: &str) -> Result<(), Error> {
         let (meta, key) = (self.meta.store(), keys::TREE.of(name));
-        if self.cluster.0.config().trees.iter().all(|tree| tree.name != name)
+        if self.cluster.0.context.config().trees.iter().all(|tree| tree.name != name)
             && meta.get(&key).await?.is_none()
         {
             meta.commit(vec![MetaChange::put(key, REMEMBERED)]).await?;
@@ -165,7 +165,7 @@ impl TreeCatalog<'_> {
                 .deleted
                 .insert(key[keys::DELETED.prefix().len()..].to_owned(), time);
         }
-        let listed = self.cluster.0.config();
+        let listed = self.cluster.0.context.config();
         for (key, value) in self.meta.store().list(keys::TREE.prefix()).await? {
             let name = &key[keys::TREE.prefix().len()..];
             match decode(&value) {
@@ -191,8 +191,7 @@ impl TreeCatalog<'_> {
                 }
                 Some(StoredTree { kept: Some(kept), .. }) => {
                     self.cluster.0.tree_roll.lock().kept.insert(name.to_owned());
-                    self.links.flows.know(&kept);
-                    self.cluster.0.change_config(|config| config.trees.push(kept));
+                    self.cluster.0.context.change_config(|config| config.trees.push(kept));
                 }
                 Some(StoredTree { kept: None, .. }) => {
                     self.cluster.0.tree_roll.lock().remembered.insert(name.to_owned());
@@ -212,7 +211,7 @@ impl TreeCatalog<'_> {
 
     /// Deletes a tree's stored settings, because the configuration lists it.
     pub(in crate::cluster) async fn forget_kept_tree(self, name: &str) -> Result<(), Error> {
-        if self.cluster.0.is_isolated {
+        if self.cluster.0.context.is_isolated {
             return Ok(());
         }
         tracing::info!(
@@ -230,7 +229,7 @@ impl TreeCatalog<'_> {
 impl Inner {
     /// Names of the trees that have something stored here, or a log elsewhere.
     pub(in crate::cluster) fn stored_trees(&self) -> Vec<String> {
-        let mut names = self.directory.trees_on_disk(&self.disk);
+        let mut names = self.context.directory.trees_on_disk(&self.context.disk);
         names.extend(self.logs.trees());
         names.sort();
         names.dedup();
@@ -242,7 +241,8 @@ impl Inner {
         let roll = self.tree_roll.lock();
         if roll.kept.contains(tree) {
             TreeSource::Kept
-        } else if !roll.unlisted.contains(tree) && self.config().trees.iter().any(|known| known.name == tree)
+        } else if !roll.unlisted.contains(tree)
+            && self.context.config().trees.iter().any(|known| known.name == tree)
         {
             TreeSource::Listed
         } else {
@@ -252,7 +252,7 @@ impl Inner {
 
     /// The bounds of a tree's log.
     pub(in crate::cluster) fn log_bounds_of(&self, tree: &str) -> LogBounds {
-        if self.is_isolated {
+        if self.context.is_isolated {
             // Nothing is collected, because no peer or sink can advance.
             return LogBounds {
                 wal_retention: Duration::ZERO,
@@ -260,7 +260,7 @@ impl Inner {
                 gc_interval: Some(Duration::ZERO),
             };
         }
-        let (config, all) = (self.config(), LogBounds::new(&self.limits));
+        let (config, all) = (self.context.config(), LogBounds::new(&self.context.limits));
         let own = config.trees.iter().find(|settings| settings.name == tree);
         LogBounds {
             wal_retention: own
@@ -273,7 +273,7 @@ impl Inner {
 
     /// Gives a tree its own settings for automatic snapshots and local conditions.
     pub(in crate::cluster) fn apply_tree_settings(&self, tree: &Tree) {
-        let config = self.config();
+        let config = self.context.config();
         let own = config.trees.iter().find(|settings| settings.name == tree.identity().tree.as_str());
         tree.set_local_conditions(own.is_some_and(|own| own.local_conditions == Some(true)));
         tree.set_snapshot_triggers(SnapshotTriggers {
@@ -325,7 +325,7 @@ mod tests {
             .expect("the next start leaves the tree closed");
         let cluster = open().await.expect("opens");
         let half = StoredTree { deleting: true, kept: None };
-        store(&cluster.0.meta.store(), "t", &half).await.expect("stored");
+        store(&cluster.0.context.meta, "t", &half).await.expect("stored");
         let tree = cluster.tree("t").await.expect("created");
         assert!(tree.get("old").is_none(), "it was deleted");
         tree.put("new", "1").await.expect("written");

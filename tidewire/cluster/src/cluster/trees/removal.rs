@@ -38,13 +38,13 @@ impl Cluster {
         let (cluster, tree) = (self.clone(), TreeName::new(name)?);
         // Run to completion even if the caller is gone.
         let work = async move { cluster.catalog().delete(&tree, force).await };
-        self.0.tasks.finish(format!("deleting tree {name}"), work).await
+        self.0.context.tasks.finish(format!("deleting tree {name}"), work).await
     }
 }
 
 impl TreeCatalog<'_> {
     async fn delete(self, name: &TreeName, force: bool) -> Result<u64, Error> {
-        let _one = self.cluster.0.lock_settings().await?;
+        let _one = self.cluster.0.context.lock_settings().await?;
         let text = name.as_str();
         if self.cluster.0.source_of(text) == TreeSource::Listed {
             let said = format!(
@@ -78,7 +78,7 @@ impl TreeCatalog<'_> {
         // Nobody opens it meanwhile.
         let _closed = self.cluster.0.opening.lock().await;
         let paused = self.record_deletion(text).await?;
-        self.cluster.0.change_config(|config| {
+        self.cluster.0.context.change_config(|config| {
             config.trees.retain(|tree| tree.name != text);
             config.sinks.retain(|sink| sink.tree != text);
             config.sources.retain(|source| source.tree != text);
@@ -96,8 +96,8 @@ impl TreeCatalog<'_> {
             }
         };
         self.forget_deleted(text).await?;
-        self.cluster.0.metrics.remove_tree(text);
-        self.cluster.0.tree_metrics.replay_monitor().forget(text);
+        self.cluster.0.context.metrics.remove_tree(text);
+        self.cluster.0.context.tree_metrics.replay_monitor().forget(text);
         self.cluster.publish_trees();
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");
@@ -129,7 +129,7 @@ impl TreeCatalog<'_> {
         let record = async {
             let paused = self.cluster.pause_batches_to_delete(name).await?;
             let record = change_to(name, &StoredTree { deleting: true, kept: None })?;
-            let now = self.cluster.0.clock.wall_millis();
+            let now = self.cluster.0.context.clock.wall_millis();
             self.meta
                 .store()
                 .commit(vec![record, MetaChange::put(keys::DELETED.of(name), now.to_string())])
@@ -180,7 +180,7 @@ impl TreeCatalog<'_> {
         self.cluster.0.sources.forget_tree(name);
         self.cluster.0.sinks.end_all(name).await;
         self.links.close_tree(name).await;
-        self.cluster.0.partners.remove(name);
+        self.cluster.0.context.partners.remove(name);
         self.close_files(tree).await?;
         Ok(bytes)
     }
@@ -198,10 +198,11 @@ impl TreeCatalog<'_> {
 
     /// Removes the files of a deleted tree, then its metadata together with the record of the deletion.
     pub(in crate::cluster) async fn remove_remains(self, name: &str) -> Result<(), Error> {
-        if let Some(tenure) = &self.cluster.0.tenure {
-            tenure.ownership.journaled().remove_tree(&TreeName::new(name)?).await?;
+        if let Some(node) = &self.cluster.0.context.node {
+            node.ownership.journaled().remove_tree(&TreeName::new(name)?).await?;
         }
-        let (disk, tasks, dir) = (self.cluster.0.disk.clone(), self.tasks.clone(), self.directory.tree(name));
+        let (disk, tasks, dir) =
+            (self.cluster.0.context.disk.clone(), self.tasks.clone(), self.directory.tree(name));
         let shown = dir.display().to_string();
         self.tasks.blocking(move || remove_all(disk.as_ref(), &tasks, &dir)).await?.map_err(|error| {
             let said = format!(
@@ -212,7 +213,7 @@ impl TreeCatalog<'_> {
         })?;
         self.cluster.0.remove_log(name).await?;
         let (meta, tree) = (self.meta.store(), TreeName::new(name)?);
-        self.cluster.0.coordinator.remove_set_aside(&tree).await?;
+        self.cluster.0.context.coordinator.remove_set_aside(&tree).await?;
         tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
         self.cluster.0.log_ends.forget(&tree).await;
         self.cluster.interests().forget_pending_interest(&tree);

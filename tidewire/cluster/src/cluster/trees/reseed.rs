@@ -75,8 +75,8 @@ impl<'a> Repairs<'a> {
     /// slowly, and would keep advising a reseed in the meantime.
     fn reconnect_after_seed(self, name: TreeName) {
         let (inner, mut rounds) =
-            (Arc::downgrade(&self.cluster.0), self.cluster.0.tasks.background_loop(CHECK_INTERVAL));
-        self.cluster.0.tasks.spawn("reconnect after a seed", async move {
+            (Arc::downgrade(&self.cluster.0), self.cluster.0.context.tasks.background_loop(CHECK_INTERVAL));
+        self.cluster.0.context.tasks.spawn("reconnect after a seed", async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 if cluster.find_tree(name.as_str()).is_none_or(|tree| tree.seed_wish().is_none()) {
                     return cluster.0.links.greet_again(&name);
@@ -112,7 +112,7 @@ impl<'a> Repairs<'a> {
         }
         let (unfit, others) = self.links.unfit_givers(name);
         details.extend(unfit.iter().flat_map(|reason| ["; ", reason]));
-        let now = self.cluster.0.clock.wall_millis();
+        let now = self.cluster.0.context.clock.wall_millis();
         for lack in tree.seed_lacks() {
             let seconds = now.saturating_sub(lack.since_ms) / 1_000;
             details += &format!("; for {seconds} s: {}", tree.seeds().explain_lack(&lack));

@@ -52,7 +52,7 @@ impl RolledBack {
     /// Like [`of`](Self::of), but leaves out the items that an operator has dismissed.
     async fn undismissed(cluster: &Cluster, tree: &Tree, path: &str) -> Option<Self> {
         let dismissed =
-            cluster.0.meta.store().get(&dismissed_key(&tree.identity().tree, path)).await.ok().flatten();
+            cluster.0.context.meta.get(&dismissed_key(&tree.identity().tree, path)).await.ok().flatten();
         Self::of(tree, path).ok()?.filter(|items| dismissed.as_deref() != Some(items.fingerprint.as_bytes()))
     }
 
@@ -66,7 +66,7 @@ impl RolledBack {
 
     async fn dismiss(self, cluster: &Cluster, tree: &Tree, path: &str) -> Result<(), Error> {
         let (subject, key) = (self.problem(tree, path).subject, dismissed_key(&tree.identity().tree, path));
-        cluster.0.meta.store().commit(vec![MetaChange::put(key, self.fingerprint)]).await?;
+        cluster.0.context.meta.commit(vec![MetaChange::put(key, self.fingerprint)]).await?;
         cluster.0.health.rolled_back.lock().retain(|problem| problem.subject != subject);
         Ok(())
     }
@@ -155,8 +155,8 @@ impl Search {
 impl Cluster {
     /// Starts the task that searches all trees for rolled-back items.
     pub(in crate::cluster) fn watch_rolled_back_items(&self) {
-        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(STEP_EVERY));
-        self.0.tasks.spawn_until_stopped("search for rolled-back items", async move {
+        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(STEP_EVERY));
+        self.0.context.tasks.spawn_until_stopped("search for rolled-back items", async move {
             let mut searches = SmallMap::<TreeName, Search>::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 searches.retain(|name, _| cluster.find_tree(name.as_str()).is_some());
@@ -164,7 +164,7 @@ impl Cluster {
                 for tree in cluster.trees() {
                     let search = searches.entry(tree.identity().tree.clone()).or_default();
                     search.step(&tree);
-                    if !cluster.0.is_isolated {
+                    if !cluster.0.context.is_isolated {
                         search.recover_items_of_rivals(&cluster, &tree).await;
                     }
                     problems.extend(search.problems(&cluster, &tree).await);

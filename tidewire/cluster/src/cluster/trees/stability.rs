@@ -22,7 +22,7 @@ pub(in crate::cluster) fn sites_without_report(tree: &Tree) -> Vec<String> {
 impl Cluster {
     /// Updates the gauges of a tree's stable frontier, and removes those of sealed origins.
     pub(in crate::cluster) fn show_stability(&self, tree: &Tree) {
-        let (metrics, tree_name) = (&self.0.metrics, tree.identity().tree.as_str());
+        let (metrics, tree_name) = (&self.0.context.metrics, tree.identity().tree.as_str());
         let origins = tree.stability().by_origin();
         for (origin, _) in tree.frontier().iter() {
             let name = tree.origin_name(origin);

@@ -98,7 +98,7 @@ impl Cluster {
             Some(applier) => applier.queued_writes(key).await,
             None => Some(Vec::new()),
         };
-        let (searched_queues, now) = (queued.is_some(), self.0.clock.wall_millis());
+        let (searched_queues, now) = (queued.is_some(), self.0.context.clock.wall_millis());
         let mut waiting: Vec<_> =
             queued.iter().flatten().map(|write| (write.version, queued_write(tree, write, now))).collect();
         for letter in tree.dead_letters() {

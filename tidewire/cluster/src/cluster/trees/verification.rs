@@ -52,7 +52,7 @@ impl Repairs<'_> {
             let tree = cluster.trees.get(name.as_str()).map(|tree| tree.value().clone());
             tree.ok_or_else(|| {
                 let deleted_ms = cluster.tree_roll.lock().deleted.get(name.as_str()).copied();
-                KnownLog::no_tree(&cluster.id, name, deleted_ms)
+                KnownLog::no_tree(&cluster.context.id, name, deleted_ms)
             })
         }));
     }
@@ -110,7 +110,7 @@ impl Links {
         if readable.includes(keys) {
             return Ok(());
         }
-        let site = &self.id;
+        let site = &self.context.id;
         let message = format!(
             "this request needs the right to read {keys} of tree {tree}, but {peer} may read only {readable} on \
              {site}; see read_prefixes for {peer} on {site}"
@@ -125,7 +125,7 @@ impl Links {
         }
         let said = format!(
             "{peer} may not read tree {tree} on {}: change its rights there, or resume it if it is sealed",
-            self.id
+            self.context.id
         );
         Err(Error::new(ErrorKind::Refused, said))
     }

@@ -60,7 +60,7 @@ fn is_empty(tree: &Tree) -> bool {
 impl Cluster {
     /// Reads which trees are incomplete. Must run before they are enrolled.
     pub(in crate::cluster) async fn recall_new_trees(&self, is_site_invited: bool) -> Result<(), Error> {
-        let stored = self.0.meta.store().list(keys::INCOMPLETE.prefix()).await?;
+        let stored = self.0.context.meta.list(keys::INCOMPLETE.prefix()).await?;
         let names = stored.iter().filter_map(|(key, _)| key.strip_prefix(keys::INCOMPLETE.prefix()));
         let mut state = self.0.links.new_trees.state.lock();
         state.stored = names.filter_map(|name| TreeName::new(name).ok()).collect();
@@ -102,7 +102,7 @@ impl Cluster {
                     (cluster.0.links.changes.follow(), cluster.0.links.new_trees.links.follow());
                 let mut pause = cluster.update_new_trees();
                 let unstored = cluster.unstored_incomplete_trees();
-                let meta = cluster.0.meta.store();
+                let meta = cluster.0.context.meta.clone();
                 drop(cluster);
                 if !unstored.is_empty() {
                     let change = |(name, is_incomplete): &(TreeName, bool)| match is_incomplete {
@@ -123,7 +123,7 @@ impl Cluster {
                 }
             }
         };
-        self.0.tasks.spawn_until_stopped("new trees", rounds);
+        self.0.context.tasks.spawn_until_stopped("new trees", rounds);
     }
 
     fn unstored_incomplete_trees(&self) -> Vec<(TreeName, bool)> {
@@ -252,7 +252,7 @@ impl Links {
 
     fn disputes_log(&self, failure: &ShipError) -> bool {
         matches!(failure, ShipError::LogWentBack { .. })
-            || failure.is_log_recreated(&self.id)
+            || failure.is_log_recreated(&self.context.id)
             || failure.is_site_duplicate()
     }
 }

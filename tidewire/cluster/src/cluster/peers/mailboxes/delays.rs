@@ -73,7 +73,8 @@ impl Links {
     /// Returns how long mailboxes and absences may hold up the exchange with a site. Without a link of its own, it may be behind any.
     pub(in crate::cluster) fn mailbox_delay(&self, tree: &Tree, site: &str) -> Duration {
         let is_dialled = ClusterId::new(site).is_ok_and(|id| {
-            id == self.id || self.state.lock().roll.peer(&id).is_ok_and(|peer| peer.link_url().is_some())
+            id == self.context.id
+                || self.state.lock().roll.peer(&id).is_ok_and(|peer| peer.link_url().is_some())
         });
         match self.expect_every(site) {
             Some(own) => own,

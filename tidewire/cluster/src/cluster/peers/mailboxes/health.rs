@@ -45,7 +45,7 @@ impl Links {
 
     /// Returns a health problem for each peer from which nothing has arrived for longer than its `expect_every`.
     pub(in crate::cluster) fn silent_mailbox_peers(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
-        let (now, state, mut problems) = (self.wall.now_millis(), self.state.lock(), Vec::new());
+        let (now, state, mut problems) = (self.context.wall.now_millis(), self.state.lock(), Vec::new());
         for (id, peer, _) in state.roll.active().filter(|(.., paused)| !paused) {
             let Some(inbox) = peer.mailbox.as_ref().and_then(|mailbox| mailbox.receive.as_ref()) else {
                 continue;
@@ -82,7 +82,7 @@ impl Links {
             Direction::Send => state.senders.get(&key)?.status().unreceipted_since_ms?,
             Direction::Receive => state.receivers.get(&key)?.status().stalled_since_ms?,
         };
-        Some(Duration::from_millis(self.wall.now_millis().saturating_sub(since_ms)))
+        Some(Duration::from_millis(self.context.wall.now_millis().saturating_sub(since_ms)))
     }
 
     /// Describes a mailbox link that has made no progress for `waited`, unless that is still expected.

@@ -50,7 +50,7 @@ impl Links {
     pub(in crate::cluster) fn held_for(&self, tree: &Tree, writes: &UnstableWrites) -> Duration {
         let wait = self.mailboxes.state.lock().held_logs.current.get(&key_of(tree, writes)).copied();
         wait.filter(|wait| wait.continues(writes)).map_or(Duration::ZERO, |wait| {
-            Duration::from_millis(self.wall.now_millis().saturating_sub(wait.since_ms))
+            Duration::from_millis(self.context.wall.now_millis().saturating_sub(wait.since_ms))
         })
     }
 
@@ -63,12 +63,12 @@ impl Links {
         let (earlier, stored) = if let Some(stored) = known.stored {
             (known.current, stored)
         } else {
-            let entries = self.meta.list(keys::HELD_LOG.prefix()).await?.into_iter();
+            let entries = self.context.meta.list(keys::HELD_LOG.prefix()).await?.into_iter();
             let stored: SmallMap<String, Wait> =
                 entries.filter_map(|(key, value)| Some((key, Wait::decode(&value)?))).collect();
             (stored.clone(), stored)
         };
-        let (now_ms, mut current) = (self.wall.now_millis(), SmallMap::new());
+        let (now_ms, mut current) = (self.context.wall.now_millis(), SmallMap::new());
         for (tree, writes) in held {
             let key = key_of(tree, writes);
             let continued = earlier.get(&key).copied().filter(|wait| wait.continues(writes));
@@ -86,7 +86,7 @@ impl Links {
         }
         self.mailboxes.state.lock().held_logs = HeldLogs { current, stored: Some(stored) };
         if !changes.is_empty() {
-            self.meta.commit(changes).await?;
+            self.context.meta.commit(changes).await?;
             self.mailboxes.state.lock().held_logs.stored = Some(lasting);
         }
         Ok(())

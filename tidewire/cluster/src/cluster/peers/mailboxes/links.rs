@@ -82,7 +82,7 @@ impl Links {
     }
 
     /// Starts a receiver for each tree that a mailbox peer sends here, unless it runs already or the peer is paused.
-    pub(in crate::cluster::peers) fn start_mailbox_receivers(&self, random: &Random) -> Result<(), Error> {
+    pub(in crate::cluster::peers) fn start_mailbox_receivers(&self) -> Result<(), Error> {
         let Some(inlet) = self.mailboxes.state.lock().inlet.clone() else { return Ok(()) };
         let state = self.state.lock();
         for (id, peer, _) in state.roll.active().filter(|(_, peer, paused)| peer.mailbox.is_some() && !paused)
@@ -94,8 +94,13 @@ impl Links {
                 }
                 let (mailboxes, tree) = (self.mailbox_peer(id, peer)?, &enrolled.tree);
                 let identity = tree.identity().clone();
-                let receiver =
-                    MailboxReceiver::spawn(tree.tasks(), &mailboxes, identity, inlet.clone(), random.fork())?;
+                let receiver = MailboxReceiver::spawn(
+                    tree.tasks(),
+                    &mailboxes,
+                    identity,
+                    inlet.clone(),
+                    self.context.random.fork(),
+                )?;
                 self.mailboxes.state.lock().receivers.insert(key, receiver);
             }
         }

@@ -65,7 +65,7 @@ impl Links {
     }
 
     pub(in crate::cluster) fn show_mailboxes(&self, metrics: &Metrics) {
-        let (now, state) = (self.wall.now_millis(), self.mailboxes.state.lock());
+        let (now, state) = (self.context.wall.now_millis(), self.mailboxes.state.lock());
         // A peer that was never heard has been silent since its mailboxes were opened, unless it has no way back.
         let silence = |(peer, _): &LinkKey, heard: Option<u64>| {
             let open = state.opened.get(peer).filter(|open| open.inbox.is_some())?;

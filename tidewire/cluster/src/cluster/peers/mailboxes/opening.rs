@@ -72,7 +72,7 @@ impl Links {
     /// Returns what the engine needs to replicate with a peer, and opens the peer's mailboxes if necessary.
     pub(super) fn mailbox_peer(&self, id: &ClusterId, peer: &Peer) -> Result<MailboxPeer, Error> {
         let known = self.mailboxes.state.lock().opened.get(id).filter(|open| open.settings == *peer).cloned();
-        let open = known.map_or_else(|| self.mailboxes.open(peer, self.wall.now_millis()), Ok)?;
+        let open = known.map_or_else(|| self.mailboxes.open(peer, self.context.wall.now_millis()), Ok)?;
         self.mailboxes.state.lock().opened.insert(id.clone(), open.clone());
         let defaults = MailboxSettings::default();
         let interval = peer.mailbox.as_ref().map_or(defaults.send_every, MailboxConfig::interval_or_default);
@@ -91,8 +91,8 @@ impl Links {
             secret: Secret::new(&open.secret)?,
             format: open.format,
             settings,
-            meta: self.meta.clone(),
-            wall: self.wall.clone(),
+            meta: self.context.meta.clone(),
+            wall: self.context.wall.clone(),
         })
     }
 
@@ -100,7 +100,8 @@ impl Links {
     pub(in crate::cluster::peers) async fn forget_mailboxes(&self, id: &ClusterId) -> Result<(), Error> {
         self.mailboxes.state.lock().opened.remove(id);
         for enrolled in self.enrolled() {
-            tidewire_mailbox::forget(self.meta.as_ref(), &enrolled.tree.identity().tree, Some(id)).await?;
+            tidewire_mailbox::forget(self.context.meta.as_ref(), &enrolled.tree.identity().tree, Some(id))
+                .await?;
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ impl Links {
                 let has_caught_up = |tree: TreeName| {
                     state.trees.get(&tree).and_then(|tree| tree.applier.initial_backlog(id)) == Some(0)
                 };
-                if is_idle(link, peer.expect_every_or_default(), self.wall.now_millis())
+                if is_idle(link, peer.expect_every_or_default(), self.context.wall.now_millis())
                     && TreeName::new(&link.tree).is_ok_and(has_caught_up)
                 {
                     (link.state, link.reason) = (PeerState::CaughtUp, None);

@@ -30,18 +30,19 @@ impl Cluster {
     pub(in crate::cluster) fn watch_unread_mail(&self) {
         // A site may run only until it has read its mail, so the clock must not wait for the first search.
         let (inner, mut rounds) =
-            (Arc::downgrade(&self.0), self.0.tasks.background_loop(Duration::from_secs(1)));
-        self.0.tasks.spawn("times in the first mail", async move {
+            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(Duration::from_secs(1)));
+        self.0.context.tasks.spawn("times in the first mail", async move {
             for _ in 1..SEARCH_EVERY.as_secs() {
                 let Some(site) = rounds.next_round_with(&inner).await else { return };
-                site.clock.note_reached(site.links.mailboxes.latest_peer_clock());
+                site.context.clock.note_reached(site.links.mailboxes.latest_peer_clock());
             }
         });
-        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.tasks.background_loop(SEARCH_EVERY));
-        self.0.tasks.spawn("unread mail", async move {
+        let (inner, mut rounds) =
+            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(SEARCH_EVERY));
+        self.0.context.tasks.spawn("unread mail", async move {
             let mut searches = Searches::new();
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                cluster.0.clock.note_reached(cluster.0.links.mailboxes.latest_peer_clock());
+                cluster.0.context.clock.note_reached(cluster.0.links.mailboxes.latest_peer_clock());
                 rounds.unless_stopped(cluster.search_inboxes(&mut searches)).await;
             }
         });
@@ -63,7 +64,7 @@ impl Cluster {
             *due = Instant::now() + mailboxes.settings.poll_every * POLLS_PER_SEARCH;
             let reading = |tree: &TreeName| links.reading(&id, tree);
             let own_trees: Vec<TreeName> = links.state.lock().trees.keys().cloned().collect();
-            let found = mail.search(&self.0.tasks, &mailboxes, self.id(), &own_trees, &reading).await;
+            let found = mail.search(&self.0.context.tasks, &mailboxes, self.id(), &own_trees, &reading).await;
             let mut state = links.mailboxes.state.lock();
             let obstacle = match found {
                 Ok(trees) => {
@@ -112,7 +113,7 @@ impl Links {
 
     /// Describes unread bundles, unless their cause has gone since the search.
     fn unread_problem(&self, peer: &ClusterId, tree: &TreeName) -> Option<HealthProblem> {
-        let (me, reading, state) = (&self.id, self.reading(peer, tree), self.state.lock());
+        let (me, reading, state) = (&self.context.id, self.reading(peer, tree), self.state.lock());
         state.roll.peer(peer).ok()?.mailbox.as_ref()?;
         let cause = match reading {
             TreeReading::Received => return None,
@@ -128,7 +129,9 @@ impl Links {
         for enrolled in self.enrolled().iter().filter(|_| self.is_mailbox_peer(peer)) {
             let tree = &enrolled.tree.identity().tree;
             // The links must start again in any case, and health still shows the report.
-            if let Err(error) = tidewire_mailbox::dismiss_kept_bundles(self.meta.as_ref(), tree, peer).await {
+            if let Err(error) =
+                tidewire_mailbox::dismiss_kept_bundles(self.context.meta.as_ref(), tree, peer).await
+            {
                 tracing::warn!(%tree, %peer, %error, "cannot end the report of kept bundles");
             }
         }
@@ -160,9 +163,10 @@ impl FindingSource for KeptBundles {
             }
             // A running receiver would overwrite the stored decision.
             links.end_shippers(&peer).await;
-            let dismissed = tidewire_mailbox::dismiss_kept_bundles(links.meta.as_ref(), &tree, &peer).await;
+            let dismissed =
+                tidewire_mailbox::dismiss_kept_bundles(links.context.meta.as_ref(), &tree, &peer).await;
             drop(changing);
-            links.connect(&cluster.0.random).await.and(dismissed).map(|()| true)
+            links.connect().await.and(dismissed).map(|()| true)
         })
     }
 }

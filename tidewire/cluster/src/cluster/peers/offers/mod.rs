@@ -118,8 +118,11 @@ impl Links {
         } else if !expected.is_empty()
             && let Some(listener) = self.transports.listen(&Vec::from_iter(peers)).await?
         {
-            let config =
-                ServerConfig { cluster: self.id.clone(), boot: self.boot, news: RetrySignal::default() };
+            let config = ServerConfig {
+                cluster: self.context.id.clone(),
+                boot: self.boot,
+                news: RetrySignal::default(),
+            };
             let server = Server::spawn(tasks, listener, config);
             server.accept_only_offers();
             server.expect_offers(expected);
@@ -139,7 +142,7 @@ impl Links {
 
     /// Makes the tasks that offer links follow the settings. A paused or sealed peer gets offers too, so that it learns of its refusal
     /// as any other peer would.
-    pub(super) fn start_offers(&self, random: &Random) {
+    pub(super) fn start_offers(&self) {
         let Some(server) = self.server() else { return };
         self.expect_offers(&server);
         let (state, mut offers) = (self.state.lock(), self.offers.0.lock());
@@ -153,7 +156,7 @@ impl Links {
                 continue;
             };
             let offerer = Offerer {
-                site: self.id.clone(),
+                site: self.context.id.clone(),
                 boot: self.boot,
                 server: server.clone(),
                 transport,
@@ -163,7 +166,7 @@ impl Links {
                 news: self.news.clone(),
                 refusal: LastRefusal::default(),
             };
-            let (stop, random) = (CancellationToken::new(), random.fork());
+            let (stop, random) = (CancellationToken::new(), self.context.random.fork());
             let running = RunningOffers {
                 settings: peer.clone(),
                 refusal: offerer.refusal.clone(),

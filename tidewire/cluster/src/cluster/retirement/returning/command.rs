@@ -153,7 +153,7 @@ impl<'a> RetirementDriver<'a> {
     }
 
     fn new_request(self, kind: RequestKind, site: &ClusterId) -> Request {
-        Request { id: self.cluster.0.random.next_u64() as u32, kind, site: site.to_string() }
+        Request { id: self.cluster.0.context.random.next_u64() as u32, kind, site: site.to_string() }
     }
 
     pub(super) fn has_paused_or_sealed(self, site: &ClusterId) -> bool {

@@ -197,7 +197,7 @@ impl RetirementDriver<'_> {
         let state = Arc::new(SiteState::of(self.cluster));
         for job in jobs {
             let (cluster, state) = (self.cluster.clone(), state.clone());
-            self.cluster.0.tasks.spawn_until_stopped("return of a site", async move {
+            self.cluster.0.context.tasks.spawn_until_stopped("return of a site", async move {
                 cluster.retirement().run_job(job, &state).await
             });
         }

@@ -190,7 +190,7 @@ async fn without_site_nothing_changes() {
     assert_eq!(cluster.nodes().await.expect_err("no nodes").kind(), ErrorKind::Invalid);
     let metrics = cluster.metrics().render();
     assert!(!metrics.contains("tidewire_node_") && !metrics.contains("tidewire_store_"));
-    assert_eq!(cluster.0.meta.store().list("site/settings").await.expect("readable"), []);
+    assert_eq!(cluster.0.context.meta.list("site/settings").await.expect("readable"), []);
     cluster.shutdown().await.expect("a clean stop");
     assert!(cluster.resigned().now_or_never().is_none());
     assert_eq!(rig.faults.counts().total(), 0, "a store that is only configured gets no request");

@@ -69,12 +69,13 @@ impl<'a> LogRetention<'a> {
     pub(in crate::cluster) async fn keep_readers(self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.clone();
         let cursors = self.links.cursors(&name)?;
-        let readers = Arc::new(Readers::open(self.cluster.0.meta.store(), &name, cursors.clone()).await?);
+        let readers =
+            Arc::new(Readers::open(self.cluster.0.context.meta.clone(), &name, cursors.clone()).await?);
         // The readers of the real site cannot reach an isolated one, so they must not expire there.
-        if !tree.know_readers(&readers) || self.cluster.0.is_isolated {
+        if !tree.know_readers(&readers) || self.cluster.0.context.is_isolated {
             return Ok(());
         }
-        let ended = TreeSeries::new(&self.cluster.0.metrics, [name.as_str()]).readers_fell_off;
+        let ended = TreeSeries::new(&self.cluster.0.context.metrics, [name.as_str()]).readers_fell_off;
         let keeper =
             ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.cluster.collecting(tree) };
         let stop = tree.tasks().stop_token();
@@ -116,6 +117,7 @@ impl<'a> LogRetention<'a> {
             let keeper = ReaderExpiry { readers: tree.readers()?, tree, cursors, collecting };
             self.cluster
                 .0
+                .context
                 .tasks
                 .finish(format!("removing reader {name}"), async move { keeper.forget(&name).await })
                 .await

@@ -81,7 +81,7 @@ impl<'a> Repairs<'a> {
 impl Links {
     /// Checks that a peer has the rights that a seed would need. Returns the origins that may not write to the tree.
     fn check_repair_source(&self, peer: &ClusterId, tree: &TreeName) -> Result<BTreeSet<OriginTag>, Error> {
-        let (state, own) = (self.state.lock(), &self.id);
+        let (state, own) = (self.state.lock(), &self.context.id);
         let settings = state.roll.peer(peer)?;
         let refused = |reason: String| {
             Error::new(ErrorKind::Refused, format!("cannot repair tree {tree} from {peer}: {reason}"))

@@ -222,7 +222,7 @@ impl Repairs<'_> {
         }
         let _one = self.comparisons.storing.lock().await;
         let requests = names.iter().map(|name| MetaChange::put(keys::COMPARISON_REQUEST.of(name), ""));
-        self.cluster.0.meta.store().commit(requests.collect()).await?;
+        self.cluster.0.context.meta.commit(requests.collect()).await?;
         // An earlier result says nothing about this event.
         for (_, schedule) in
             self.comparisons.schedules.lock().iter_mut().filter(|(pair, _)| names.contains(&pair.0))
@@ -236,7 +236,7 @@ impl Repairs<'_> {
 
     /// Reads the requests that earlier runs have stored.
     async fn recall_requests(self) -> Result<(), Error> {
-        let requests = self.cluster.0.meta.store().list(keys::COMPARISON_REQUEST.prefix()).await?;
+        let requests = self.cluster.0.context.meta.list(keys::COMPARISON_REQUEST.prefix()).await?;
         let names = requests.iter().map(|(key, _)| key[keys::COMPARISON_REQUEST.prefix().len()..].to_owned());
         self.comparisons.requested.lock().extend(names);
         Ok(())
@@ -257,8 +257,8 @@ impl Repairs<'_> {
             if self
                 .cluster
                 .0
+                .context
                 .meta
-                .store()
                 .commit(vec![MetaChange::delete(keys::COMPARISON_REQUEST.of(&name))])
                 .await
                 .is_ok()
@@ -278,7 +278,7 @@ impl Repairs<'_> {
         };
         let changed: Vec<_> = self.comparisons.schedules.lock().iter().filter_map(changed).collect();
         let (meta, now, now_ms) =
-            (self.cluster.0.meta.store(), Instant::now(), self.cluster.0.clock.wall_millis());
+            (self.cluster.0.context.meta.clone(), Instant::now(), self.cluster.0.context.clock.wall_millis());
         let (mut puts, mut due_times) = (Vec::new(), Vec::new());
         for (pair, next) in changed {
             let key = keys::COMPARISON_DUE.of_pair(&pair.0, &pair.1);
@@ -309,7 +309,7 @@ impl Repairs<'_> {
 
     /// Returns the `verify_every` of a tree, if it is set. Zero turns requested comparisons off too.
     fn verify_every(self, tree: &str) -> Option<Duration> {
-        let config = self.cluster.0.config();
+        let config = self.cluster.0.context.config();
         Some(config.trees.iter().find(|settings| settings.name == tree)?.verify_every?.get())
     }
 
@@ -357,13 +357,14 @@ impl Repairs<'_> {
                 }
             }
         };
-        self.cluster.0.tasks.spawn_until_stopped("scheduled comparisons", comparing);
+        self.cluster.0.context.tasks.spawn_until_stopped("scheduled comparisons", comparing);
     }
 
     /// Schedules each open tree with each peer that exchanges it in both directions. A peer that is reached through a
     /// mailbox cannot answer a comparison.
     fn update_schedules(self) {
-        let (config, requested) = (self.cluster.0.config(), self.comparisons.requested.lock().clone());
+        let (config, requested) =
+            (self.cluster.0.context.config(), self.comparisons.requested.lock().clone());
         let configured: SmallMap<&str, Duration> = config
             .trees
             .iter()
@@ -387,13 +388,13 @@ impl Repairs<'_> {
         };
         let occasions =
             pairs.into_iter().filter_map(|pair| occasion(&pair.0).map(|occasion| (pair, occasion)));
-        self.comparisons.update(occasions.collect(), &self.cluster.0.metrics);
+        self.comparisons.update(occasions.collect(), &self.cluster.0.context.metrics);
     }
 
     /// Updates the gauges of the scheduled comparisons.
     pub(in crate::cluster) fn show_comparisons(self) {
         self.update_schedules();
-        self.comparisons.show(&self.cluster.0.metrics);
+        self.comparisons.show(&self.cluster.0.context.metrics);
     }
 
     /// Returns a health problem for each tree and peer whose last comparison found differences, or whose comparisons
