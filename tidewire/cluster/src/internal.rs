@@ -3,11 +3,11 @@
 
 pub use tidewire_mailbox::{BundleReader, Secret};
 
-pub use crate::cluster::backup::members_file::MembersFile;
 pub use crate::cluster::backup::{
     BackupList, BackupSource, DirectoryBackup, StoreBackup, check, open_backup, restore, stored_contacts,
 };
 pub use crate::cluster::certificates::expiry_warning;
+pub use crate::cluster::recovery::members_file::MembersFile;
 pub use crate::cluster::shutdowns::{AbandonedClients, log_abandoned};
 pub use crate::cluster::trees::log_providers::PROVIDER_FILE;
 pub use crate::config::admin::tree::tree_of;

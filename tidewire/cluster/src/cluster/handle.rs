@@ -15,8 +15,6 @@ use tokio_util::sync::CancellationToken;
 
 #[cfg(feature = "server")]
 use super::backup::BackupJobs;
-use super::backup::RestoreState;
-use super::backup::rejoin::Rejoin;
 use super::certificates::CertificateWatch;
 use super::context::SiteContext;
 use super::directory::DirectoryAccess;
@@ -27,6 +25,8 @@ use super::meta_store::Meta;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::show_freshness;
 use super::peers::links::Links;
+use super::recovery::rejoin::Rejoin;
+use super::recovery_status::RecoveryStatus;
 use super::retirement::Retirements;
 use super::shutdowns::ShutdownHistory;
 use super::sinks::Sinks;
@@ -60,7 +60,7 @@ pub(super) struct Inner {
     pub(super) backups: BackupJobs,
     #[cfg(feature = "server")]
     pub(super) latencies: crate::frontend::latency::RequestLatencies,
-    pub(super) restored: RestoreState,
+    pub(super) recovery_status: Arc<RecoveryStatus>,
     pub(super) rejoin: Rejoin,
     pub(super) retirements: Retirements,
     pub(super) homes: TreeHomes,
@@ -255,7 +255,7 @@ impl Cluster {
         self.repairs().let_compare(tree);
         self.guard_creation(tree);
         self.update_new_trees();
-        self.restoration().hold_writes(tree);
+        self.0.recovery_status.hold_writes(tree);
         self.start_webhooks(tree);
         Ok(())
     }
@@ -342,7 +342,7 @@ impl Cluster {
                 (self.clone(), configured.unwrap_or_else(|| config::TreeConfig::new(name)));
             // Run to completion even if the caller is gone, or the tree could stay open without being replicated.
             let work = async move {
-                if cluster.restoration().catching_up().is_some() {
+                if cluster.0.recovery_status.catching_up().is_some() {
                     cluster.restoration().prepare_opening(&settings, &cluster.peers()).await?;
                 }
                 cluster.start_tree(settings).await
@@ -355,7 +355,7 @@ impl Cluster {
     pub(super) fn start_tree(&self, settings: config::TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
         Box::pin(async move {
             let started = self.open_and_connect(&settings).await;
-            self.restoration().note_opening(settings, started.is_err());
+            self.0.recovery_status.note_opening(settings, started.is_err());
             started
         })
     }

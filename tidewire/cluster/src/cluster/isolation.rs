@@ -26,7 +26,8 @@ impl Cluster {
             let stored_peers = PeerRegistry::read(links.context.meta.as_ref()).await?;
             let has_peers =
                 !self.0.context.config().peers.is_empty() || stored_peers.active().next().is_some();
-            let (stored, is_restored) = (self.0.stored_trees(), self.restoration().catching_up().is_some());
+            let (stored, is_restored) =
+                (self.0.stored_trees(), self.0.recovery_status.catching_up().is_some());
             let is_new = stored.is_empty() && !is_restored;
             self.0.context.change_config(|config| {
                 (config.peers, config.sinks, config.sources) = Default::default();

@@ -33,6 +33,7 @@ pub(crate) mod trees;
 
 #[cfg(feature = "server")]
 mod api;
+#[cfg(feature = "server")]
 pub(crate) mod backup;
 pub(crate) mod certificates;
 mod consumers;
@@ -49,6 +50,8 @@ mod log_maintenance;
 mod meta_store;
 mod node_ownership;
 mod owned_work;
+pub(crate) mod recovery;
+mod recovery_status;
 mod redis_port;
 mod reload;
 mod reloaded;

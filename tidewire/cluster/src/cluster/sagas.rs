@@ -120,11 +120,11 @@ impl SagaHost for ClusterSagas {
     }
 
     fn check_heir(&self, site: &ClusterId) -> Result<(), Error> {
-        self.0.0.retirements.check_inherits_sagas(self.id(), site)
+        self.0.0.recovery_status.check_inherits_sagas(site)
     }
 
     fn own_notice(&self) -> u32 {
-        self.0.0.retirements.notice_number(self.id())
+        self.0.0.recovery_status.notice_number(self.id())
     }
 
     async fn transact(&self, parts: Vec<SagaPart>) -> Result<Version, Error> {

@@ -3,12 +3,12 @@
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::losses::{DroppedLetters, LostMetadata, NotedLosses};
-use crate::cluster::backup::old_seals::SealNotices;
 use crate::cluster::cross_tree::SplitBatches;
 use crate::cluster::findings::FindingSource;
 use crate::cluster::handle::Cluster;
 use crate::cluster::log_ends::ShortenedLogs;
 use crate::cluster::peers::mailboxes::stranded::KeptBundles;
+use crate::cluster::recovery::old_seals::SealNotices;
 use crate::cluster::sinks::findings::SinkFindings;
 use crate::cluster::sources::SourceFindings;
 use crate::cluster::trees::rolled_back::RolledBackItems;

@@ -132,7 +132,7 @@ impl Cluster {
     /// reason is replaced.
     fn links(&self) -> Vec<PeerStatus> {
         let mut links = self.0.links.status();
-        if self.restoration().catching_up().is_some() {
+        if self.0.recovery_status.catching_up().is_some() {
             for link in &mut links {
                 if self.0.links.log_went_back(link) {
                     link.reason = Some(format!(
@@ -238,7 +238,7 @@ impl Cluster {
         problems.extend(node_warnings);
         problems.extend(self.0.links.transports.listen_problems());
         if !self.0.context.is_isolated {
-            problems.extend(self.restoration().restore_problems());
+            problems.extend(self.0.recovery_status.restore_problems());
         }
         problems.extend(self.refused_log_problems());
         problems.extend(self.repairs().seeding());
@@ -273,7 +273,7 @@ impl Cluster {
         problems.extend(self.retention().disk_problems(true));
         problems.extend(self.stuck_batch());
         problems.extend(memory.refuses(0).map(|error| self.full_memory_problem(&error)));
-        problems.extend(self.retirement().own_retirement());
+        problems.extend(self.0.recovery_status.own_retirement());
         problems.extend(panicked_tasks(&self.0.context.tasks, &ProblemSubject::site()));
         problems
     }

@@ -92,8 +92,8 @@ impl RecreatedLogs {
             let own_writes = cluster.find_tree(tree).map_or(0, |tree| tree.tails().covered());
             // A restored site has not lost its files. It knows that before a peer has called.
             let has_other_tree = refusals.iter().any(|((name, _), (_, here))| name == tree && *here)
-                || cluster.restoration().restore_end() != Hlc::ZERO
-                || cluster.restoration().catching_up().is_some();
+                || cluster.0.recovery_status.restore_end() != Hlc::ZERO
+                || cluster.0.recovery_status.catching_up().is_some();
             let cause = match own_writes {
                 _ if has_other_tree => &causes::OTHER_TREE,
                 0 => &causes::LOG_RECREATED,

@@ -206,7 +206,7 @@ impl HomeKeeper {
         if let Some(home) = survey.home(&self.stored())
             && cluster
                 .0
-                .retirements
+                .recovery_status
                 .succession(&home)
                 .is_some_and(|it| it.heir == *cluster.id() && it.has_handed_over)
         {
@@ -264,7 +264,7 @@ impl HomeKeeper {
         let Some(record) = stored.record.take().filter(is_due) else { return Ok(false) };
         stored.record = Some(record.inherited(cluster.id(), survey.now()));
         // An operator who accepts a loss has not accepted that of a later takeover.
-        if cluster.0.retirements.succession(lost).is_some_and(|it| !it.has_handed_over) {
+        if cluster.0.recovery_status.succession(lost).is_some_and(|it| !it.has_handed_over) {
             (stored.inherited, stored.inherited_from) = (Some(survey.term(&stored)), lost.to_string());
         }
         self.save(cluster, stored).await.map(|()| true)
@@ -273,7 +273,7 @@ impl HomeKeeper {
     /// Begins or continues the wait of a home that has not started. If nothing is missing, returns its term and the
     /// sites that it skips.
     fn finish_wait(&self, cluster: &Cluster, others: &[OtherSite]) -> Option<(HomeTerm, Vec<ClusterId>)> {
-        let (survey, stored, retirements) = (self.survey(cluster), self.stored(), &cluster.0.retirements);
+        let (survey, stored, retirements) = (self.survey(cluster), self.stored(), &cluster.0.recovery_status);
         let is_named = survey.home(&stored).as_ref() == Some(cluster.id());
         if !is_named || stored.is_late || survey.absence().is_some() || survey.has_started(&stored) {
             let mut state = self.state.lock();
@@ -315,7 +315,7 @@ impl HomeKeeper {
             return true;
         }
         // A restored site does not know yet which writes it has made.
-        if cluster.restoration().catching_up_of(&self.tree).is_some()
+        if cluster.0.recovery_status.catching_up_of(&self.tree).is_some()
             || timeout(SETTLING_TIME, self.tree.stability().settle_writes()).await.is_err()
         {
             return false;

@@ -151,7 +151,8 @@ impl HomeKeeper {
 impl HomeSurvey<'_> {
     /// Returns whether this site was restored since it last started as the home.
     pub(super) fn was_restored(self, stored: &StoredHome) -> bool {
-        self.cluster.restoration().restore_end() != Hlc::new(stored.started.unwrap_or_default().restore_end)
+        self.cluster.0.recovery_status.restore_end()
+            != Hlc::new(stored.started.unwrap_or_default().restore_end)
     }
 
     /// Returns the reason and the remedy if this site's copy is late.

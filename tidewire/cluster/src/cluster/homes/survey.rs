@@ -45,14 +45,14 @@ impl HomeSurvey<'_> {
             return ClusterId::new(&record.home).ok();
         }
         let first = ClusterId::new(self.setting()?).ok()?;
-        Some(self.cluster.0.retirements.succession(&first).map_or(first, |succession| succession.heir))
+        Some(self.cluster.0.recovery_status.succession(&first).map_or(first, |succession| succession.heir))
     }
 
     pub(super) fn term(self, stored: &StoredHome) -> HomeTerm {
         HomeTerm {
             epoch: stored.record.as_ref().map(|record| record.epoch),
-            own_notice: self.cluster.0.retirements.notice_number(self.cluster.id()),
-            restore_end: self.cluster.restoration().restore_end().get(),
+            own_notice: self.cluster.0.recovery_status.notice_number(self.cluster.id()),
+            restore_end: self.cluster.0.recovery_status.restore_end().get(),
             incarnation: self.tree.identity().incarnation.get(),
         }
     }
@@ -65,10 +65,11 @@ impl HomeSurvey<'_> {
     /// Returns why this site cannot act as a home at all: it is retired, or is catching up after a restore.
     pub(super) fn absence(self) -> Option<String> {
         self.cluster
-            .retirement()
+            .0
+            .recovery_status
             .own_retirement()
             .map(|problem| problem.to_string())
-            .or_else(|| self.cluster.restoration().catching_up_of(self.tree))
+            .or_else(|| self.cluster.0.recovery_status.catching_up_of(self.tree))
     }
 
     /// Returns a reason if this site lacks some of the tree's keys.
@@ -137,7 +138,9 @@ impl HomeSurvey<'_> {
             views.iter().map(|view| &view.site).chain(members.values()).cloned().collect();
         names.extend(self.expected_peers());
         names.retain(|name| {
-            name != cluster.id() && !sealed.contains(name) && cluster.0.retirements.succession(name).is_none()
+            name != cluster.id()
+                && !sealed.contains(name)
+                && cluster.0.recovery_status.succession(name).is_none()
         });
         let describe = |name: ClusterId| {
             let report = views.iter().find(|view| view.site == name).and_then(|view| view.report.as_deref());

@@ -80,7 +80,7 @@ impl Cluster {
                 self.repairs().request_comparisons(&self.trees()).await?;
             }
             self.0.links.resume(&id).await?;
-            self.restoration().unchecked_seals().remove(self, &id).await?;
+            self.0.recovery_status.unchecked_seals.remove(self.0.context.meta.as_ref(), &id).await?;
         }
         self.0.links.connect().await
     }

@@ -22,13 +22,13 @@ use super::first_catch_up::NewTrees;
 use super::flow_control::FlowControl;
 use super::mailboxes::Mailboxes;
 use super::offers::Offers;
-use super::refused_logs::RefusedLogs;
 use super::registry::PeerRegistry;
 use super::reports;
 use super::rights::read_only_refusal;
 use super::transports::Transports;
 use crate::cluster::context::SiteContext;
 use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
+use crate::cluster::recovery::refused_logs::RefusedLogs;
 use crate::config::{Dial, OnStall, Peer};
 use crate::metrics::SiteSeries;
 
@@ -126,7 +126,7 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) mailboxes: Mailboxes,
     pub(super) offers: Offers,
-    pub(super) refused_logs: RefusedLogs,
+    pub(in crate::cluster) refused_logs: RefusedLogs,
     pub(super) new_trees: NewTrees,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,

@@ -16,7 +16,7 @@ pub(super) mod mailboxes;
 mod named_transport;
 mod offers;
 mod other_urls;
-pub(super) mod refused_logs;
+
 pub(super) mod registry;
 mod reports;
 mod rights;

@@ -154,7 +154,10 @@ impl<'a> RetirementDriver<'a> {
     }
 
     pub(super) fn check_not_retired(self) -> Result<(), Error> {
-        self.own_retirement()
+        self.cluster
+            .0
+            .recovery_status
+            .own_retirement()
             .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Conflict, problem.to_string())))
     }
 

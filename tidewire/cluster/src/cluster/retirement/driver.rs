@@ -133,28 +133,15 @@ impl Cluster {
 
     /// Returns the sites that are retired or being retired, sorted by id.
     pub fn retirements(&self) -> Vec<RetirementStatus> {
-        let state = self.0.retirements.state.lock();
-        let status = |record: &NoticeRecord| RetirementStatus {
-            id: record.notice.site.to_string(),
-            by: record.notice.by.to_string(),
-            heir: state.table.heir(&record.notice).to_string(),
-            stage: record.stage,
-        };
-        state.table.retirements().map(status).collect()
+        self.0.recovery_status.retirements()
     }
 }
 
 impl RetirementDriver<'_> {
-    /// Returns why this site refuses writes, if the others have retired it.
-    pub(in crate::cluster) fn own_retirement(self) -> Option<HealthProblem> {
-        let state = self.state.state.lock();
-        let Notice { site, by, .. } = &state.table.retirement(self.cluster.id())?.notice;
-        Some(causes::RETIRED.problem(ProblemSubject::site(), &[("peer", by), ("site", site)]))
-    }
-
     /// Loads the stored notices. Must run before any tree opens, because a retired site must not write.
     pub(in crate::cluster) async fn recall_retirements(self) -> Result<(), Error> {
         let table = store::load(self.links.context.meta.as_ref()).await?;
+        self.cluster.0.recovery_status.publish_retirements(table.facts());
         self.state.state.lock().table = table;
         Ok(())
     }
@@ -174,7 +161,7 @@ impl RetirementDriver<'_> {
             .retired
             .set(Some(table.is_retired(self.cluster.id()).into()));
         self.cluster.0.homes.enforce(self.cluster);
-        self.cluster.trees().iter().for_each(|tree| self.cluster.restoration().hold_writes(tree));
+        self.cluster.trees().iter().for_each(|tree| self.cluster.0.recovery_status.hold_writes(tree));
         if let Some(server) = self.links.server() {
             server.refuse_retired(refusals).await;
         }
@@ -326,6 +313,7 @@ impl RetirementDriver<'_> {
         store::save(self.links.context.meta.as_ref(), &records).await?;
         let mut state = self.state.state.lock();
         records.into_iter().for_each(|record| state.table.insert(record));
+        self.cluster.0.recovery_status.publish_retirements(state.table.facts());
         drop(state);
         self.state.changed.set(());
         Ok(())
@@ -434,7 +422,12 @@ impl RetirementDriver<'_> {
         }
         if site != self.cluster.id() {
             self.links.resume(site).await.or_else(unless_missing)?;
-            self.cluster.restoration().unchecked_seals().remove(self.cluster, site).await?;
+            self.cluster
+                .0
+                .recovery_status
+                .unchecked_seals
+                .remove(self.cluster.0.context.meta.as_ref(), site)
+                .await?;
             self.links.connect().await?;
         }
         // The sinks of a damaged tree could not be resumed, so the record has to keep them.

@@ -1,7 +1,7 @@
 //! [`Handover`]: lists the owned work of a lost site, and takes it over on its heir. The heir may then also end the
 //! site's sagas, which keep their site.
 
-use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::logging::redacted;
 use tidewire_core::tree::Tree;
@@ -124,30 +124,7 @@ impl<'a> Handover<'a> {
     }
 }
 
-/// Who takes over from a retired site, and on which terms.
-pub(in crate::cluster) struct Succession {
-    pub(in crate::cluster) heir: ClusterId,
-    pub(in crate::cluster) accepts_loss: bool,
-    /// Whether this site has taken over as the heir.
-    pub(in crate::cluster) has_handed_over: bool,
-}
-
 impl Retirements {
-    /// Returns `None` unless `site` is retired.
-    pub(in crate::cluster) fn succession(&self, site: &ClusterId) -> Option<Succession> {
-        let table = &self.state.lock().table;
-        table.retirement(site).map(|record| Succession {
-            heir: table.heir(&record.notice).clone(),
-            accepts_loss: record.notice.accept_loss,
-            has_handed_over: record.inherited_at.is_some(),
-        })
-    }
-
-    /// Returns a number that grows with every retirement and readmission.
-    pub(in crate::cluster) fn notice_sum(&self) -> u64 {
-        self.state.lock().table.records().map(|record| u64::from(record.notice.number)).sum()
-    }
-
     /// Replaces the reasons why the handover from `lost` fails, and logs those of trees that did not fail before.
     fn note_handover_failures(&self, lost: &ClusterId, failures: &[(TreeName, Error)]) {
         let problems = &mut self.state.lock().problems;
@@ -157,42 +134,6 @@ impl Retirements {
                 tracing::warn!(%tree, %lost, error = redacted(error), "cannot take over from a retired site; retrying");
             }
         }
-    }
-
-    /// Checks that this site, `me`, may end the sagas of `site`.
-    ///
-    /// The handover begins only when all survivors have the same writes of the lost site, and of an earlier heir that
-    /// was lost too. From then on, the heir knows of every commit that any survivor has.
-    pub(in crate::cluster) fn check_inherits_sagas(
-        &self,
-        me: &ClusterId,
-        site: &ClusterId,
-    ) -> Result<(), Error> {
-        let state = self.state.lock();
-        let Some(record) = state.table.retirement(site) else {
-            let message = format!(
-                "the saga belongs to {site}; end it there, or if {site} is lost, run `tidewire peers retire {site}` and \
-                 end it on the heir"
-            );
-            return Err(Error::new(ErrorKind::Conflict, message));
-        };
-        let heir = state.table.heir(&record.notice);
-        if heir != me {
-            let message = format!("the saga belongs to the retired site {site}; end it on its heir {heir}");
-            return Err(Error::new(ErrorKind::Conflict, message));
-        }
-        if record.inherited_at.is_none() {
-            let message = format!(
-                "this site has not taken over from {site} yet; retry once its retirement is complete"
-            );
-            return Err(Error::new(ErrorKind::Unavailable, message));
-        }
-        Ok(())
-    }
-
-    /// Returns the number of the latest notice that has retired or readmitted `site`, or 0 if there is none.
-    pub(in crate::cluster) fn notice_number(&self, site: &ClusterId) -> u32 {
-        self.state.lock().table.get(site).map_or(0, |record| record.notice.number)
     }
 }
 

@@ -35,7 +35,7 @@ impl RetirementDriver<'_> {
     pub(in crate::cluster) fn sealed_gaps(self) -> Vec<SealedGap> {
         let sealed: Vec<ClusterId> = self.links.state.lock().roll.sealed().cloned().collect();
         let mut gaps = Vec::new();
-        for origin in sealed.iter().filter(|site| self.state.succession(site).is_none()) {
+        for origin in sealed.iter().filter(|site| self.cluster.0.recovery_status.succession(site).is_none()) {
             gaps.extend(self.cluster.trees().iter().filter_map(|tree| self.sealed_gap(tree, origin)));
         }
         gaps

@@ -100,7 +100,7 @@ impl<'a> RetirementDriver<'a> {
             }
             let behind_seeds = self.cluster.trees_behind_seeds(lost.tag());
             let freed_bytes = self.links.seal(&lost).await?;
-            self.cluster.restoration().confirm_seal(&lost).await?;
+            self.cluster.0.recovery_status.confirm_seal(self.cluster.0.context.meta.as_ref(), &lost).await?;
             let mut unfetched: Vec<String> =
                 sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
             unfetched.extend(behind_seeds.keys().map(|tree| {

@@ -9,6 +9,7 @@ use tidewire_core::small_map::SmallMap;
 
 use super::estate::Estate;
 use super::notice::Notice;
+use crate::cluster::recovery_status::{RetirementFacts, Succession};
 use crate::retirement::RetirementStage;
 
 /// An accepted notice, and how far this site has carried it out.
@@ -59,6 +60,21 @@ impl NoticeTable {
 
     pub(super) fn records(&self) -> impl Iterator<Item = &NoticeRecord> {
         self.0.values()
+    }
+
+    /// Summarizes the table for the other parts of the site.
+    pub(super) fn facts(&self) -> RetirementFacts {
+        let succession = |record: &NoticeRecord| Succession {
+            by: record.notice.by.clone(),
+            heir: self.heir(&record.notice).clone(),
+            stage: record.stage,
+            accepts_loss: record.notice.accept_loss,
+            has_handed_over: record.inherited_at.is_some(),
+        };
+        RetirementFacts {
+            notice_numbers: self.records().map(|it| (it.notice.site.clone(), it.notice.number)).collect(),
+            successions: self.retirements().map(|it| (it.notice.site.clone(), succession(it))).collect(),
+        }
     }
 
     /// Returns the record of a site if that site is retired.

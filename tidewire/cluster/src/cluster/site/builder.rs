@@ -33,15 +33,15 @@ use super::components::{
 use super::offline::NodeTuner;
 #[cfg(feature = "server")]
 use crate::cluster::backup::BackupJobs;
-use crate::cluster::backup::RestoreState;
-use crate::cluster::backup::members_file::MembersFile;
-use crate::cluster::backup::rejoin::Rejoin;
 use crate::cluster::context::SiteContext;
 use crate::cluster::directory_watch::SiteFiles;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::homes::TreeHomes;
 use crate::cluster::peers::first_catch_up::FirstCatchUp;
 use crate::cluster::peers::links::Links;
+use crate::cluster::recovery::members_file::MembersFile;
+use crate::cluster::recovery::rejoin::Rejoin;
+use crate::cluster::recovery_status::RecoveryStatus;
 use crate::cluster::retirement::Retirements;
 use crate::cluster::sinks::Sinks;
 use crate::cluster::trees::log_providers::LogProviders;
@@ -414,6 +414,7 @@ impl ClusterBuilder {
             close_cause: OnceLock::new(),
         });
         Cluster::start(Inner {
+            recovery_status: Arc::new(RecoveryStatus::new(context.id.clone())),
             logs: LogProviders::open(meta.store()).await?,
             sinks: Sinks::new(&context),
             links: Links::new(&context, link_boot, transports, dials_urls),
@@ -431,7 +432,7 @@ impl ClusterBuilder {
             backups: BackupJobs::default(),
             #[cfg(feature = "server")]
             latencies: crate::frontend::latency::RequestLatencies::default(),
-            restored: RestoreState::default(),
+
             rejoin: Rejoin::new(self.rejoin && tenure.is_none(), self.members_file),
             retirements: Retirements::default(),
             homes: TreeHomes::default(),

@@ -154,7 +154,7 @@ impl<'a> TreeCatalog<'a> {
             self.cluster.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
             self.cluster.0.trees.insert(settings.name.clone(), tree.clone());
             // The reason and the limits may have changed while the tree was not listed.
-            self.cluster.restoration().hold_writes(&tree);
+            self.cluster.0.recovery_status.hold_writes(&tree);
             tree.resize_cache();
             if let Some(cause) = self.cluster.0.context.close_cause.get() {
                 tree.close(*cause);
@@ -182,7 +182,8 @@ impl<'a> TreeCatalog<'a> {
         // The upkeep of consumers may write at once, which a restored or retired site must not do.
         let prepare = |tree: &Tree| {
             opened = Some(LogView::standing(tree));
-            self.cluster.restoration().hold_writes(tree);
+            self.cluster.0.recovery_status.hold_writes(tree);
+            self.cluster.gate_refused_log(tree);
             self.cluster.0.apply_tree_settings(tree);
         };
         let tree = self.cluster.0.context.coordinator.open_tree_with(config, prepare).await;

@@ -108,11 +108,11 @@ impl TreeCatalog<'_> {
     async fn forget_deleted(self, name: &str) -> Result<(), Error> {
         let was_damaged = self.cluster.0.is_damaged(name);
         self.cluster.0.tree_roll.lock().forget(name);
-        self.cluster.restoration().forget_tree(name);
+        self.cluster.0.recovery_status.forget_tree(name);
         self.cluster.forget_new_tree(name);
         if was_damaged {
             self.cluster.damage().announce_damage();
-            if self.cluster.restoration().catching_up().is_none() {
+            if self.cluster.0.recovery_status.catching_up().is_none() {
                 self.cluster.restoration().clear_restore_mark().await?;
             }
         }

@@ -118,7 +118,7 @@ impl<'a> Repairs<'a> {
             details += &format!("; for {seconds} s: {}", tree.seeds().explain_lack(&lack));
         }
         let cause = match others {
-            0 if self.cluster.restoration().catching_up().is_some() => {
+            0 if self.cluster.0.recovery_status.catching_up().is_some() => {
                 &causes::SEED_UNAVAILABLE_AFTER_RESTORE
             }
             0 if !unfit.is_empty() => &causes::SEED_UNAVAILABLE,

@@ -145,7 +145,7 @@ impl Cluster {
             let Some(facts) = self.0.links.facts_of(tree) else { return true };
             let completeness = completeness.get_or_insert_with(|| {
                 let is_known_to_lack =
-                    *is_site_invited && self.is_new() || self.restoration().is_rejoining(name);
+                    *is_site_invited && self.is_new() || self.0.recovery_status.is_rejoining(name);
                 let peers = facts.senders.iter().map(|sender| &sender.peer);
                 let origin = Origin {
                     is_incomplete: stored.contains(name) || *was_empty && is_known_to_lack,

@@ -78,12 +78,12 @@ impl Mailboxes {
     }
 
     /// Returns whether the last receipt of a link shows that the peer accepts the tree's log.
-    pub(super) fn is_accepted(&self, link: &LinkKey) -> bool {
+    pub(in crate::cluster) fn is_accepted(&self, link: &LinkKey) -> bool {
         self.state.lock().senders.get(link).is_some_and(|sender| sender.status().is_accepted)
     }
 
     /// Returns why each receiver leaves out the writes of third sites whose logs were recreated.
-    pub(super) fn conflicting_origins(&self) -> Vec<(LinkKey, Vec<String>)> {
+    pub(in crate::cluster) fn conflicting_origins(&self) -> Vec<(LinkKey, Vec<String>)> {
         let state = self.state.lock();
         state
             .receivers

@@ -152,6 +152,6 @@ async fn a_copied_store_is_refused_until_it_is_adopted_as_a_restore() {
     assert!(has(&b, "k") && b.0.links.boot != a.0.links.boot);
     assert!(reasons(&b).contains("restored"), "{}", reasons(&b));
     b.seal_peer("us").await.expect("sealed");
-    eventually(60, || b.restoration().catching_up().is_none()).await;
+    eventually(60, || b.0.recovery_status.catching_up().is_none()).await;
     put(&b, "later").await;
 }

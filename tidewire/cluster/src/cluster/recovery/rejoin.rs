@@ -2,7 +2,7 @@
 //!
 //! Peers identify the site's writes by the incarnation of its log, and refuse any other log. So the site asks them which
 //! incarnation they know, and creates an empty log with it. That is the same as restoring a backup from before the first
-//! write, and `backup::catch_up` does the rest: it blocks writes until the peers have sent everything back.
+//! write, and `recovery::catch_up` does the rest: it blocks writes until the peers have sent everything back.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -85,12 +85,13 @@ impl Restoration<'_> {
     /// or whose empty log the peers refuse, if an operator has confirmed that. Must run before the trees open. An
     /// interrupted call can be repeated. Returns the entries of the file with the sinks that the site may have forgotten.
     pub(in crate::cluster) async fn rejoin(self) -> Result<Members, Error> {
-        let is_restored = self.catching_up().is_some() && self.state.lost.lock().incarnations.is_empty();
+        let is_restored =
+            self.state.catching_up().is_some() && self.state.lost.lock().incarnations.is_empty();
         let (missing, lost) = if self.cluster.0.rejoin.is_confirmed {
             self.wait_for_answers().await?
         } else if self.cluster.0.rejoin.file.is_none() {
             return Ok(Members::default());
-        } else if self.catching_up().is_some() {
+        } else if self.state.catching_up().is_some() {
             // A restored site must start even if all peers are down, so it asks only once.
             let mut missing = self.missing_members().await?;
             let Inquiry { lost, waits } = self.inquire(&[], &mut missing).await?;
@@ -296,7 +297,7 @@ impl Restoration<'_> {
     }
 
     /// Returns when the last of the peers has deleted a tree, unless one of those that answer still has it.
-    pub(super) async fn deleted_by(self, peers: &[Peer], tree: &TreeConfig) -> Option<u64> {
+    pub(in crate::cluster) async fn deleted_by(self, peers: &[Peer], tree: &TreeConfig) -> Option<u64> {
         let heard = self.ask_all(tree, peers, None).await.ok()?.heard;
         heard
             .iter()

@@ -8,55 +8,42 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, Hlc, TreeName};
+use tidewire_core::error::Error;
+use tidewire_core::id::Hlc;
 use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::tree::{GateReason, Tree};
+use tidewire_core::tree::Tree;
 
 use super::later_writes::WriteRequests;
-use super::lost_trees::LostTrees;
-use super::old_seals::{OldSeals, UncheckedSeals};
+use super::old_seals::OldSeals;
 use crate::cluster::handle::Cluster;
 use crate::cluster::meta_store::Meta;
 use crate::cluster::peers::links::Links;
-use crate::status::causes::site as causes;
-use crate::status::{HealthProblem, ProblemSubject};
+use crate::cluster::recovery_status::{LostTrees, RecoveryStatus};
+use crate::status::HealthProblem;
 
 /// The first word of [`keys::RESTORED`] once the site has started. Every restore writes another one.
 const STARTED: &str = "started";
 /// The interval between checks of which peers have responded.
 pub(super) const LOOK: Duration = Duration::from_millis(500);
 
-/// The state of a site that is catching up after a restore.
-#[derive(Debug, Default)]
-pub(in crate::cluster) struct RestoreState {
-    /// The reason the site blocks writes, or `None` if it was not restored or has caught up.
-    reason: Mutex<Option<String>>,
-    /// The trees whose later writes no peer can send back. `reason` describes them too.
-    dead_ends: Mutex<Vec<HealthProblem>>,
-    /// The sites that an operator has sealed since the start.
-    confirmed_seals: Mutex<BTreeSet<ClusterId>>,
-    unchecked_seals: UncheckedSeals,
-    /// The value of [`keys::RESTORE_END`], or zero if the site was never restored.
-    end: Mutex<Hlc>,
-    /// Never locked before `reason`.
-    pub(super) lost: Mutex<LostTrees>,
-}
-
 /// The part of a site that recovers its own writes from its peers after a restore or a rejoin.
 #[derive(Clone, Copy)]
 pub(crate) struct Restoration<'a> {
     pub(super) cluster: &'a Cluster,
-    pub(super) state: &'a RestoreState,
+    pub(super) state: &'a RecoveryStatus,
     pub(super) meta: &'a Meta,
     pub(super) links: &'a Links,
 }
 
 impl Cluster {
     pub(crate) fn restoration(&self) -> Restoration<'_> {
-        Restoration { cluster: self, state: &self.0.restored, meta: &self.0.meta, links: &self.0.links }
+        Restoration {
+            cluster: self,
+            state: &self.0.recovery_status,
+            meta: &self.0.meta,
+            links: &self.0.links,
+        }
     }
 }
 
@@ -64,7 +51,7 @@ impl<'a> Restoration<'a> {
     /// Checks whether this site was restored and has not caught up. Must run before any tree opens, because a tree may
     /// write on its own.
     pub(in crate::cluster) async fn look_if_restored(self) -> Result<(), Error> {
-        self.unchecked_seals().load(self.cluster).await?;
+        self.state.unchecked_seals.load(self.meta.store().as_ref()).await?;
         let meta = self.meta.store();
         if let Some(stored) = meta.get(keys::RESTORE_END.key()).await? {
             match <[u8; 8]>::try_from(&stored[..]) {
@@ -93,93 +80,16 @@ impl<'a> Restoration<'a> {
         Ok(())
     }
 
-    /// Sets the slots of a tree's gate for a retirement, a restore and a refused log.
-    pub(in crate::cluster) fn hold_writes(self, tree: &Tree) {
-        // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
-        let restored = self.state.reason.lock();
-        let restored = restored.as_deref().filter(|_| self.may_lack_writes(tree));
-        tree.stream_admin().set_restore_end(*self.state.end.lock());
-        tree.set_catching_up(restored.is_some());
-        let retired = self.cluster.retirement().own_retirement().map(|problem| problem.to_string());
-        let temporary = |message: String| Error::new(ErrorKind::Unavailable, message);
-        tree.set_gate(GateReason::Retired, retired.map(|message| temporary(message).needing_operator()));
-        let restored = restored.map(refusal).map(temporary);
-        let is_behind = self.state.lost.lock().behind.contains(&tree.identity().tree);
-        let behind = restored.as_ref().filter(|_| is_behind).map(|error| {
-            temporary(format!("{error}. Tree {} serves no reads until then either", tree.identity().tree))
-        });
-        tree.set_gate(GateReason::RestoredBehind, behind);
-        let refused = self.cluster.refusal_of_log(tree);
-        // The new reason comes first, so that no write passes in between.
-        if let Some((reason, error)) = &refused {
-            tree.set_gate(*reason, Some(error.clone()));
-        }
-        for slot in [GateReason::LogBehind, GateReason::LogRefused] {
-            if refused.as_ref().is_none_or(|(reason, _)| *reason != slot) {
-                tree.set_gate(slot, None);
-            }
-        }
-        tree.set_gate(GateReason::Restored, restored);
-    }
-
-    fn may_lack_writes(self, tree: &Tree) -> bool {
-        self.state.lost.lock().may_lack_writes(&tree.identity().tree)
-    }
-
     /// Returns the open trees that have to hear from their peers.
     fn recovering_trees(self) -> Vec<Tree> {
-        self.cluster.trees().into_iter().filter(|tree| self.may_lack_writes(tree)).collect()
+        self.cluster.trees().into_iter().filter(|tree| self.state.may_lack_writes(tree)).collect()
     }
 
     /// Blocks writes to the recovering trees, or updates the reason for that.
     pub(super) fn block_writes(self, reason: String, dead_ends: Vec<HealthProblem>) {
         *self.state.reason.lock() = Some(reason);
         *self.state.dead_ends.lock() = dead_ends;
-        self.cluster.trees().iter().for_each(|tree| self.hold_writes(tree));
-    }
-
-    /// Returns the time at which the last restore or rejoin ended, or zero if there was none.
-    pub(in crate::cluster) fn restore_end(self) -> Hlc {
-        *self.state.end.lock()
-    }
-
-    /// Returns the health reason while a restored site blocks writes.
-    pub(in crate::cluster) fn catching_up(self) -> Option<String> {
-        self.state.reason.lock().as_deref().map(refusal)
-    }
-
-    /// Like [`catching_up`](Self::catching_up), unless this tree has all its writes.
-    pub(in crate::cluster) fn catching_up_of(self, tree: &Tree) -> Option<String> {
-        self.catching_up().filter(|_| self.may_lack_writes(tree))
-    }
-
-    /// Returns whether a tree has lost its files, and gets its earlier log back from its peers.
-    pub(in crate::cluster) fn is_rejoining(self, tree: &TreeName) -> bool {
-        self.state.lost.lock().incarnations.contains_key(tree.as_str())
-    }
-
-    /// Returns the health problems of a restored site that blocks writes.
-    pub(in crate::cluster) fn restore_problems(self) -> Vec<HealthProblem> {
-        let Some(reason) = self.catching_up() else { return Vec::new() };
-        let mut problems = vec![causes::RESTORING.problem(ProblemSubject::site(), &[("reason", &reason)])];
-        problems.extend(self.state.dead_ends.lock().clone());
-        problems
-    }
-
-    /// Notes that an operator has sealed a site, which settles any doubt about its seal in a restored backup.
-    pub(in crate::cluster) async fn confirm_seal(self, site: &ClusterId) -> Result<(), Error> {
-        if self.catching_up().is_some() {
-            self.state.confirmed_seals.lock().insert(site.clone());
-        }
-        self.unchecked_seals().remove(self.cluster, site).await
-    }
-
-    pub(in crate::cluster) fn unchecked_seals(self) -> &'a UncheckedSeals {
-        &self.state.unchecked_seals
-    }
-
-    pub(super) fn confirmed_seals(self) -> BTreeSet<ClusterId> {
-        self.state.confirmed_seals.lock().clone()
+        self.cluster.trees().iter().for_each(|tree| self.state.hold_writes(tree));
     }
 
     /// Starts a task that unblocks writes once the missing ones have been recovered from peers.
@@ -268,7 +178,7 @@ impl<'a> Restoration<'a> {
         self.record_restore_end().await?;
         for tree in trees {
             self.state.lost.lock().recovered.insert(tree.identity().tree.clone());
-            self.hold_writes(tree);
+            self.state.hold_writes(tree);
             tracing::info!(tree = %tree.identity().tree, "a restored tree has caught up and accepts writes");
         }
         Ok(())
@@ -283,7 +193,9 @@ impl<'a> Restoration<'a> {
         }
         seals.store_unasked(self.cluster).await?;
         let mut trees = self.cluster.trees();
-        trees.retain(|tree| self.may_lack_writes(tree) || lost.recovered.contains(&tree.identity().tree));
+        trees.retain(|tree| {
+            self.state.may_lack_writes(tree) || lost.recovered.contains(&tree.identity().tree)
+        });
         for tree in self.recovering_trees() {
             tree.partners().settle_own_parts(&trees).await?;
         }
@@ -291,14 +203,8 @@ impl<'a> Restoration<'a> {
         self.clear_restore_mark().await?;
         *self.state.reason.lock() = None;
         *self.state.lost.lock() = LostTrees::default();
-        self.cluster.trees().iter().for_each(|tree| self.hold_writes(tree));
+        self.cluster.trees().iter().for_each(|tree| self.state.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
         Ok(true)
     }
-}
-
-fn refusal(waits: &str) -> String {
-    format!(
-        "restored: this site is catching up after a restore or a rejoin, and accepts no writes yet; {waits}"
-    )
 }

@@ -17,7 +17,7 @@ use super::catch_up::{LOOK, Restoration};
 use super::seed_retries::SeedRetries;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
-use crate::cluster::peers::refused_logs::has_another_tree;
+use crate::cluster::recovery::refused_logs::has_another_tree;
 use crate::status::causes::site as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 

@@ -12,9 +12,9 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Hlc, Incarnation, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::random::Random;
-use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::refusal::{RefusalCause, RefusalKind};
-use tidewire_core::transport::wire::{self, frame::Body};
+use tidewire_core::transport::wire;
+use tidewire_core::transport::wire::frame::Body;
 use tidewire_core::tree::MergeMode;
 use tokio::time::timeout;
 
@@ -27,51 +27,10 @@ use crate::status::Member;
 /// that is down should not hold up its creation.
 const BRIEF_WAIT: Duration = Duration::from_secs(2);
 
-/// The trees that are rejoining.
-#[derive(Clone, Debug, Default)]
-pub(super) struct LostTrees {
-    pub(super) incarnations: SmallMap<String, Incarnation>,
-    /// The settings of those that have failed to open.
-    failed: SmallMap<String, TreeConfig>,
-    /// Whether the other trees are known to have all of this site's writes, so that they wait for no peer.
-    pub(super) are_others_intact: bool,
-    /// The trees that have caught up while others still wait.
-    pub(super) recovered: BTreeSet<TreeName>,
-    /// The trees that lack writes which a peer has.
-    pub(super) behind: BTreeSet<TreeName>,
-    /// The number of trees that have been added.
-    pub(super) additions: u64,
-}
-
-impl LostTrees {
-    /// Returns the value of [`keys::RESTORED`], such as `started carts=00c0ffee00c0ffee`.
-    pub(super) fn mark(&self, stage: &str) -> String {
-        let trees = self.incarnations.iter();
-        trees.fold(stage.to_owned(), |mark, (tree, log)| format!("{mark} {tree}={:016x}", log.get()))
-    }
-
-    /// Reads the trees in a mark, except those that are no longer `configured`.
-    pub(super) fn recall(&mut self, mark: &str, configured: &[TreeConfig]) {
-        for (tree, log) in mark.split(' ').filter_map(|word| word.split_once('=')) {
-            if let Ok(log) = u64::from_str_radix(log, 16)
-                && configured.iter().any(|settings| settings.name == tree)
-            {
-                self.incarnations.insert(tree.to_owned(), Incarnation::new(log));
-            }
-        }
-    }
-
-    /// Returns whether a tree of a site that is catching up may lack some of that site's writes.
-    pub(super) fn may_lack_writes(&self, tree: &TreeName) -> bool {
-        (!self.are_others_intact || self.incarnations.contains_key(tree.as_str()))
-            && !self.recovered.contains(tree)
-    }
-}
-
 impl Restoration<'_> {
     /// Prepares the configured trees that a restored backup lacks. Must run before the trees open.
     pub(in crate::cluster) async fn find_lost_trees(self) -> Result<(), Error> {
-        if self.catching_up().is_none() {
+        if self.state.catching_up().is_none() {
             return Ok(());
         }
         let (config, peers) = (self.cluster.0.context.config(), self.read_peers(&[]).await?.show());
@@ -115,14 +74,14 @@ impl Restoration<'_> {
         let known = self.ask_once(settings, &peers, is_requested).await?;
         let Some(incarnation) = known else { return Ok(false) };
         // A restored site is waiting for all of its peers anyway.
-        if self.catching_up().is_none() || self.state.lost.lock().are_others_intact {
+        if self.state.catching_up().is_none() || self.state.lost.lock().are_others_intact {
             self.check_peers_accept(settings, incarnation, &peers).await?;
         }
         self.begin_rejoin(settings, incarnation, true).await
     }
 
     fn was_restored(self) -> bool {
-        self.catching_up().is_some() || self.restore_end() != Hlc::ZERO
+        self.state.catching_up().is_some() || self.state.restore_end() != Hlc::ZERO
     }
 
     /// Returns whether opening a tree would create a log with a new incarnation.
@@ -242,7 +201,7 @@ impl Restoration<'_> {
         if is_kept {
             self.cluster.catalog().configure(settings);
         }
-        let was_caught_up = self.catching_up().is_none();
+        let was_caught_up = self.state.catching_up().is_none();
         {
             let mut lost = self.state.lost.lock();
             lost.incarnations.insert(name.clone(), incarnation);
@@ -263,23 +222,6 @@ impl Restoration<'_> {
             Some(incarnation) => random.with_id(incarnation.get()),
             None => random,
         }
-    }
-
-    /// Notes whether a tree has failed to open. If it is rejoining, the catch-up then tries again.
-    pub(in crate::cluster) fn note_opening(self, settings: TreeConfig, has_failed: bool) {
-        let mut lost = self.state.lost.lock();
-        lost.failed.remove(&settings.name);
-        if has_failed && lost.incarnations.contains_key(&settings.name) {
-            lost.failed.insert(settings.name.clone(), settings);
-        }
-    }
-
-    /// Ends the rejoin of a tree that was deleted.
-    pub(in crate::cluster) fn forget_tree(self, tree: &str) {
-        let mut lost = self.state.lost.lock();
-        lost.incarnations.remove(tree);
-        lost.recovered.retain(|name| name.as_str() != tree);
-        lost.failed.remove(tree);
     }
 
     /// Retries the trees that have failed to open, and describes those that cannot hear from their peers yet.

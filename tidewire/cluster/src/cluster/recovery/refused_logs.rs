@@ -21,8 +21,8 @@ use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
 
-use super::links::{Links, LinksState, PEER, ReplicatedTree, consumer};
 use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::{Links, LinksState, PEER, ReplicatedTree, consumer};
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -31,7 +31,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// The refusal of each tree that has one.
 #[derive(Default)]
-pub(super) struct RefusedLogs(Mutex<SmallMap<TreeName, RefusedLog>>);
+pub(in crate::cluster) struct RefusedLogs(Mutex<SmallMap<TreeName, RefusedLog>>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct RefusedLog {
@@ -361,10 +361,23 @@ impl Cluster {
                 unstored.insert(name.clone(), MetaChange::delete(key));
                 links.refused_logs.0.lock().remove(name);
             }
-            self.restoration().hold_writes(tree);
+            self.gate_refused_log(tree);
             links.changes.set(());
         }
         is_refused
+    }
+
+    pub(in crate::cluster) fn gate_refused_log(&self, tree: &Tree) {
+        let refused = self.refusal_of_log(tree);
+        // The new reason comes first, so that no write passes in between.
+        if let Some((reason, error)) = &refused {
+            tree.set_gate(*reason, Some(error.clone()));
+        }
+        for slot in [GateReason::LogBehind, GateReason::LogRefused] {
+            if refused.as_ref().is_none_or(|(reason, _)| *reason != slot) {
+                tree.set_gate(slot, None);
+            }
+        }
     }
 }
 

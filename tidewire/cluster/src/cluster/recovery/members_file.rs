@@ -123,7 +123,7 @@ impl Restoration<'_> {
     }
 
     /// Returns the peers that this site has together with the `missing` ones, except those that are sealed or retired.
-    pub(super) async fn active_peers(self, missing: &Members) -> Result<Vec<Peer>, Error> {
+    pub(in crate::cluster) async fn active_peers(self, missing: &Members) -> Result<Vec<Peer>, Error> {
         let roll = self.read_peers(&missing.peers).await?;
         let peers = roll.active().map(|(_, peer, _)| peer);
         Ok(peers.filter(|peer| !missing.retired.contains(&peer.id)).cloned().collect())

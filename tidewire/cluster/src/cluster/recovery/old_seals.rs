@@ -13,13 +13,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::refusal::RefusalKind;
-use tidewire_core::transport::wire::{self, frame::Body};
+use tidewire_core::transport::wire;
+use tidewire_core::transport::wire::frame::Body;
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
 
@@ -64,7 +64,7 @@ impl OldSeals {
 
     /// Describes the doubtful seals that an operator has neither lifted nor repeated.
     pub(super) fn waits(&mut self, cluster: &Cluster) -> Vec<String> {
-        let (excluded, confirmed) = (excluded_sites(cluster), cluster.restoration().confirmed_seals());
+        let (excluded, confirmed) = (excluded_sites(cluster), cluster.0.recovery_status.confirmed_seals());
         self.sites.retain(|site| excluded.contains(site) && !confirmed.contains(site));
         self.doubts.retain(|site, _| self.sites.contains(site));
         let describe = |(site, doubt): (&ClusterId, &String)| {
@@ -94,7 +94,7 @@ impl OldSeals {
             match answer {
                 SealAnswer::NoLaterWrites => {}
                 // Only a tree is rejoining, so the seal does not come from a backup.
-                SealAnswer::Unknown if cluster.0.restored.lost.lock().are_others_intact => {}
+                SealAnswer::Unknown if cluster.0.recovery_status.lost.lock().are_others_intact => {}
                 SealAnswer::Unknown if cluster.retirement().is_confirmed_by_all(site, after) => {}
                 SealAnswer::Unknown => {
                     tracing::warn!(
@@ -115,9 +115,9 @@ impl OldSeals {
 
     /// Stores the sites that could not be asked. Call this before the restore ends, so that a crash cannot lose them.
     pub(super) async fn store_unasked(&self, cluster: &Cluster) -> Result<(), Error> {
-        let unchecked = cluster.restoration().unchecked_seals();
+        let unchecked = &cluster.0.recovery_status.unchecked_seals;
         let _turn = unchecked.turn.lock().await;
-        let (excluded, confirmed) = (excluded_sites(cluster), cluster.restoration().confirmed_seals());
+        let (excluded, confirmed) = (excluded_sites(cluster), cluster.0.recovery_status.confirmed_seals());
         for site in &self.unasked {
             if excluded.contains(site) && !confirmed.contains(site) {
                 cluster
@@ -133,43 +133,12 @@ impl OldSeals {
     }
 }
 
-/// The sealed or retired sites that a restore could not ask. Asking later would prove nothing, because this site's new
-/// writes count as if they were the lost ones.
-#[derive(Debug, Default)]
-pub(in crate::cluster) struct UncheckedSeals {
-    sites: Mutex<BTreeSet<ClusterId>>,
-    /// Held while a change is stored.
-    turn: tokio::sync::Mutex<()>,
-}
-
-impl UncheckedSeals {
-    pub(super) async fn load(&self, cluster: &Cluster) -> Result<(), Error> {
-        let stored = cluster.0.context.meta.list(keys::UNCHECKED_SEAL.prefix()).await?;
-        let sites = stored
-            .into_iter()
-            .filter_map(|(key, _)| ClusterId::new(key.strip_prefix(keys::UNCHECKED_SEAL.prefix())?).ok());
-        *self.sites.lock() = sites.collect();
-        Ok(())
-    }
-
-    /// Durably ends the notice about a site that was resumed or sealed again.
-    pub(in crate::cluster) async fn remove(&self, cluster: &Cluster, site: &ClusterId) -> Result<(), Error> {
-        let _turn = self.turn.lock().await;
-        let is_listed = self.sites.lock().contains(site);
-        if is_listed {
-            cluster.0.context.meta.commit(vec![MetaChange::delete(keys::UNCHECKED_SEAL.of(site))]).await?;
-            self.sites.lock().remove(site);
-        }
-        Ok(())
-    }
-}
-
 /// The notices about [`UncheckedSeals`].
 pub(in crate::cluster) struct SealNotices;
 
 impl FindingSource for SealNotices {
     fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        let sites = cluster.restoration().unchecked_seals().sites.lock().clone();
+        let sites = cluster.0.recovery_status.unchecked_seals.sites.lock().clone();
         // An older release resumes a site without removing its entry.
         let excluded = sites.iter().filter(|site| excluded_sites(cluster).contains(*site));
         excluded.map(|site| losses::UNCHECKED_SEAL.problem(ProblemSubject::site().peer(site), &[])).collect()
@@ -178,7 +147,13 @@ impl FindingSource for SealNotices {
     fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
             let site = ClusterId::new(problem.subject.peer.as_deref().unwrap_or_default())?;
-            cluster.restoration().unchecked_seals().remove(cluster, &site).await.map(|()| true)
+            cluster
+                .0
+                .recovery_status
+                .unchecked_seals
+                .remove(cluster.0.context.meta.as_ref(), &site)
+                .await
+                .map(|()| true)
         })
     }
 }

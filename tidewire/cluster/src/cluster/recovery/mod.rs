@@ -1,0 +1,17 @@
+//! [`Recovery`]: finds out whether this copy of a tree lacks writes that its peers have, and gets them back.
+//!
+//! `catch_up` closes the trees of a restored site until `later_writes` has recovered their writes from the peers, and
+//! `old_seals` checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers
+//! alone, and `lost_trees` does that for a single tree. `members_file` supplies the peers and trees that such a site has
+//! forgotten. `refused_logs` closes a tree whose log a peer refuses.
+//!
+//! Two related checks are on lower floors, because opening a tree needs them: `log_ends` and `first_catch_up`.
+
+mod catch_up;
+mod later_writes;
+mod lost_trees;
+pub(crate) mod members_file;
+pub(super) mod old_seals;
+pub(super) mod refused_logs;
+pub(super) mod rejoin;
+mod seed_retries;

@@ -1,0 +1,49 @@
+//! [`LostTrees`]: the trees that are rejoining, and how far each restored tree has caught up.
+
+use std::collections::BTreeSet;
+
+use tidewire_core::id::{Incarnation, TreeName};
+use tidewire_core::small_map::SmallMap;
+
+use crate::config::TreeConfig;
+
+/// The trees that are rejoining.
+#[derive(Clone, Debug, Default)]
+pub(in crate::cluster) struct LostTrees {
+    pub(in crate::cluster) incarnations: SmallMap<String, Incarnation>,
+    /// The settings of those that have failed to open.
+    pub(in crate::cluster) failed: SmallMap<String, TreeConfig>,
+    /// Whether the other trees are known to have all of this site's writes, so that they wait for no peer.
+    pub(in crate::cluster) are_others_intact: bool,
+    /// The trees that have caught up while others still wait.
+    pub(in crate::cluster) recovered: BTreeSet<TreeName>,
+    /// The trees that lack writes which a peer has.
+    pub(in crate::cluster) behind: BTreeSet<TreeName>,
+    /// The number of trees that have been added.
+    pub(in crate::cluster) additions: u64,
+}
+
+impl LostTrees {
+    /// Returns the value of [`keys::RESTORED`], such as `started carts=00c0ffee00c0ffee`.
+    pub(in crate::cluster) fn mark(&self, stage: &str) -> String {
+        let trees = self.incarnations.iter();
+        trees.fold(stage.to_owned(), |mark, (tree, log)| format!("{mark} {tree}={:016x}", log.get()))
+    }
+
+    /// Reads the trees in a mark, except those that are no longer `configured`.
+    pub(in crate::cluster) fn recall(&mut self, mark: &str, configured: &[TreeConfig]) {
+        for (tree, log) in mark.split(' ').filter_map(|word| word.split_once('=')) {
+            if let Ok(log) = u64::from_str_radix(log, 16)
+                && configured.iter().any(|settings| settings.name == tree)
+            {
+                self.incarnations.insert(tree.to_owned(), Incarnation::new(log));
+            }
+        }
+    }
+
+    /// Returns whether a tree of a site that is catching up may lack some of that site's writes.
+    pub(in crate::cluster) fn may_lack_writes(&self, tree: &TreeName) -> bool {
+        (!self.are_others_intact || self.incarnations.contains_key(tree.as_str()))
+            && !self.recovered.contains(tree)
+    }
+}
