@@ -47,7 +47,7 @@ impl Cluster {
     #[doc(hidden)]
     #[inline]
     pub fn damaged_trees(&self) -> BTreeMap<String, Error> {
-        self.0.damaged_trees()
+        self.0.trees.damaged_trees()
     }
 
     /// Returns where the servers record the durations of requests.

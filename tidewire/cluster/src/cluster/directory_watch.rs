@@ -114,9 +114,10 @@ impl Cluster {
     /// Lists the open trees for check number `turn`. `ends` holds the end of each log at the previous check.
     fn watched_trees(&self, turn: usize, ends: &mut SmallMap<TreeName, Lsn>) -> Vec<WatchedTree> {
         let before = std::mem::take(ends);
-        let watched = self.trees().into_iter().enumerate().filter_map(|(index, tree)| {
+        let watched = self.0.trees.open().into_iter().enumerate().filter_map(|(index, site_tree)| {
+let (tree, disk) = (site_tree.tree.clone(), site_tree.disk.clone());
             let (name, end) = (tree.identity().tree.clone(), tree.bounds().next);
-            let disk = self.0.tree_roll.lock().disks.get(name.as_str())?.clone();
+            
             let is_due = before.get(&name) != Some(&end) || index % IDLE_CHECKS == turn;
             ends.insert(name, end);
             (!disk.is_closed()).then_some(WatchedTree { tree, disk, is_due })

@@ -1,14 +1,14 @@
 //! [`Cluster`], the handle to a running site.
 
 use std::sync::Arc;
+use std::collections::BTreeSet;
 
-use dashmap::DashMap;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::metrics::Metrics;
-use tidewire_core::opaque::{self, Opaque};
+use tidewire_core::opaque::{Opaque, self};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, WebhookService};
 use tokio_util::sync::CancellationToken;
@@ -34,12 +34,13 @@ use super::site::{ClusterBuilder, Tenure};
 use super::sources::Sources;
 use super::sources::metrics::show_sources;
 use super::stopping::StopState;
-use super::trees::interest::PendingInterests;
 use super::trees::log_providers::LogProviders;
-use super::trees::registry::TreeRegistry;
 use super::trees::verification::ScheduledComparisons;
-use crate::config::{self, ClusterConfig};
+use crate::config::{ClusterConfig, self};
 use crate::memory;
+use super::site_tree::{EntrySource, TreeTable};
+
+
 
 pub(super) struct Inner {
     pub(super) context: Arc<SiteContext>,
@@ -47,10 +48,9 @@ pub(super) struct Inner {
     pub(super) health: HealthMemory,
     pub(super) meta: Meta,
     pub(super) saga_locks: SagaLocks,
-    pub(super) trees: DashMap<String, Tree>,
-    pub(super) opening: tokio::sync::Mutex<()>,
-    /// The source of each tree that the configuration does not list.
-    pub(super) tree_roll: Mutex<TreeRegistry>,
+    pub(super) trees: Arc<TreeTable>,
+/// The trees that other settings of the configuration name.
+pub(super) named_trees: Mutex<BTreeSet<String>>,
     pub(super) logs: LogProviders,
     pub(super) links: Links,
     pub(super) sinks: Sinks,
@@ -70,7 +70,7 @@ pub(super) struct Inner {
     pub(super) shutdowns: ShutdownHistory,
     pub(super) log_ends: LogEnds,
     pub(super) volumes: Mutex<Vec<super::trees::disk_space::Volume>>,
-    pub(super) pending_interests: PendingInterests,
+    
     pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
@@ -177,7 +177,7 @@ impl Cluster {
             self.0.health.notices.load(self.0.context.meta.as_ref()).await?;
             self.restoration().look_if_restored().await?;
             self.retirement().recall_retirements().await?;
-            self.0.links.recall_refused_logs().await?;
+            
             self.check_trees_of_last_batches()?;
             if self.0.context.is_isolated {
                 return self.open_isolated().await;
@@ -193,8 +193,9 @@ impl Cluster {
             self.catalog().open_remembered_trees().await?;
             self.complete_last_batches().await?;
             self.guard_against_drills(&self.trees()).await?;
-            for name in self.0.stored_trees() {
-                let is_remembered = self.0.tree_roll.lock().remembered.contains(&name);
+            let remembered = self.0.trees.names_from(EntrySource::Remembered);
+for name in self.0.trees.stored_trees() {
+                let is_remembered = remembered.contains(&name);
                 if !is_remembered && !config.trees.iter().any(|tree| tree.name == name) {
                     tracing::warn!(
                         tree = name,
@@ -243,10 +244,12 @@ impl Cluster {
     }
 
     pub(super) async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
-        let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
+        let name = &tree.identity().tree;
+let deleted = || Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted"));
+let site_tree = self.0.trees.get(name.as_str()).ok_or_else(deleted)?;
         self.note_new_tree(tree);
-        self.0.links.enroll_tree(tree, bounds).await?;
-        self.0.apply_tree_settings(tree);
+        self.0.links.enroll_tree(&site_tree).await?;
+        site_tree.apply_settings();
         if !self.0.context.is_isolated {
             self.eviction().start_evicting(tree);
         }
@@ -365,7 +368,7 @@ impl Cluster {
         self.guard_against_drills(std::slice::from_ref(&tree)).await?;
         self.enroll(&tree).await?;
         self.0.homes.start(self, &tree).await;
-        self.publish_trees();
+        self.0.trees.publish();
         self.0.context.partners.introduce(Some(&tree.identity().tree)).await?;
         self.0.links.connect().await?;
         self.interests().watch_pending_interest(&tree.identity().tree);
@@ -376,7 +379,7 @@ impl Cluster {
     /// Returns the tree called `name` if it is open.
     #[inline]
     pub fn find_tree(&self, name: &str) -> Option<Tree> {
-        self.0.trees.get(name).map(|tree| tree.value().clone())
+        self.0.trees.find(name)
     }
 
     /// Writes a snapshot of an open tree, so that the next start replays only the log after it.
@@ -395,9 +398,7 @@ impl Cluster {
     /// Returns the open trees, sorted by name.
     #[inline]
     pub fn trees(&self) -> Vec<Tree> {
-        let mut trees: Vec<Tree> = self.0.trees.iter().map(|tree| tree.value().clone()).collect();
-        trees.sort_by(|a, b| a.identity().tree.cmp(&b.identity().tree));
-        trees
+        self.0.trees.all()
     }
 
     /// Shuts the site down cleanly.

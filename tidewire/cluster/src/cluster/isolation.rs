@@ -27,7 +27,7 @@ impl Cluster {
             let has_peers =
                 !self.0.context.config().peers.is_empty() || stored_peers.active().next().is_some();
             let (stored, is_restored) =
-                (self.0.stored_trees(), self.0.recovery_status.catching_up().is_some());
+                (self.0.trees.stored_trees(), self.0.recovery_status.catching_up().is_some());
             let is_new = stored.is_empty() && !is_restored;
             self.0.context.change_config(|config| {
                 (config.peers, config.sinks, config.sources) = Default::default();

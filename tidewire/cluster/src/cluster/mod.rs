@@ -60,6 +60,7 @@ mod retirement;
 mod sagas;
 pub(crate) mod shutdowns;
 pub(crate) mod site;
+mod site_tree;
 mod sources;
 mod stopping;
 

@@ -12,6 +12,8 @@ use super::handle::{Cluster, Inner};
 use super::reloaded::Reloaded;
 use crate::config::members::UnlistedTrees;
 use crate::config::{ClusterConfig, Peer, TreeConfig, needs_restart};
+use super::site_tree::EntrySource;
+
 
 impl Cluster {
     /// Applies a new configuration to the running site.
@@ -61,7 +63,7 @@ impl Cluster {
             let running = self.0.context.config();
             let mut done =
                 Reloaded { needs_restart: needs_restart(&running, &config), settings, ..Reloaded::default() };
-            let unlisted = self.0.tree_roll.lock().unlisted.clone();
+            let unlisted = self.0.trees.names_from(EntrySource::Unlisted);
             done.needs_restart.extend(unlisted.iter().map(|tree| format!("trees[{tree}]")));
             let mut next = ClusterConfig::clone(&running);
             self.start_transports(&config, &mut next, &mut done).await?;
@@ -78,7 +80,7 @@ impl Cluster {
                     self.0.context.set_config(next.clone());
                     if let Err(error) = self.tree(&tree.name).await {
                         // Health reports a damaged tree, which must not hold up the other changes.
-                        if self.0.is_damaged(&tree.name) {
+                        if self.0.trees.is_damaged(&tree.name) {
                             continue;
                         }
                         // The next reload must treat it as new again.
@@ -102,7 +104,7 @@ impl Cluster {
         if config.unlisted == UnlistedTrees::default() {
             return Ok(config);
         }
-        let (kept, mut trees) = (self.0.tree_roll.lock().kept.clone(), self.0.context.config().trees.clone());
+        let (kept, mut trees) = (self.0.trees.names_from(EntrySource::Kept), self.0.context.config().trees.clone());
         trees.retain(|tree| kept.contains(&tree.name));
         (config.unlisted.recorded, config.unlisted.stored) = (trees, Vec::new());
         if let Some(name) = config
@@ -141,7 +143,7 @@ impl Cluster {
         for enrolled in links.enrolled() {
             enrolled.applier.set_relay_after(limits.relay_after());
         }
-        self.0.bound_logs();
+        self.0.trees.open().iter().for_each(|site_tree| site_tree.apply_settings());
         changed
     }
 
@@ -168,17 +170,18 @@ impl Cluster {
     /// are served until the next start.
     async fn take_over_list(&self, config: &mut ClusterConfig) -> Result<(), Error> {
         let lists = |name: &str| config.trees.iter().any(|tree| tree.name == name);
-        let kept = self.0.tree_roll.lock().kept.clone();
-        let remembered = self.0.tree_roll.lock().remembered.clone();
+        let kept = self.0.trees.names_from(EntrySource::Kept);
+        let remembered = self.0.trees.names_from(EntrySource::Remembered);
         for name in kept.union(&remembered).filter(|name| lists(name)) {
             self.catalog().forget_kept_tree(name).await?;
         }
         let running = self.0.context.config();
         let others: Vec<TreeConfig> =
             running.trees.iter().filter(|tree| !lists(&tree.name)).cloned().collect();
-        let gone = others.iter().map(|tree| tree.name.clone()).filter(|name| !kept.contains(name)).collect();
-        self.0.tree_roll.lock().unlisted = gone;
-        self.0.tree_roll.lock().named = config.named_trees();
+        let unlisted = self.0.trees.names_from(EntrySource::Unlisted);
+for name in unlisted.iter().filter(|name| lists(name)) { self.0.trees.set_source(name, EntrySource::Configuration); }
+for tree in others.iter().filter(|tree| !kept.contains(&tree.name)) { self.0.trees.set_source(&tree.name, EntrySource::Unlisted); }
+*self.0.named_trees.lock() = config.named_trees();
         config.trees.extend(others);
         Ok(())
     }
@@ -228,7 +231,7 @@ impl Cluster {
             }
         }
         self.0.context.set_config(next.clone());
-        self.0.bound_logs();
+        self.0.trees.open().iter().for_each(|site_tree| site_tree.apply_settings());
         for tree in probed {
             self.0.links.probe(tree).await?;
         }
@@ -244,7 +247,7 @@ impl Cluster {
     ) -> Result<(), Error> {
         let mut attempts = FuturesOrdered::new();
         for tree in wanted {
-            if !self.0.is_damaged(&tree.name) && next.trees.iter().any(|known| known.name == tree.name) {
+            if !self.0.trees.is_damaged(&tree.name) && next.trees.iter().any(|known| known.name == tree.name) {
                 attempts.push_back(async move { (tree, self.interests().hold_listed(tree).await) });
             }
         }

@@ -103,11 +103,11 @@ impl SagaHost for ClusterSagas {
     }
 
     fn damaged_trees(&self) -> BTreeMap<String, Error> {
-        self.0.0.damaged_trees()
+        self.0.0.trees.damaged_trees()
     }
 
     fn check_all_sagas_known(&self) -> Result<(), Error> {
-        self.0.0.check_all_sagas_known()
+        self.0.0.trees.check_all_sagas_known()
     }
 
     fn locks(&self) -> &SagaLocks {

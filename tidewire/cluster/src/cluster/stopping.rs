@@ -31,7 +31,7 @@ pub(super) struct StopState {
 impl Inner {
     fn close_trees(&self, cause: CloseCause) {
         let cause = *self.context.close_cause.get_or_init(|| cause);
-        self.trees.iter().for_each(|tree| tree.close(cause));
+        self.trees.all().iter().for_each(|tree| tree.close(cause));
     }
 
     /// Closes the trees without waiting, and without a runtime.

@@ -55,7 +55,7 @@ impl Cluster {
     /// restore, and concerned another tree of this name.
     async fn was_deleted_since(&self, tree: &str, since_ms: u64) -> Result<bool, Error> {
         let peers = self.restoration().active_peers(&Members::default()).await?;
-        Ok(self.catalog().deleted_at(tree) >= Some(since_ms)
+        Ok(self.0.trees.deleted_at(tree) >= Some(since_ms)
             || self.restoration().deleted_by(&peers, &TreeConfig::new(tree)).await >= Some(since_ms))
     }
 
@@ -94,7 +94,7 @@ impl Cluster {
                 return refuse_foreign();
             }
             let is_lacking =
-                |tree: &&str| self.find_tree(tree).is_none() && self.catalog().deleted_at(tree).is_none();
+                |tree: &&str| self.find_tree(tree).is_none() && self.0.trees.deleted_at(tree).is_none();
             return list.trees().into_iter().find(is_lacking).map_or(Ok(()), refuse_lacking);
         }
         for name in list.trees() {

@@ -134,7 +134,7 @@ impl Cluster {
     }
 
     async fn block_trimming(&self, tree: &Tree) -> Result<OwnedMutexGuard<()>, Error> {
-        let consumers = self.0.links.consumers_of(tree.identity().tree.as_str());
+        let consumers = self.0.trees.consumers_of(tree.identity().tree.as_str());
         Ok(consumers.ok_or_else(Error::shutting_down)?.collecting.lock_owned().await)
     }
 
@@ -198,7 +198,7 @@ impl Cluster {
     fn serves(&self, tree: &Tree) -> bool {
         let name = tree.identity().tree.as_str();
         let is_stopping = self.0.context.is_stopping();
-        let found = self.find_tree(name).filter(|_| self.0.links.consumers_of(name).is_some());
+        let found = self.find_tree(name).filter(|_| self.0.trees.consumers_of(name).is_some());
         is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
     }
 }

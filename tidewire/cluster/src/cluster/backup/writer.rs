@@ -130,14 +130,14 @@ impl Cluster {
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
         // Without the tree, the backup could replace the last good copy of it, and would restore it as an empty tree.
-        self.damage().check_all_intact("back up the site")?;
+        self.0.trees.check_all_intact("back up the site")?;
         for tree in self.trees() {
             // On a site that has been ready, one tree that is catching up must not stop the backups of the others. The
             // backup records that the tree is incomplete.
             if self.is_new() {
                 tree.admit(tidewire_core::tree::Access::Read).await?;
             }
-            if self.0.logs.provider_of(tree.identity().tree.as_str()).is_some() {
+            if self.0.trees.provider_of(tree.identity().tree.as_str()).is_some() {
                 tree.check_log_is_in_files().await?;
             }
         }
@@ -165,7 +165,7 @@ impl Cluster {
         let (list, copied) = (finished?, writing.copied);
         let bytes: u64 = list.files.iter().map(|file| file.bytes).sum();
         tracing::info!(%path, files = list.files.len(), bytes, copied, took = ?began.elapsed(), "backup written");
-        let mut omitted_trees = self.0.stored_trees();
+        let mut omitted_trees = self.0.trees.stored_trees();
         omitted_trees.retain(|tree| self.find_tree(tree).is_none());
         if !omitted_trees.is_empty() {
             tracing::warn!(%path, trees = omitted_trees.join(", "), "the backup leaves out trees that are not open");

@@ -66,7 +66,7 @@ impl Cluster {
         let mut found = Vec::with_capacity(parts.len());
         for (name, batch) in parts {
             let Some(tree) = self.find_tree(&name) else {
-                self.0.check_intact(&name)?;
+                self.0.trees.check_intact(&name)?;
                 return Err(Error::new(
                     ErrorKind::NotFound,
                     format!("no tree {name:?} is open on {}", self.id()),

@@ -15,7 +15,7 @@ impl Cluster {
         if needed.is_empty() {
             return Ok(());
         }
-        let stored = self.0.stored_trees();
+        let stored = self.0.trees.stored_trees();
         let Some(missing) = needed.iter().find(|tree| !stored.iter().any(|name| name == tree.as_str()))
         else {
             return Ok(());
@@ -35,7 +35,7 @@ impl Cluster {
         let mut opened = Vec::new();
         for name in self.0.context.coordinator.trees_to_recover() {
             let tree = self.catalog().open_unconfigured_tree(name.as_str()).await;
-            if self.0.is_damaged(name.as_str()) {
+            if self.0.trees.is_damaged(name.as_str()) {
                 continue;
             }
             let tree = tree.map_err(|error| {
@@ -52,11 +52,8 @@ impl Cluster {
         }
         self.0.context.coordinator.finish_recovery().await?;
         for tree in opened {
-            let name = tree.identity().tree.as_str();
             tree.drain(self.0.context.limits.drain_budget()).await;
-            self.0.trees.remove(name);
-            self.catalog().close_files(&tree).await?;
-            self.0.context.metrics.remove_tree(name);
+self.catalog().close_unconnected(&tree).await?;
         }
         Ok(())
     }

@@ -140,7 +140,7 @@ impl Cluster {
                 let Some(partner) = partner.filter(|partner| partner.members().is_some()) else { continue };
                 let name = &partner.identity().tree;
                 let applier =
-                    self.0.links.state.lock().trees.get(name).map(|enrolled| enrolled.applier.clone());
+                    self.0.trees.applier(name);
                 let is_missing = partner.partners().applied_up_to(origin) < up_to;
                 // No write completes a batch that was cut on its own site.
                 if is_missing
@@ -168,9 +168,7 @@ impl Cluster {
 
     /// Returns the received writes of `tree` that wait for another tree.
     pub(in crate::cluster) fn held_parts(&self, tree: &Tree) -> Vec<HeldPartStatus> {
-        let state = self.0.links.state.lock();
-        let applier = state.trees.get(&tree.identity().tree).map(|enrolled| enrolled.applier.clone());
-        drop(state);
+        let applier = self.0.trees.applier(&tree.identity().tree);
         let statuses =
             applier.into_iter().flat_map(|applier| applier.held_parts()).map(|held| HeldPartStatus {
                 origin: tree.origin_name(held.origin),

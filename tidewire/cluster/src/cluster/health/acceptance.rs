@@ -87,7 +87,7 @@ impl Cluster {
     /// be stored.
     pub async fn accept_loss(&self, tree: Option<&str>) -> Result<Vec<HealthProblem>, Error> {
         if let Some(name) = tree {
-            self.0.check_intact(name)?;
+            self.0.trees.check_intact(name)?;
             let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
             self.find_tree(name).ok_or_else(missing)?;
         }

@@ -9,8 +9,10 @@ use tidewire_core::tree::{LossNotes, Tree};
 use crate::cluster::findings::{Accepting, FindingSource, revision_of, tree_of};
 use crate::cluster::handle::Cluster;
 use crate::cluster::log_ends::damaged_log_end;
-use crate::status::causes::{self, losses};
+use crate::status::causes::{losses, self};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
+use crate::cluster::site_tree::refusal::RefusedLog;
+
 
 fn subject(tree: &Tree) -> ProblemSubject {
     ProblemSubject::of_tree(&tree.identity().tree)
@@ -105,7 +107,7 @@ impl Cluster {
         let (mailboxes, end, refusal) = try_join3(
             tidewire_mailbox::damaged_keys(meta.as_ref(), name),
             damaged_log_end(meta.as_ref(), name),
-            self.0.links.damaged_refusal(name),
+            RefusedLog::damaged_key(meta.as_ref(), name),
         )
         .await?;
         for key in mailboxes.into_iter().chain(end).chain(refusal) {

@@ -202,7 +202,7 @@ impl Cluster {
             problems.extend(self.0.links.refused_origins());
             // The bundles of a damaged tree are read once it is repaired.
             problems.extend(
-                self.0.links.stranded_mail().into_iter().filter(|mail| !self.damage().is_about_damage(mail)),
+                self.0.links.stranded_mail().into_iter().filter(|mail| !self.0.trees.is_about_damage(mail)),
             );
             problems.extend(self.0.links.doubtful());
             problems.extend(self.0.links.unknown_callers());
@@ -286,7 +286,7 @@ impl Cluster {
         let size = tree.size();
         TreeStatus {
             name: tree.identity().tree.to_string(),
-            source: self.0.source_of(tree.identity().tree.as_str()),
+            source: self.0.trees.source_of(tree.identity().tree.as_str()),
             partitions: tree.identity().partitions,
             interest: tree.interest().prefixes().iter().map(|prefix| lossy(prefix)).collect(),
             features: tree.features().into_iter().map(str::to_owned).collect(),
@@ -300,7 +300,7 @@ impl Cluster {
                 retained_bytes: size.log.retained_bytes,
                 physical_bytes: size.log.physical_bytes,
                 saturation: tree.saturation(),
-                provider: self.0.logs.provider_of(tree.identity().tree.as_str()),
+                provider: self.0.trees.provider_of(tree.identity().tree.as_str()),
                 pinned_by: self.retention().pinned_by(tree),
                 falls_off: self.retention().fall_offs(tree),
                 collector_off: self.retention().is_collector_off(tree),

@@ -268,7 +268,7 @@ impl Cluster {
     fn held_writes(&self) -> Vec<(Tree, UnstableWrites)> {
         let mut held = Vec::new();
         for tree in self.trees() {
-            let consumers = self.0.links.consumers_of(tree.identity().tree.as_str());
+            let consumers = self.0.trees.consumers_of(tree.identity().tree.as_str());
             if consumers.is_some_and(|consumers| consumers.bounds.age().is_none()) {
                 let kept = tree
                     .stability()

@@ -11,14 +11,18 @@ use tidewire_core::record::Interest;
 use tidewire_core::tree::{Tree, TreeHome};
 
 use super::ConsumerHomes;
-use super::keeper::HomeKeeper;
-use super::messages::{HomeRecord, StoredHome};
+use crate::cluster::site_tree::home::messages::{HomeRecord, StoredHome};
 use super::registry::TreeHomes;
 use super::survey::{HomeSurvey, no_answer};
-use super::wait::{OtherSite, SiteVoice};
+use crate::cluster::site_tree::home::wait::{OtherSite, SiteVoice};
 use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
 use crate::status::{HomeMove, HomeStatus, ProblemSeverity, SourceStatus};
+use crate::cluster::site_tree::home::HomeKeeper;
+
+
+
+
 
 /// How long a move waits for an earlier one.
 const TURN_TIME: Duration = Duration::from_secs(20);
@@ -48,7 +52,7 @@ impl Cluster {
             let keeper = self
                 .find_tree(name)
                 .and_then(|tree| self.0.homes.of(&tree))
-                .ok_or_else(|| self.no_tree(name))?;
+                .ok_or_else(|| self.0.trees.no_tree(name))?;
             let moved = keeper.move_to(self, &to).await;
             moved.map_err(|error| error.reworded(format!("cannot move tree {name} to {to}: {error}")))
         })

@@ -10,9 +10,9 @@ use tidewire_core::id::{Hlc, OriginTag};
 use tidewire_core::reports::{SiteReport, attachments};
 use tidewire_core::tree::{HomeHorizon, TreeHome};
 
-use super::messages::{SiteTime, StoredHome};
+use crate::cluster::site_tree::home::messages::{SiteTime, StoredHome};
 use super::survey::HomeSurvey;
-use super::wait::{OtherSite, SiteVoice};
+use crate::cluster::site_tree::home::wait::{OtherSite, SiteVoice};
 
 impl HomeSurvey<'_> {
     /// Updates the stored facts about each site from its report. Those of a silent site stay, also across restarts.

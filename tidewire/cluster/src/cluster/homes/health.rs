@@ -5,12 +5,16 @@ use std::time::Duration;
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::TreeHome;
 
-use super::keeper::HomeKeeper;
 use super::registry::TreeHomes;
-use super::wait::{OtherSite, SiteVoice};
+use crate::cluster::site_tree::home::wait::{OtherSite, SiteVoice};
 use crate::cluster::handle::Cluster;
 use crate::status::causes::trees as causes;
 use crate::status::{Cause, Facts, HealthProblem, HomeStatus, ProblemSubject};
+use crate::cluster::site_tree::home::HomeKeeper;
+
+
+
+
 
 /// How long the sites may take to agree on a home before health reports it.
 const REPORT_AFTER: Duration = Duration::from_secs(10);

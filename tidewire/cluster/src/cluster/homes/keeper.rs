@@ -1,4 +1,4 @@
-//! [`HomeKeeper`]: stores, reports and enforces the home of one tree.
+//! Stores, reports  and enforces the home of one tree.
 //!
 //! It works in rounds. Each derives its steps from the stored record and the latest reports, so a crash or a failed step
 //! only means that a later round does the work.
@@ -6,19 +6,21 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag};
-use tidewire_core::logging::{RetryLog, log_at};
+use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::tree::{ApplyTarget, Tree, TreeHome};
+use tidewire_core::tree::{ApplyTarget, TreeHome};
 use tokio::time::{Instant, timeout};
 
-use super::messages::{ATTACHMENT, HomeBulletin, HomeRecord, HomeRivalry, HomeTerm, SiteTime, StoredHome};
+use crate::cluster::site_tree::home::messages::{ATTACHMENT, HomeBulletin, HomeRecord, HomeRivalry, HomeTerm, SiteTime, StoredHome};
 use super::survey::HomeSurvey;
-use super::wait::{HomeWait, OtherSite};
+use crate::cluster::site_tree::home::wait::OtherSite;
 use crate::cluster::handle::Cluster;
+use crate::cluster::site_tree::home::HomeKeeper;
+
+
 
 /// How long a round waits for the writes in flight. If they take longer, a later round answers.
 pub(super) const SETTLING_TIME: Duration = Duration::from_secs(1);
@@ -29,55 +31,18 @@ const EAGER_TIME: Duration = Duration::from_secs(5);
 /// The longest reason that a bulletin carries.
 const MAX_REASON_CHARS: usize = 1_000;
 
-/// A term, and the sum of the numbers of all retirement notices. A wait starts over when either changes.
-type WaitBasis = (HomeTerm, u64);
 
-#[derive(Default)]
-pub(super) struct KeeperState {
-    pub(super) stored: StoredHome,
-    wait: Option<(WaitBasis, HomeWait)>,
-    /// What that wait lacked in the last round.
-    obstacles: Vec<String>,
-    /// The inquiry with which a move checks that all sites are reachable.
-    pub(super) probe: Option<u64>,
-    /// The inquiries that this site has answered with its current record, and the writes that it had then.
-    answers: (Vec<u64>, Vec<SiteTime>),
-    /// The horizon that the bulletin names. It does not follow every pass, so that an idle site makes no reports.
-    reaped: Hlc,
-    /// Whether the last bulletin named a home.
-    has_named_home: bool,
-    /// Why the last round failed.
-    pub(super) failure: Option<Error>,
-    retries: RetryLog,
-    /// Since when the home has been waiting, or the sites have disagreed about it.
-    pub(super) unsettled_since: Option<Instant>,
-}
 
-pub(super) struct HomeKeeper {
-    pub(super) tree: Tree,
-    pub(super) state: Mutex<KeeperState>,
-    /// Held while the stored home is changed.
-    pub(super) turn: tokio::sync::Mutex<()>,
-    /// Allows one move at a time.
-    pub(super) moving: tokio::sync::Mutex<()>,
-}
 
 impl HomeKeeper {
-    pub(super) fn new(tree: Tree, stored: StoredHome) -> Self {
-        let state = Mutex::new(KeeperState { stored, ..KeeperState::default() });
-        Self { tree, state, turn: tokio::sync::Mutex::default(), moving: tokio::sync::Mutex::default() }
-    }
 
     pub(super) fn survey<'a>(&'a self, cluster: &'a Cluster) -> HomeSurvey<'a> {
         HomeSurvey { cluster, tree: &self.tree }
     }
 
-    pub(super) fn stored(&self) -> StoredHome {
-        self.state.lock().stored.clone()
-    }
 
     /// Tells the tree whether to accept writes. The lock keeps an outdated decision from replacing a newer one.
-    pub(super) fn enforce(&self, cluster: &Cluster) {
+    pub(in crate::cluster) fn enforce(&self, cluster: &Cluster) {
         let (survey, state) = (self.survey(cluster), self.state.lock());
         let home = survey.home(&state.stored);
         let StoredHome { starts, takeovers, is_late, awaited_heirs, .. } = &state.stored;

@@ -13,14 +13,19 @@ use tidewire_core::reports::HomeJudge;
 use tidewire_core::tree::{ApplyTarget, Tree, TreeHome};
 use tokio::time::timeout;
 
-use super::keeper::{HomeKeeper, SETTLING_TIME};
-use super::messages::{HomeTerm, SiteTime, StoredHome};
+use super::keeper::SETTLING_TIME;
+use crate::cluster::site_tree::home::messages::{HomeTerm, SiteTime, StoredHome};
 use super::registry::TreeHomes;
-use super::starts::{CopyFacts, HomeStart, HomeStarts};
+use crate::cluster::site_tree::home::starts::{CopyFacts, HomeStart, HomeStarts};
 use super::survey::HomeSurvey;
-use super::takeovers::Takeovers;
-use super::wait::OtherSite;
+use crate::cluster::site_tree::home::wait::OtherSite;
 use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::site_tree::home::HomeKeeper;
+use crate::cluster::site_tree::home::takeovers::Takeovers;
+
+
+
+
 
 /// The judge of one tree. Its references are weak, because the tree owns it.
 #[derive(Debug)]
@@ -65,7 +70,7 @@ impl HomeJudge for StartJudge {
 impl HomeKeeper {
     /// Keeps the applier from changing the tree until the result is dropped.
     pub(super) async fn pause_applier(&self, cluster: &Cluster) -> Option<impl Sized + use<>> {
-        let applier = cluster.0.links.state.lock().trees.get(&self.tree.identity().tree)?.applier.clone();
+        let applier = cluster.0.trees.applier(&self.tree.identity().tree)?;
         applier.pause().await
     }
 

@@ -7,7 +7,7 @@
 //!    applied those that were in flight. The answer lists the last writes that it has.
 //! 2. A home starts only when every other site has answered with its record, and it has all of those writes.
 //!
-//! `messages` and `wait` make the decisions without I/O, and `survey` collects their input. `keeper` carries them out
+//! `messages` and `wait` in `site_tree::home` make the decisions without I/O, and `survey` collects their input. `keeper` carries them out
 //! for one tree, and `commands` and `health` serve the operator. `freeing` tells the tree which sites its reaping may skip.
 //!
 //! A retired or skipped site does not answer, and may have writes that the home lacks. `starts` and `late_copies` keep such
@@ -25,13 +25,13 @@ mod health;
 mod home_checks;
 mod keeper;
 mod late_copies;
-mod messages;
+
 mod registry;
-mod starts;
+
 mod stream_homes;
 mod survey;
 mod takeovers;
-mod wait;
+
 
 pub(super) use consumer_homes::ConsumerHomes;
 pub(super) use registry::TreeHomes;

@@ -1,22 +1,25 @@
-//! [`TreeHomes`]: the keeper of each open tree, and the tasks that run them.
+//! [`TreeHomes`]: loads the home of each tree, and runs the task that keeps it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Hlc;
 use tidewire_core::latest::Latest;
 use tidewire_core::meta::keys;
-use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ApplyTarget, Tree, TreeHome};
 use tokio::time::sleep;
 
-use super::keeper::HomeKeeper;
 use super::late_copies::StartJudge;
-use super::messages::{HomeRecord, StoredHome};
+use crate::cluster::site_tree::home::messages::{HomeRecord, StoredHome};
 use crate::cluster::handle::Cluster;
+use crate::cluster::site_tree::TreeTable;
+use crate::cluster::site_tree::home::HomeKeeper;
+
+
+
+
 
 /// The pause after a round, which bounds the cost of a busy tree.
 const ROUND_PAUSE: Duration = Duration::from_millis(50);
@@ -25,29 +28,25 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The homes of a site's trees.
 pub(in crate::cluster) struct TreeHomes {
-    keepers: Mutex<SmallMap<String, Arc<HomeKeeper>>>,
+    trees: Arc<TreeTable>,
     /// Signalled when the settings change.
     changed: Latest<()>,
 }
 
-impl Default for TreeHomes {
-    fn default() -> Self {
-        Self { keepers: Mutex::default(), changed: Latest::new(()) }
-    }
-}
 
 impl TreeHomes {
+pub(in crate::cluster) fn new(trees: &Arc<TreeTable>) -> Self { Self { trees: trees.clone(), changed: Latest::new(()) } }
+
     pub(super) fn all(&self) -> Vec<Arc<HomeKeeper>> {
-        self.keepers.lock().values().cloned().collect()
+        self.trees.open().iter().map(|site_tree| site_tree.home.clone()).collect()
     }
 
     pub(super) fn of(&self, tree: &Tree) -> Option<Arc<HomeKeeper>> {
-        self.keepers.lock().get(tree.identity().tree.as_str()).cloned()
+        Some(self.trees.get(tree.identity().tree.as_str())?.home.clone())
     }
 
     /// Reads the home of a tree that is being opened. Must run before any caller can write to the tree.
-    pub(in crate::cluster) async fn load(&self, cluster: &Cluster, tree: &Tree) -> Result<(), Error> {
-        let name = tree.identity().tree.to_string();
+    pub(in crate::cluster) async fn load(&self, cluster: &Cluster, tree: &Tree) -> Result<Arc<HomeKeeper>, Error> { let name = tree.identity().tree.to_string();
         let bytes = cluster.0.context.meta.get(&keys::HOME.of(&name)).await?.unwrap_or_default();
         let stored = StoredHome::decode(&bytes[..]).ok();
         let Some(mut stored) =
@@ -62,8 +61,7 @@ impl TreeHomes {
         let keeper = Arc::new(HomeKeeper::new(tree.clone(), stored));
         let judge = StartJudge(Arc::downgrade(&cluster.0), Arc::downgrade(&keeper));
         tree.reports().home_check().set_judge(Arc::new(judge));
-        self.keepers.lock().insert(name, keeper.clone());
-        keeper.publish(cluster)
+        keeper.publish(cluster).map(|()| keeper)
     }
 
     /// Starts to look after the home of a tree, once its peers are known. A home without peers has started on return.
@@ -93,10 +91,6 @@ impl TreeHomes {
         });
     }
 
-    /// Releases a tree that has been closed.
-    pub(in crate::cluster) fn forget(&self, tree: &Tree) {
-        self.keepers.lock().remove(tree.identity().tree.as_str());
-    }
 
     /// Makes the keepers read the settings again.
     pub(in crate::cluster) fn wake(&self) {

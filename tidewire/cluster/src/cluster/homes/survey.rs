@@ -6,8 +6,8 @@ use tidewire_core::causal::VersionVector;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag};
 use tidewire_core::tree::{Consistency, LogView, Tree};
 
-use super::messages::{HomeBulletin, HomeTerm, StoredHome};
-use super::wait::{HomeWait, OtherSite, SiteVoice, WaitNeeds};
+use crate::cluster::site_tree::home::messages::{HomeBulletin, HomeTerm, StoredHome};
+use crate::cluster::site_tree::home::wait::{HomeWait, OtherSite, SiteVoice, WaitNeeds};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::PEER;
 use crate::config::{OnStall, Peer, TreeConfig};

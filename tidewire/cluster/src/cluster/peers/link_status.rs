@@ -6,11 +6,11 @@ use tidewire_core::transport::refusal::{RefusalCause, RefusalKind};
 use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_shipper::{ShipError, ShipperStatus};
 
-use super::links::{Links, ReplicatedTree, consumer};
-use crate::status::{
-    ComesFrom, Direction, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, RefusedStatus,
-    WaitingPins, WaitingStatus, WaitsFor, causes,
-};
+use super::links::{Links, consumer};
+use crate::status::{ComesFrom, Direction, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, RefusedStatus, WaitingPins, WaitingStatus, WaitsFor, causes};
+use crate::cluster::site_tree::replicated::ReplicatedTree;
+
+
 
 impl Links {
     /// The last callers whose certificate did not prove their name.

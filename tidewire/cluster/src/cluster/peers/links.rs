@@ -7,7 +7,7 @@ use tidewire_applier::{Applier, ApplierMetrics, Server, ServerConfig};
 use tidewire_core::clock::HybridClock;
 use tidewire_core::cursors::{Registry, SINK};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::gc::{Keeper, LogBounds, Pressure};
+use tidewire_core::gc::Keeper;
 use tidewire_core::id::{BootId, ClusterId, TreeName};
 use tidewire_core::latest::Latest;
 use tidewire_core::metrics::{BufferMetrics, Metrics};
@@ -28,31 +28,14 @@ use super::rights::read_only_refusal;
 use super::transports::Transports;
 use crate::cluster::context::SiteContext;
 use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
-use crate::cluster::recovery::refused_logs::RefusedLogs;
 use crate::config::{Dial, OnStall, Peer};
 use crate::metrics::SiteSeries;
+use crate::cluster::site_tree::SiteTree;
+use crate::cluster::site_tree::replicated::ReplicatedTree;
 
-/// A tree that takes part in the exchange.
-#[derive(Clone)]
-pub(in crate::cluster) struct ReplicatedTree {
-    pub(in crate::cluster) tree: Tree,
-    pub(in crate::cluster) applier: Applier,
-    pub(in crate::cluster) cursors: Arc<Registry>,
-    /// One pass of the collector at a time.
-    pub(in crate::cluster) collecting: Arc<tokio::sync::Mutex<()>>,
-    pressure: Arc<Pressure>,
-    pub(in crate::cluster) bounds: Arc<Latest<LogBounds>>,
-    pub(super) names_failure: reports::StoreFailure,
-}
 
-/// The consumers of a tree's log, for its garbage collection.
-pub(in crate::cluster) struct LogConsumers {
-    pub(in crate::cluster) tree: Tree,
-    pub(in crate::cluster) registry: Arc<Registry>,
-    pub(in crate::cluster) collecting: Arc<tokio::sync::Mutex<()>>,
-    pub(in crate::cluster) pressure: Arc<Pressure>,
-    pub(in crate::cluster) bounds: LogBounds,
-}
+
+
 
 /// A shipper that is to be started.
 struct PendingShipper {
@@ -126,7 +109,6 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) mailboxes: Mailboxes,
     pub(super) offers: Offers,
-    pub(in crate::cluster) refused_logs: RefusedLogs,
     pub(super) new_trees: NewTrees,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
@@ -156,7 +138,7 @@ impl Links {
             transports,
             mailboxes: Mailboxes::new(&context.types, &context.config()),
             offers: Offers::default(),
-            refused_logs: RefusedLogs::default(),
+            
             new_trees: NewTrees::default(),
             shipper_metrics: ShipperMetrics::new(&context.metrics),
             applier_metrics: ApplierMetrics::new(&context.metrics),
@@ -211,7 +193,8 @@ impl Links {
     }
 
     /// Starts the applier of a tree, once.
-    pub(in crate::cluster) async fn enroll_tree(&self, tree: &Tree, bounds: LogBounds) -> Result<(), Error> {
+    pub(in crate::cluster) async fn enroll_tree(&self, site_tree: &SiteTree) -> Result<(), Error> {
+let (tree, bounds) = (&site_tree.tree, site_tree.log_bounds());
         let SiteContext { limits, partners, .. } = &*self.context;
         let tasks = tree.tasks();
         let name = tree.identity().tree.clone();
@@ -272,18 +255,12 @@ impl Links {
             random: self.context.random.fork(),
         };
         keep_collected(tasks, keeper);
-        state.trees.insert(name, enrolled);
+        site_tree.replication.get_or_init(|| enrolled.clone());
+state.trees.insert(name, enrolled);
         state.declare();
         Ok(())
     }
 
-    /// The consumers of a tree's log.
-    pub(in crate::cluster) fn cursors(&self, tree: &TreeName) -> Result<Arc<Registry>, Error> {
-        let state = self.state.lock();
-        let enrolled = state.trees.get(tree);
-        let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
-        enrolled.map(|enrolled| enrolled.cursors.clone()).ok_or_else(nothing)
-    }
 
     /// Starts the shippers that are missing: one for each peer that is sent to, and tree; at rest where the peer is paused.
     /// Each is registered as a consumer of the log, durably, before it reads.
@@ -405,18 +382,6 @@ impl Links {
         self.server().map_or_else(Default::default, |server| server.unfit_givers(tree))
     }
 
-    /// The consumers of a tree, if it takes part.
-    pub(in crate::cluster) fn consumers_of(&self, tree: &str) -> Option<LogConsumers> {
-        let state = self.state.lock();
-        let enrolled = state.trees.get(&TreeName::new(tree).ok()?)?;
-        Some(LogConsumers {
-            tree: enrolled.tree.clone(),
-            registry: enrolled.cursors.clone(),
-            collecting: enrolled.collecting.clone(),
-            pressure: enrolled.pressure.clone(),
-            bounds: enrolled.bounds.get(),
-        })
-    }
 
     /// Updates the metrics of the appliers' buffers.
     pub(in crate::cluster) fn show_buffers(&self, buffers: &BufferMetrics) {

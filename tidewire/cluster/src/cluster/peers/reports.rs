@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
@@ -21,12 +20,13 @@ use super::links::Links;
 use super::registry::PeerRegistry;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
+use crate::cluster::site_tree::replicated::StoreFailure;
+
+
 
 /// The delay before storing the names again after a failure.
 const RETRY: Duration = Duration::from_secs(5);
 
-/// Why the names cannot be stored, while that is the case.
-pub(super) type StoreFailure = Arc<Mutex<Option<String>>>;
 
 impl Links {
     /// Returns the role of each peer that is not sealed.

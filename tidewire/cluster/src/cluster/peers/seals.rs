@@ -4,8 +4,11 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::LogView;
 
-use super::links::{Links, ReplicatedTree};
+use super::links::Links;
 use super::registry::StoredPeer;
+use crate::cluster::site_tree::replicated::ReplicatedTree;
+
+
 
 impl Links {
     /// Checks that an operator may seal a site.

@@ -10,12 +10,17 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_shipper::ShipperHandle;
 
-use super::links::{Links, PEER, ReplicatedTree, consumer};
+use super::links::{Links, PEER, consumer};
 use super::registry::{PeerEntry, PeerRegistry, StoredPeer, store};
 use crate::cluster::log_maintenance::release;
 use crate::config::Peer;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, Member, ProblemSubject};
+use crate::cluster::site_tree::replicated::ReplicatedTree;
+
+
+
+
 
 impl Links {
     /// Loads the stored peers. The peers in `listed` replace stored peers with the same id.

@@ -128,7 +128,7 @@ impl<'a> Restoration<'a> {
 
     /// Stores that the site has caught up, unless a tree is damaged. That tree catches up at the start after its repair.
     pub(in crate::cluster) async fn clear_restore_mark(self) -> Result<(), Error> {
-        if self.cluster.0.damaged_trees().is_empty() {
+        if self.cluster.0.trees.damaged_trees().is_empty() {
             self.meta.store().commit(vec![MetaChange::delete(keys::RESTORED.key())]).await?;
         }
         Ok(())
@@ -173,7 +173,7 @@ impl<'a> Restoration<'a> {
 
     /// Lets trees accept writes while others still wait. After a restart, they ask their peers again.
     async fn open_complete_trees(self, trees: &[Tree], seals: &OldSeals) -> Result<(), Error> {
-        let _closed = self.cluster.0.opening.lock().await;
+        let _closed = self.cluster.0.trees.opening.lock().await;
         seals.store_unasked(self.cluster).await?;
         self.record_restore_end().await?;
         for tree in trees {
@@ -186,7 +186,7 @@ impl<'a> Restoration<'a> {
 
     /// Accepts writes again and returns `true`, unless another tree has begun to rejoin since `additions` was read.
     async fn end_catching_up(self, seals: &OldSeals, additions: u64) -> Result<bool, Error> {
-        let _closed = self.cluster.0.opening.lock().await;
+        let _closed = self.cluster.0.trees.opening.lock().await;
         let lost = self.state.lost.lock().clone();
         if lost.additions != additions {
             return Ok(false);

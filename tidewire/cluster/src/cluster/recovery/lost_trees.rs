@@ -34,7 +34,7 @@ impl Restoration<'_> {
             return Ok(());
         }
         let (config, peers) = (self.cluster.0.context.config(), self.read_peers(&[]).await?.show());
-        let stored = self.cluster.0.stored_trees();
+        let stored = self.cluster.0.trees.stored_trees();
         if config.trees.iter().any(|tree| !stored.contains(&tree.name)) {
             let peers: Vec<Peer> = peers.iter().filter_map(|member| member.peer.clone()).collect();
             self.links.accept_early_offers(&self.cluster.0.context.tasks, &peers).await?;
@@ -50,7 +50,7 @@ impl Restoration<'_> {
         peers: &[Member],
     ) -> Result<(), Error> {
         if self.needs_log(&settings.name).await?
-            && self.cluster.catalog().deleted_at(&settings.name).is_none()
+            && self.cluster.0.trees.deleted_at(&settings.name).is_none()
             && let Ok(Some(incarnation)) = self.ask_once(settings, peers, false).await
         {
             self.begin_rejoin(settings, incarnation, false).await?;
@@ -66,7 +66,7 @@ impl Restoration<'_> {
         settings: &TreeConfig,
         is_requested: bool,
     ) -> Result<bool, Error> {
-        let may_be_lost = self.was_restored() && self.cluster.catalog().deleted_at(&settings.name).is_none();
+        let may_be_lost = self.was_restored() && self.cluster.0.trees.deleted_at(&settings.name).is_none();
         if !(is_requested || may_be_lost) || !self.needs_log(&settings.name).await? {
             return Ok(false);
         }
@@ -86,14 +86,14 @@ impl Restoration<'_> {
 
     /// Returns whether opening a tree would create a log with a new incarnation.
     async fn needs_log(self, tree: &String) -> Result<bool, Error> {
-        let _closed = self.cluster.0.opening.lock().await;
+        let _closed = self.cluster.0.trees.opening.lock().await;
         self.cluster.catalog().finish_removal(tree).await?;
         Ok(!self.has_log(tree))
     }
 
     fn has_log(self, tree: &String) -> bool {
-        self.cluster.0.stored_trees().contains(tree)
-            || self.cluster.0.is_damaged(tree)
+        self.cluster.0.trees.stored_trees().contains(tree)
+            || self.cluster.0.trees.is_damaged(tree)
             || self.state.lost.lock().incarnations.contains_key(tree)
     }
 
@@ -183,7 +183,7 @@ impl Restoration<'_> {
         is_kept: bool,
     ) -> Result<bool, Error> {
         // This lock also keeps an earlier catch-up from ending and removing the mark.
-        let (name, _closed) = (&settings.name, self.cluster.0.opening.lock().await);
+        let (name, _closed) = (&settings.name, self.cluster.0.trees.opening.lock().await);
         if self.has_log(name) {
             return Ok(false);
         }
@@ -227,7 +227,7 @@ impl Restoration<'_> {
     /// Retries the trees that have failed to open, and describes those that cannot hear from their peers yet.
     pub(super) async fn open_lost_trees(self) -> Result<Vec<String>, Error> {
         let (lost, mut waits) = (self.state.lost.lock().clone(), Vec::new());
-        for name in lost.incarnations.keys().filter(|name| !self.cluster.0.is_damaged(name)) {
+        for name in lost.incarnations.keys().filter(|name| !self.cluster.0.trees.is_damaged(name)) {
             if lost.failed.contains_key(name) {
                 // The tree may be deleted until this lock is held.
                 let _one = self.cluster.0.context.lock_settings().await?;

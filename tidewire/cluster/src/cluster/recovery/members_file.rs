@@ -40,7 +40,7 @@ impl Restoration<'_> {
     /// Returns whether no earlier start got as far as creating a tree.
     pub(super) async fn is_directory_new(self) -> Result<bool, Error> {
         Ok(self.meta.store().get(keys::CATCHING_UP.key()).await?.is_some()
-            && self.cluster.0.stored_trees().is_empty())
+            && self.cluster.0.trees.stored_trees().is_empty())
     }
 
     /// Returns those entries of the file about which this site knows nothing, and all that it says about sinks.
@@ -70,7 +70,7 @@ impl Restoration<'_> {
             let is_listed = config.trees.iter().chain(&missing.trees).any(|listed| listed.name == tree.name);
             if !is_listed
                 && meta.get(&keys::TREE.of(&tree.name)).await?.is_none()
-                && catalog.deleted_at(&tree.name).is_none()
+                && self.cluster.0.trees.deleted_at(&tree.name).is_none()
             {
                 catalog.check_tree(&tree).map_err(invalid)?;
                 missing.trees.push(tree);
@@ -95,7 +95,7 @@ impl Restoration<'_> {
     /// configuration is then valid without the file.
     pub(in crate::cluster) async fn adopt_named_trees(self) -> Result<(), Error> {
         let (inner, config) = (&self.cluster.0, self.cluster.0.context.config());
-        inner.tree_roll.lock().named = config.named_trees();
+        *inner.named_trees.lock() = config.named_trees();
         if config.unlisted == UnlistedTrees::default() {
             return Ok(());
         }

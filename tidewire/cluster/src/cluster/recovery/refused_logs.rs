@@ -11,52 +11,33 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::refusal::RefusalKind;
-use tidewire_core::tree::{GateReason, LogView, Tree};
+use tidewire_core::tree::{LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
 
 use crate::cluster::handle::Cluster;
-use crate::cluster::peers::links::{Links, LinksState, PEER, ReplicatedTree, consumer};
+use crate::cluster::peers::links::{Links, LinksState, PEER, consumer};
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
+use crate::cluster::site_tree::SiteTree;
+use crate::cluster::site_tree::refusal::LogRefusalCause;
+use crate::cluster::site_tree::refusal::RefusedLog;
+use crate::cluster::site_tree::replicated::ReplicatedTree;
+
+
+
+
 
 /// How often the links are checked while a log is refused. Otherwise, a refusal itself causes the next check.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
-/// The refusal of each tree that has one.
-#[derive(Default)]
-pub(in crate::cluster) struct RefusedLogs(Mutex<SmallMap<TreeName, RefusedLog>>);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct RefusedLog {
-    incarnation: Incarnation,
-    peer: ClusterId,
-    cause: RefusalCause,
-}
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RefusalCause {
-    Recreated,
-    WentBack,
-    WentBackWithoutSeed,
-    /// The log went back, and this peer has not said whether it has later writes.
-    Unconfirmed,
-    TwoCopies,
-}
 
-const CAUSES: [(RefusalCause, &str); 5] = [
-    (RefusalCause::Recreated, "recreated"),
-    (RefusalCause::WentBack, "went_back"),
-    (RefusalCause::WentBackWithoutSeed, "went_back_without_seed"),
-    (RefusalCause::Unconfirmed, "unconfirmed"),
-    (RefusalCause::TwoCopies, "two_copies"),
-];
 
 /// What a peer says about a tree's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,10 +70,10 @@ impl LogStanding {
                 self.answers.get_mut(&before.peer)
         {
             *answer = match before.cause {
-                RefusalCause::Recreated => PeerAnswer::Recreated,
-                RefusalCause::TwoCopies => PeerAnswer::TwoCopies,
-                RefusalCause::WentBack | RefusalCause::WentBackWithoutSeed => PeerAnswer::WentBack,
-                RefusalCause::Unconfirmed => *answer,
+                LogRefusalCause::Recreated => PeerAnswer::Recreated,
+                LogRefusalCause::TwoCopies => PeerAnswer::TwoCopies,
+                LogRefusalCause::WentBack | LogRefusalCause::WentBackWithoutSeed => PeerAnswer::WentBack,
+                LogRefusalCause::Unconfirmed => *answer,
             };
         }
         let peer_with =
@@ -105,46 +86,18 @@ impl LogStanding {
         let duplicate =
             peer_with(PeerAnswer::TwoCopies).filter(|_| peer_with(PeerAnswer::Accepted).is_none());
         let went_back = before
-            .is_some_and(|before| !matches!(before.cause, RefusalCause::Recreated | RefusalCause::TwoCopies));
+            .is_some_and(|before| !matches!(before.cause, LogRefusalCause::Recreated | LogRefusalCause::TwoCopies));
         let (peer, cause) = match (recreated, duplicate, peer_with(PeerAnswer::WentBack)) {
-            (Some(peer), ..) => (peer, RefusalCause::Recreated),
-            (_, Some(peer), _) => (peer, RefusalCause::TwoCopies),
-            (.., Some(peer)) if self.can_be_seeded => (peer, RefusalCause::WentBack),
-            (.., Some(peer)) => (peer, RefusalCause::WentBackWithoutSeed),
-            _ => (self.unheard.first().filter(|_| went_back)?, RefusalCause::Unconfirmed),
+            (Some(peer), ..) => (peer, LogRefusalCause::Recreated),
+            (_, Some(peer), _) => (peer, LogRefusalCause::TwoCopies),
+            (.., Some(peer)) if self.can_be_seeded => (peer, LogRefusalCause::WentBack),
+            (.., Some(peer)) => (peer, LogRefusalCause::WentBackWithoutSeed),
+            _ => (self.unheard.first().filter(|_| went_back)?, LogRefusalCause::Unconfirmed),
         };
         Some(RefusedLog { incarnation: self.incarnation, peer: peer.clone(), cause })
     }
 }
 
-impl RefusedLog {
-    fn encode(&self) -> Vec<u8> {
-        let cause = CAUSES.iter().find(|(cause, _)| *cause == self.cause).map_or("", |(_, name)| name);
-        format!("{:016x} {} {cause}", self.incarnation.get(), self.peer).into_bytes()
-    }
-
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut words = std::str::from_utf8(bytes).ok()?.split(' ');
-        let incarnation = Incarnation::new(u64::from_str_radix(words.next()?, 16).ok()?);
-        let (peer, cause) = (ClusterId::new(words.next()?).ok()?, words.next()?);
-        Some(Self { incarnation, peer, cause: CAUSES.iter().find(|(_, name)| *name == cause)?.0 })
-    }
-
-    fn problem(&self, tree: &Tree) -> HealthProblem {
-        let count = tree.tails().covered();
-        let cause = match self.cause {
-            RefusalCause::Recreated if count == 0 => &causes::LOG_RECREATED,
-            RefusalCause::Recreated => &causes::LOG_RECREATED_WITH_WRITES,
-            RefusalCause::WentBack => &causes::LOG_WENT_BACK,
-            RefusalCause::WentBackWithoutSeed => &causes::LOG_WENT_BACK_WITHOUT_SEED,
-            RefusalCause::Unconfirmed => &causes::LOG_UNCONFIRMED,
-            RefusalCause::TwoCopies => &causes::SITE_DUPLICATE,
-        };
-        let subject = ProblemSubject::of_tree(&tree.identity().tree).peer(&self.peer);
-        let trees = format!("tree {}", tree.identity().tree);
-        cause.problem(subject, &[("site", &tree.identity().cluster), ("count", &count), ("trees", &trees)])
-    }
-}
 
 /// Returns whether a shipper's failure shows that the peer is running and has no writes from this log, because it has a
 /// different tree of this name or none. A peer that has received writes before may still have them in files that are
@@ -159,34 +112,8 @@ pub(in crate::cluster) fn has_another_tree(failure: &ShipError, has_taken_writes
 }
 
 impl Links {
-    /// Loads the stored refusals. Must run before any tree opens, because a tree may write on its own.
-    pub(in crate::cluster) async fn recall_refused_logs(&self) -> Result<(), Error> {
-        let stored = self.context.meta.list(keys::REFUSED_LOG.prefix()).await?;
-        let decoded = stored.iter().filter_map(|(key, value)| {
-            Some((
-                TreeName::new(key.strip_prefix(keys::REFUSED_LOG.prefix())?).ok()?,
-                RefusedLog::decode(value)?,
-            ))
-        });
-        *self.refused_logs.0.lock() = decoded.collect();
-        Ok(())
-    }
 
-    /// Returns the key of a tree's stored refusal, if that cannot be decoded.
-    pub(in crate::cluster) async fn damaged_refusal(&self, tree: &TreeName) -> Result<Option<String>, Error> {
-        let key = keys::REFUSED_LOG.of(tree);
-        let stored = self.context.meta.get(&key).await?;
-        Ok(stored.is_some_and(|bytes| RefusedLog::decode(&bytes).is_none()).then_some(key))
-    }
 
-    /// Returns the incarnation of a tree's log if the peers refuse it because they know an earlier one.
-    pub(in crate::cluster) fn recreated_log(&self, tree: &TreeName) -> Option<Incarnation> {
-        let refused = self.refused_logs.0.lock();
-        refused
-            .get(tree)
-            .filter(|refused| refused.cause == RefusalCause::Recreated)
-            .map(|refused| refused.incarnation)
-    }
 
     /// Returns a health problem for each site behind a relay whose log the other end of a link refuses. That site
     /// cannot tell, because its own peer accepts the log.
@@ -206,10 +133,6 @@ impl Links {
         links.into_iter().filter(|(_, conflicts)| !conflicts.is_empty()).map(describe).collect()
     }
 
-    fn refused_log(&self, tree: &Tree) -> Option<RefusedLog> {
-        let (identity, refused) = (tree.identity(), self.refused_logs.0.lock());
-        refused.get(&identity.tree).filter(|refused| refused.incarnation == identity.incarnation).cloned()
-    }
 
     /// Collects the answers of a tree's peers. An older copy is expected while a restored site catches up.
     fn standing(&self, enrolled: &ReplicatedTree, is_restoring: bool) -> LogStanding {
@@ -279,36 +202,16 @@ impl Links {
 }
 
 impl Cluster {
-    /// Returns the reason for which a tree's gate is closed, if a peer refuses its log.
-    pub(in crate::cluster) fn refusal_of_log(&self, tree: &Tree) -> Option<(GateReason, Error)> {
-        let refused = self.0.links.refused_log(tree)?;
-        let problem = refused.problem(tree);
-        let temporary = |message: String| Error::new(ErrorKind::Unavailable, message);
-        let lasting = |message: String| temporary(message).needing_operator();
-        Some(match refused.cause {
-            // The remedy depends on the other links and trees.
-            RefusalCause::Recreated => (
-                GateReason::LogBehind,
-                lasting(format!("{}; `tidewire problems` shows the remedy", problem.description)),
-            ),
-            RefusalCause::WentBack => (GateReason::LogBehind, temporary(problem.to_string())),
-            RefusalCause::WentBackWithoutSeed => (GateReason::LogBehind, lasting(problem.to_string())),
-            RefusalCause::Unconfirmed => (GateReason::LogRefused, temporary(problem.to_string())),
-            RefusalCause::TwoCopies => (GateReason::LogRefused, lasting(problem.to_string())),
-        })
-    }
 
     /// Returns the trees whose logs went back, and that a peer can seed.
     pub(in crate::cluster) fn older_logs(&self) -> Vec<Tree> {
-        let refused = self.0.links.refused_logs.0.lock().clone();
-        let older = refused.iter().filter(|(_, refused)| refused.cause == RefusalCause::WentBack);
-        older.filter_map(|(name, _)| self.find_tree(name.as_str())).collect()
+        let is_older = |site_tree: &SiteTree| site_tree.refusal().is_some_and(|it| it.cause == LogRefusalCause::WentBack);
+self.0.trees.open_where(is_older).iter().map(|site_tree| site_tree.tree.clone()).collect()
     }
 
     pub(in crate::cluster) fn refused_log_problems(&self) -> Vec<HealthProblem> {
-        let names: Vec<TreeName> = self.0.links.refused_logs.0.lock().keys().cloned().collect();
-        let trees = names.iter().filter_map(|name| self.find_tree(name.as_str()));
-        trees.filter_map(|tree| Some(self.0.links.refused_log(&tree)?.problem(&tree))).collect()
+        let refused = self.0.trees.open_where(|site_tree| site_tree.refusal().is_some());
+refused.iter().filter_map(|site_tree| Some(site_tree.refusal()?.problem(&site_tree.tree))).collect()
     }
 
     /// Starts the task that follows the answers of the peers.
@@ -338,47 +241,36 @@ impl Cluster {
     /// Applies the current answers, and adds the changes to `unstored`. Returns whether any log is refused.
     fn update_refused_logs(&self, unstored: &mut SmallMap<TreeName, MetaChange>) -> bool {
         let (links, mut is_refused) = (&self.0.links, false);
-        for enrolled in links.enrolled() {
+        for site_tree in self.0.trees.open() {
+let Some(enrolled) = site_tree.replication.get() else { continue };
             let (tree, name) = (&enrolled.tree, &enrolled.tree.identity().tree);
-            let before = links.refused_logs.0.lock().get(name).cloned();
-            let now = links.standing(&enrolled, LogView::is_catching_up(tree)).refusal(before.as_ref());
+            let before = site_tree.stored_refusal();
+            let now = links.standing(enrolled, LogView::is_catching_up(tree)).refusal(before.as_ref());
             is_refused |= now.is_some();
             if now == before {
                 continue;
             }
             let key = keys::REFUSED_LOG.of(name);
-            if let Some(now) = now {
-                if now.cause == RefusalCause::Recreated {
+            if let Some(now) = &now {
+                if now.cause == LogRefusalCause::Recreated {
                     // Health warns once for all trees.
                     tracing::info!(tree = %name, peer = %now.peer, "a peer refuses the log of a tree");
                 } else {
                     tracing::warn!(problem = %now.problem(tree), "a peer refuses the log of a tree");
                 }
                 unstored.insert(name.clone(), MetaChange::put(key, now.encode()));
-                links.refused_logs.0.lock().insert(name.clone(), now);
+                
             } else {
                 tracing::info!(tree = %name, "the log of the tree is no longer refused");
                 unstored.insert(name.clone(), MetaChange::delete(key));
-                links.refused_logs.0.lock().remove(name);
+                
             }
-            self.gate_refused_log(tree);
+            site_tree.set_refusal(now);
             links.changes.set(());
         }
         is_refused
     }
 
-    pub(in crate::cluster) fn gate_refused_log(&self, tree: &Tree) {
-        let refused = self.refusal_of_log(tree);
-        // The new reason comes first, so that no write passes in between.
-        if let Some((reason, error)) = &refused {
-            tree.set_gate(*reason, Some(error.clone()));
-        }
-        for slot in [GateReason::LogBehind, GateReason::LogRefused] {
-            if refused.as_ref().is_none_or(|(reason, _)| *reason != slot) {
-                tree.set_gate(slot, None);
-            }
-        }
-    }
 }
 
 #[cfg(test)]
@@ -412,7 +304,7 @@ mod tests {
     #[test]
     fn one_of_two_copies_is_refused_unless_a_connected_peer_takes_its_writes() {
         let refused = refusal(&[TwoCopies, AcceptedEarlier], true, None).unwrap();
-        assert_eq!(refused.cause, RefusalCause::TwoCopies);
+        assert_eq!(refused.cause, LogRefusalCause::TwoCopies);
         assert_eq!(RefusedLog::decode(&refused.encode()).as_ref(), Some(&refused));
         assert_eq!(refusal(&[AcceptedEarlier, WentBack], true, Some(&refused)).as_ref(), Some(&refused));
         assert_eq!(refusal(&[TwoCopies, Accepted], true, Some(&refused)), None);
@@ -428,7 +320,7 @@ mod tests {
             LogStanding { incarnation, answers, can_be_seeded: true, unheard }.refusal(before)
         };
         let waiting = after(Some(&went_back)).unwrap();
-        assert_eq!((&waiting.peer, waiting.cause), (&c, RefusalCause::Unconfirmed));
+        assert_eq!((&waiting.peer, waiting.cause), (&c, LogRefusalCause::Unconfirmed));
         assert_eq!(after(Some(&waiting)).as_ref(), Some(&waiting));
         assert_eq!(after(None), None);
         assert_eq!(refusal(&[Accepted, Accepted], true, Some(&waiting)), None);
@@ -440,7 +332,7 @@ mod tests {
             |can_be_seeded| refusal(&[WentBack, Accepted], can_be_seeded, None).map(|refused| refused.cause);
         assert_eq!(
             [cause(true), cause(false)],
-            [RefusalCause::WentBack, RefusalCause::WentBackWithoutSeed].map(Some)
+            [LogRefusalCause::WentBack, LogRefusalCause::WentBackWithoutSeed].map(Some)
         );
     }
 

@@ -18,11 +18,15 @@ use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
 
+use crate::cluster::site_tree::refusal::{LogRefusalCause, RefusedLog};
 use super::catch_up::Restoration;
 use super::members_file::MembersFile;
 use crate::cluster::trees::registry::{StoredTree, store};
 use crate::config::members::Members;
 use crate::config::{Peer, TreeConfig};
+use crate::status::TreeSource;
+
+
 
 /// The pause before the peers are asked again.
 const RETRY: Duration = Duration::from_secs(1);
@@ -122,7 +126,7 @@ impl Restoration<'_> {
         }
         let mut forgotten = missing.clone();
         // The site knows the sinks of the trees that it has kept better than the file does.
-        if !is_restored && !self.cluster.0.stored_trees().is_empty() {
+        if !is_restored && !self.cluster.0.trees.stored_trees().is_empty() {
             forgotten.sinks.retain(|sink| lost.iter().any(|(tree, _)| tree.name == sink.tree));
             forgotten.former_sinks.clear();
         }
@@ -141,13 +145,13 @@ impl Restoration<'_> {
     /// `members.toml`. Returns the missing entries of that file, and the trees that had a log.
     async fn wait_for_answers(self) -> Result<(Members, Vec<(TreeConfig, Incarnation)>), Error> {
         let mut file = self.missing_members().await?;
-        let (stored, mut trees) = (self.cluster.0.stored_trees(), Vec::new());
+        let (stored, mut trees) = (self.cluster.0.trees.stored_trees(), Vec::new());
         for settings in &self.cluster.0.context.config().trees {
             if !stored.contains(&settings.name) {
                 trees.push((settings.clone(), None));
-            } else if let Some(refused) = self.links.recreated_log(&TreeName::new(&settings.name)?) {
+            } else if let Some(refused) = RefusedLog::load(self.meta.store().as_ref(), &TreeName::new(&settings.name)?).await? && refused.cause == LogRefusalCause::Recreated {
                 self.check_no_own_writes(settings).await?;
-                trees.push((settings.clone(), Some(refused)));
+                trees.push((settings.clone(), Some(refused.incarnation)));
             }
         }
         let (interruption, retries) =
@@ -188,7 +192,7 @@ impl Restoration<'_> {
         listed: &[(TreeConfig, Option<Incarnation>)],
         missing: &mut Members,
     ) -> Result<Inquiry, Error> {
-        let (peers, stored) = (self.active_peers(missing).await?, self.cluster.0.stored_trees());
+        let (peers, stored) = (self.active_peers(missing).await?, self.cluster.0.trees.stored_trees());
         let added = missing.trees.iter().filter(|tree| !stored.contains(&tree.name));
         let trees: Vec<_> = listed.iter().cloned().chain(added.map(|tree| (tree.clone(), None))).collect();
         if !trees.is_empty() {
@@ -226,7 +230,7 @@ impl Restoration<'_> {
     /// Removes what is left of a tree, including positions in its log. It keeps the settings that a command has stored.
     async fn clear_closed_tree(self, settings: &TreeConfig) -> Result<(), Error> {
         let (meta, name) = (self.meta.store(), &settings.name);
-        let kept = self.cluster.0.tree_roll.lock().kept.contains(name).then(|| settings.clone());
+        let kept = (self.cluster.0.trees.source_of(name) == TreeSource::Kept).then(|| settings.clone());
         store(&meta, name, &StoredTree { deleting: true, kept }).await?;
         self.cluster.catalog().remove_remains(name).await
     }
@@ -235,10 +239,8 @@ impl Restoration<'_> {
     async fn check_no_own_writes(self, settings: &TreeConfig) -> Result<(), Error> {
         let (name, tree) = (&settings.name, self.cluster.catalog().open_tree(settings).await?);
         tree.drain(self.cluster.0.context.limits.drain_budget()).await;
-        let count = tree.tails().covered();
-        self.cluster.0.trees.remove(name);
-        self.cluster.catalog().close_files(&tree).await?;
-        self.cluster.0.context.metrics.remove_tree(name);
+let count = tree.tails().covered();
+self.cluster.catalog().close_unconnected(&tree).await?;
         if count == 0 {
             return Ok(());
         }

@@ -164,7 +164,7 @@ impl<'a> RetirementDriver<'a> {
     fn choose_heirs(self, ids: &[&str], options: &RetireOptions) -> Result<Heirs, Error> {
         self.check_not_retired()?;
         // The writes and the work that the lost sites have in a damaged tree would be overlooked.
-        self.cluster.damage().check_all_intact("retire a site from here")?;
+        self.cluster.0.trees.check_all_intact("retire a site from here")?;
         let (me, inbox, table) = (self.cluster.id(), self.read_inbox(), self.state.table());
         let lost = ids.iter().map(ClusterId::new).collect::<Result<BTreeSet<_>, _>>()?;
         let named = options.heir.as_ref().map(ClusterId::new).transpose()?;

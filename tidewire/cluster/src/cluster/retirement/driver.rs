@@ -395,7 +395,7 @@ impl RetirementDriver<'_> {
                 record.stage = RetirementStage::Sealed;
             }
             Step::HandOver(writes) => {
-                self.cluster.damage().check_all_intact("take over the work of a retired site")?;
+                self.cluster.0.trees.check_all_intact("take over the work of a retired site")?;
                 if !Handover::new(self.cluster, &lost).inherit().await {
                     return Ok(());
                 }
@@ -431,7 +431,7 @@ impl RetirementDriver<'_> {
             self.links.connect().await?;
         }
         // The sinks of a damaged tree could not be resumed, so the record has to keep them.
-        record.paused_sinks.iter().try_for_each(|(tree, _)| self.cluster.0.check_intact(tree))?;
+        record.paused_sinks.iter().try_for_each(|(tree, _)| self.cluster.0.trees.check_intact(tree))?;
         self.state.state.lock().problems.retain(|(lost, _), _| lost != site);
         let done =
             NoticeRecord { stage: RetirementStage::Complete, paused_sinks: Vec::new(), ..record.clone() };

@@ -14,9 +14,13 @@ use super::levelling::PATIENCE;
 use super::obstacle::writes;
 use super::survey::writes_of;
 use crate::cluster::handle::Cluster;
-use crate::cluster::peers::links::ReplicatedTree;
 use crate::retirement::SealReport;
 use crate::status::{Direction, PeerState};
+use crate::cluster::site_tree::replicated::ReplicatedTree;
+
+
+
+
 
 /// How long peers get to announce their latest writes, which they do up to twice a second.
 const ANNOUNCEMENT_TIME: Duration = Duration::from_secs(1);
@@ -109,7 +113,7 @@ impl<'a> RetirementDriver<'a> {
                      check the batches that {lost} wrote last"
                 )
             }));
-            unfetched.extend(self.cluster.0.damaged_trees().keys().map(|tree| {
+            unfetched.extend(self.cluster.0.trees.damaged_trees().keys().map(|tree| {
                 format!(
                     "tree {tree} is damaged, so no writes of {lost} were fetched for it; once it is repaired, run \
                      `tidewire peers reseed PEER --tree {tree}` if a remaining peer has them"

@@ -17,10 +17,14 @@ use super::levelling::{Survivor, TreeSurvey};
 use super::notice::Notice;
 use super::table::{HeardNotices, NoticeTable};
 use crate::cluster::handle::Cluster;
-use crate::cluster::peers::links::ReplicatedTree;
 use crate::config::Peer;
 use crate::retirement::RetirementStage;
 use crate::status::Member;
+use crate::cluster::site_tree::replicated::ReplicatedTree;
+
+
+
+
 
 /// The bulletins that one tree has received.
 pub(super) struct TreeBulletins {

@@ -48,8 +48,8 @@ impl Cluster {
             .check_eviction_allows(tree, &EvictionTerms { has_sink: true, ..EvictionTerms::default() })?;
         select_items(&self.0.context.config(), (tree, name), &sink, &mut options.settings)?;
         let tree = self.tree(tree).await?;
-        let cursors = self.0.links.cursors(&tree.identity().tree)?;
-        let collecting = self.collecting(&tree);
+        let cursors = self.0.trees.cursors(&tree.identity().tree)?;
+        let collecting = self.0.trees.collecting(&tree);
         let _turn = collecting.lock().await;
         self.0.sinks.add((&tree, cursors), name, Box::new(sink), options).await
     }
@@ -129,14 +129,9 @@ impl Cluster {
     /// An open tree and the consumers of its log.
     pub(super) fn tree_and_cursors(&self, tree: &TreeName) -> Result<(Tree, Arc<Registry>), Error> {
         let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
-        Ok((self.find_tree(tree.as_str()).ok_or_else(nothing)?, self.0.links.cursors(tree)?))
+        Ok((self.find_tree(tree.as_str()).ok_or_else(nothing)?, self.0.trees.cursors(tree)?))
     }
 
-    /// Returns the lock that a garbage collection pass holds while it relies on the set of consumers.
-    pub(in crate::cluster) fn collecting(&self, tree: &Tree) -> Arc<tokio::sync::Mutex<()>> {
-        let consumers = self.0.links.consumers_of(tree.identity().tree.as_str());
-        consumers.map(|consumers| consumers.collecting).unwrap_or_default()
-    }
 
     /// Stops a sink, deletes its position and dead letters, and releases the log that was retained for it.
     ///
@@ -154,7 +149,7 @@ impl Cluster {
         Box::pin(async move {
             self.see_through("removing", (tree, name), async move |cluster, tree, name| {
                 let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
-                let collecting = cluster.collecting(&tree);
+                let collecting = cluster.0.trees.collecting(&tree);
                 let _turn = collecting.lock().await;
                 let freed = cluster.0.sinks.remove(&tree, &name, &cursors).await?;
                 cluster.forget_sink_gauges(&tree.identity().tree, &name);
@@ -273,7 +268,7 @@ impl Cluster {
                 "accepting the destination of",
                 (tree, name),
                 async move |cluster, tree, name| {
-                    let (cursors, consumer) = (cluster.0.links.cursors(&tree)?, consumer_of(&name));
+                    let (cursors, consumer) = (cluster.0.trees.cursors(&tree)?, consumer_of(&name));
                     let accepts = async {
                         // Invalidate any position that another destination has stored for this sink.
                         let begun =
@@ -345,8 +340,8 @@ impl Cluster {
         let (built, mut options) = self.build_sink(sink)?;
         built.block_source().inspect(|source| options.settings.take_blocks_of(source));
         let tree = self.tree(&sink.tree).await?;
-        let cursors = self.0.links.cursors(&tree.identity().tree)?;
-        let collecting = self.collecting(&tree);
+        let cursors = self.0.trees.cursors(&tree.identity().tree)?;
+        let collecting = self.0.trees.collecting(&tree);
         let _turn = collecting.lock().await;
         self.0.sinks.replace((&tree, cursors), &sink.name, built, options, store).await?;
         self.watch_sink_files(sink).await;

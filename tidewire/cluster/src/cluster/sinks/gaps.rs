@@ -242,7 +242,7 @@ impl Cluster {
 
     /// Returns the stored position of a sink. If it has started over since the previous call, returns the one before.
     fn oldest_position(&self, place: &SinkKey) -> Option<Lsn> {
-        let (cursors, consumer) = (self.0.links.cursors(&place.0).ok()?, consumer_of(&place.1));
+        let (cursors, consumer) = (self.0.trees.cursors(&place.0).ok()?, consumer_of(&place.1));
         let instance = cursors.sink(&consumer)?.instance;
         let stored = cursors.consumers().into_iter().find(|known| known.name == consumer)?.stored;
         let positions = &mut self.0.sinks.gaps.known.lock().positions;

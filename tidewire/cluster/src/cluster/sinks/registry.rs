@@ -22,7 +22,7 @@ impl Cluster {
     pub(in crate::cluster) async fn start_listed_sink(&self, sink: &SinkConfig) -> Result<bool, Error> {
         let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
         let forget_kept = self.forget_kept_sink(&sink.tree, &sink.name);
-        if let Err(damage) = self.0.check_intact(&sink.tree) {
+        if let Err(damage) = self.0.trees.check_intact(&sink.tree) {
             forget_kept.await?;
             self.show_unstarted(tree, name, &sink.kind, Some(&damage)).await;
             return Ok(false);

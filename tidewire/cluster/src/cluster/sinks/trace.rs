@@ -79,7 +79,7 @@ impl Cluster {
         handle: Option<&SinkHandle>,
         write: &LastWrite,
     ) -> Result<bool, Error> {
-        let (cursors, consumer) = (self.0.links.cursors(&tree.identity().tree)?, consumer_of(name));
+        let (cursors, consumer) = (self.0.trees.cursors(&tree.identity().tree)?, consumer_of(name));
         let stored =
             || cursors.stored().into_iter().find(|(of, _)| *of == consumer).and_then(|(_, cursor)| cursor);
         // A sink that is starting or paused knows only its stored position.

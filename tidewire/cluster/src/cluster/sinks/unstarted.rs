@@ -97,7 +97,7 @@ impl Sinks {
 impl Cluster {
     /// Lists the sinks that have a position in the log of a tree, and are not listed yet.
     pub(in crate::cluster) async fn list_removed_sinks(&self, tree: &TreeName) {
-        let Ok(cursors) = self.0.links.cursors(tree) else { return };
+        let Ok(cursors) = self.0.trees.cursors(tree) else { return };
         for (consumer, _) in cursors.stored() {
             let Some(Ok(name)) = consumer.strip_prefix(SINK).map(SinkName::new) else { continue };
             let place = (tree.clone(), name);
@@ -124,7 +124,7 @@ impl Cluster {
                 "it is no longer configured, but holds the log; put it back, or run `tidewire sinks remove {name} --tree \
                  {tree}`"
             ),
-            Some(_) if self.0.is_damaged(tree.as_str()) => {
+            Some(_) if self.0.trees.is_damaged(tree.as_str()) => {
                 format!("cannot start until the damaged tree {tree} is repaired")
             }
             Some(error) => format!("cannot start: {error}; change or remove it"),

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-use dashmap::DashMap;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tidewire_applier::PartnerTrees;
@@ -26,10 +25,7 @@ use tidewire_site::store::Store;
 use tokio::time::Instant;
 
 use super::Tenure;
-use super::components::{
-    boot_ids, ceiling, checked, commit_runner, new_metrics, open_clock, open_coordinator, open_directory,
-    site_limits, transports, tree_metrics, with_log,
-};
+use super::components::{boot_ids, ceiling, checked, commit_runner, new_metrics, open_clock, open_coordinator, open_directory, site_limits, transports, tree_metrics, with_log};
 use super::offline::NodeTuner;
 #[cfg(feature = "server")]
 use crate::cluster::backup::BackupJobs;
@@ -46,6 +42,9 @@ use crate::cluster::retirement::Retirements;
 use crate::cluster::sinks::Sinks;
 use crate::cluster::trees::log_providers::LogProviders;
 use crate::config::{ClusterConfig, Peer, Types};
+use crate::cluster::site_tree::TreeTable;
+
+
 
 /// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
 ///
@@ -413,9 +412,10 @@ impl ClusterBuilder {
             is_draining: AtomicBool::new(false),
             close_cause: OnceLock::new(),
         });
-        Cluster::start(Inner {
+        let trees = Arc::new(TreeTable::new(&context));
+Cluster::start(Inner {
             recovery_status: Arc::new(RecoveryStatus::new(context.id.clone())),
-            logs: LogProviders::open(meta.store()).await?,
+            logs: LogProviders::open(&context, &trees).await?,
             sinks: Sinks::new(&context),
             links: Links::new(&context, link_boot, transports, dials_urls),
             context,
@@ -423,9 +423,7 @@ impl ClusterBuilder {
             meta,
             health: Default::default(),
             saga_locks: Default::default(),
-            trees: DashMap::new(),
-            opening: tokio::sync::Mutex::default(),
-            tree_roll: Mutex::default(),
+            homes: TreeHomes::new(&trees), trees, named_trees: Mutex::default(),
             sources: Default::default(),
             certificates,
             #[cfg(feature = "server")]
@@ -435,14 +433,14 @@ impl ClusterBuilder {
 
             rejoin: Rejoin::new(self.rejoin && tenure.is_none(), self.members_file),
             retirements: Retirements::default(),
-            homes: TreeHomes::default(),
+            
             first_catch_up: FirstCatchUp::default(),
             comparisons: Arc::default(),
             stopping: Default::default(),
             shutdowns: Default::default(),
             log_ends: Default::default(),
             volumes: Mutex::default(),
-            pending_interests: Default::default(),
+            
             webhooks: Mutex::default(),
             tenure,
         })

@@ -182,7 +182,7 @@ impl SiteNode {
         // Other clusters find a tree only through the descriptor, so this node is not ready before that names them.
         let names: Vec<String> =
             cluster.trees().iter().map(|tree| tree.identity().tree.to_string()).collect();
-        futures::future::join_all(names.iter().map(|name| cluster.await_published(name))).await;
+        futures::future::join_all(names.iter().map(|name| cluster.0.trees.await_published(name))).await;
         ownership.opened();
         Ok(cluster)
     }

@@ -22,8 +22,6 @@ use crate::cluster::node_ownership::NodeOwnership;
 
 /// How long a handover waits for lost objects to be replaced. The cluster keeps serving meanwhile.
 const LAST_REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
-/// The time between two checks of whether the descriptor names a new tree.
-const DESCRIPTOR_POLL: Duration = Duration::from_millis(20);
 
 /// The part of a cluster that exists only on a node.
 pub(in crate::cluster) struct Tenure {
@@ -195,7 +193,7 @@ impl Cluster {
     /// Starts the task that stops this cluster when its ownership ends. Call it once the cluster is open.
     pub(super) fn start_tenure(&self) {
         let Some(tenure) = &self.0.tenure else { return };
-        self.publish_trees();
+        self.0.trees.publish();
         let (inner, ownership, clock) =
             (Arc::downgrade(&self.0), tenure.ownership.clone(), self.0.context.clock.clone());
         let reason = Error::new(ErrorKind::Unavailable, "the node was stopped");
@@ -241,28 +239,7 @@ impl Cluster {
         }
     }
 
-    /// Names the open trees in the descriptor, where the other clusters of the site look for them.
-    pub(in crate::cluster) fn publish_trees(&self) {
-        let Some(tenure) = &self.0.tenure else { return };
-        // The lock keeps an older list from replacing a newer one.
-        let _ordered = self.0.tree_roll.lock();
-        let names = self.trees().iter().map(|tree| tree.identity().tree.to_string()).collect();
-        tenure.ownership.owner().set_trees(names);
-    }
 
-    /// Waits for at most one lease until the stored descriptor names a new tree.
-    pub(in crate::cluster) async fn await_published(&self, tree: &str) {
-        let (Some(tenure), Some(site)) = (&self.0.tenure, self.0.context.config().site.clone()) else {
-            return;
-        };
-        let published = async {
-            while !tenure.ownership.owner().descriptor().trees.iter().any(|name| name == tree) {
-                tokio::time::sleep(DESCRIPTOR_POLL).await;
-            }
-        };
-        // The tree exists either way, and the next renewal of the lease publishes it.
-        let _late = tokio::time::timeout(site.lease.get(), published).await;
-    }
 
     /// Returns the metadata that a backup must contain although a node keeps it in the descriptor: the clock's ceiling.
     #[cfg(feature = "server")]

@@ -59,14 +59,14 @@ impl Cluster {
             }
             let is_paused = self.0.context.meta.get(&paused_key(key)).await?.is_some();
             // No tree is deleted while this lock is held.
-            let _open = self.0.opening.lock().await;
+            let _open = self.0.trees.opening.lock().await;
             if self.0.context.is_stopping() {
                 return Err(Error::shutting_down());
             }
-            if self.find_tree(&key.0).is_none_or(|open| open.identity() != tree.identity()) {
-                return Err(Error::new(ErrorKind::NotFound, format!("tree {} was deleted", key.0)));
-            }
-            let handle = sources.host(&tree, &self.0.context.limits).start(
+            let Some(open) = self.0.trees.get(&key.0).filter(|open| open.tree.identity() == tree.identity()) else {
+return Err(Error::new(ErrorKind::NotFound, format!("tree {} was deleted", key.0)));
+};
+let handle = open.source_host.start(
                 tree.tasks(),
                 name,
                 source,

@@ -18,7 +18,7 @@ impl Cluster {
 
     /// Starts a source of the configuration. Returns `false` if its tree is damaged, or it must first drop a former slot.
     pub(in crate::cluster) async fn start_listed_source(&self, source: &SourceConfig) -> Result<bool, Error> {
-        if self.0.is_damaged(&source.tree) {
+        if self.0.trees.is_damaged(&source.tree) {
             tracing::warn!(
                 tree = source.tree,
                 source = source.name,

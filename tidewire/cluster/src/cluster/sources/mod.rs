@@ -14,16 +14,16 @@ use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::health::Ending;
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::limits::Limits;
 use tidewire_core::meta::keys;
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::Tree;
-use tidewire_source::{SourceHandle, SourceHost, SourceState, SourceTable, TableEventCounts};
+use tidewire_source::{SourceHandle, SourceState, SourceTable, TableEventCounts};
 
 use crate::cluster::findings::{Accepting, FindingSource};
 use crate::cluster::handle::Cluster;
 use crate::config::SourceConfig;
 use crate::status::{HealthProblem, SourceEventCounts, SourceStatus, SourceTableStatus, causes};
+
+
 
 /// How long a stopping site waits for the writes that its sources have in flight.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
@@ -34,7 +34,6 @@ type SourceKey = (String, String);
 /// The sources of a cluster.
 #[derive(Default)]
 pub(super) struct Sources {
-    hosts: Mutex<SmallMap<TreeName, SourceHost>>,
     running: Mutex<SmallMap<SourceKey, SourceHandle>>,
     /// The stored sections of each source that may have a replication slot, newest first. There are none for a source
     /// of which only the position is left.
@@ -58,11 +57,6 @@ impl FindingSource for SourceFindings {
 }
 
 impl Sources {
-    fn host(&self, tree: &Tree, limits: &Limits) -> SourceHost {
-        let mut hosts = self.hosts.lock();
-        let host = hosts.entry(tree.identity().tree.clone());
-        host.or_insert_with(|| SourceHost::new(tree.clone(), limits.clone())).clone()
-    }
 
     fn handle(&self, key: &SourceKey) -> Result<SourceHandle, Error> {
         let handle = self.running.lock().get(key).cloned();
@@ -126,7 +120,7 @@ impl Sources {
     /// Forgets the sources of a deleted tree. They end with its tasks.
     pub(super) fn forget_tree(&self, tree: &TreeName) {
         self.running.lock().retain(|(of, _), _| of != tree.as_str());
-        self.hosts.lock().remove(tree);
+        
     }
 }
 

@@ -277,7 +277,7 @@ impl Cluster {
 
     /// Returns the host of a source's tree, and the `owner` in its stored section.
     pub(super) fn host_and_owner(&self, key: &SourceKey) -> Result<(SourceHost, Option<ClusterId>), Error> {
-        let tree = self.find_tree(&key.0).ok_or_else(|| {
+        let site_tree = self.0.trees.get(&key.0).ok_or_else(|| {
             let message = format!(
                 "tree {} is not open; put it back into the configuration and send SIGHUP first",
                 key.0
@@ -286,7 +286,7 @@ impl Cluster {
         })?;
         let owner =
             self.sections(key).first().and_then(|section| ClusterId::new(section.owner.as_ref()?).ok());
-        Ok((self.0.sources.host(&tree, &self.0.context.limits), owner))
+        Ok((site_tree.source_host.clone(), owner))
     }
 
     fn sections(&self, key: &SourceKey) -> Vec<SourceConfig> {

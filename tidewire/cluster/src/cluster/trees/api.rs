@@ -9,6 +9,8 @@ use super::registry::{StoredTree, TreeCatalog, store};
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, Problem, TreeConfig};
 use crate::status::{TreeMember, TreeSource};
+use crate::cluster::site_tree::EntrySource;
+
 
 impl Cluster {
     /// Creates a tree and stores its settings in the data directory, so that it remains after a restart until it is
@@ -83,33 +85,10 @@ impl Cluster {
         self.catalog().set_tree_boxed(settings, force).await
     }
 
-    pub(in crate::cluster) fn no_tree(&self, name: &str) -> Error {
-        if let Err(damage) = self.0.check_intact(name) {
-            return damage;
-        }
-        let names: Vec<String> = self.tree_members().into_iter().map(|tree| tree.name).collect();
-        let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-        Error::new(
-            ErrorKind::NotFound,
-            format!("there is no tree {name} on {}; known trees: {there}", self.id()),
-        )
-    }
 
     /// Returns every tree that is open or has files on this site, with the source of its settings.
     pub fn tree_members(&self) -> Vec<TreeMember> {
-        let config = self.0.context.config();
-        let open = self.trees().into_iter().map(|tree| tree.identity().tree.to_string());
-        let mut names: Vec<String> = open.chain(self.0.stored_trees()).collect();
-        names.extend(self.0.damaged_trees().into_keys());
-        names.sort();
-        names.dedup();
-        let member = |name: String| TreeMember {
-            source: self.0.source_of(&name),
-            open: self.find_tree(&name).is_some(),
-            settings: config.trees.iter().find(|tree| tree.name == name).cloned(),
-            name,
-        };
-        names.into_iter().map(member).collect()
+        self.0.trees.members()
     }
 }
 
@@ -125,7 +104,7 @@ impl<'a> TreeCatalog<'a> {
     async fn create(self, settings: TreeConfig, rejoins: bool) -> Result<Tree, Error> {
         let _one = self.cluster.0.context.lock_settings().await?;
         let name = settings.name.clone();
-        if self.cluster.0.source_of(&name) != TreeSource::None {
+        if self.cluster.0.trees.source_of(&name) != TreeSource::None {
             if rejoins && self.cluster.0.context.config().trees.contains(&settings) {
                 return self.cluster.tree(&name).await;
             }
@@ -134,7 +113,7 @@ impl<'a> TreeCatalog<'a> {
         }
         self.check_tree(&settings)?;
         let tree = if self.cluster.restoration().prepare_creation(&settings, rejoins).await? {
-            self.note_kept(&name);
+            self.cluster.0.trees.set_source(&name, EntrySource::Kept);
             self.cluster.start_tree(settings).await?
         } else {
             let before = self.cluster.0.context.config();
@@ -143,8 +122,8 @@ impl<'a> TreeCatalog<'a> {
                 self.cluster.0.context.change_config(|config| config.trees.clone_from(&before.trees));
             })?
         };
-        self.cluster.0.bound_logs();
-        self.cluster.await_published(&name).await;
+        self.cluster.0.trees.open().iter().for_each(|site_tree| site_tree.apply_settings());
+        self.cluster.0.trees.await_published(&name).await;
         tracing::info!(tree = name, "tree created");
         Ok(tree)
     }
@@ -165,12 +144,12 @@ impl<'a> TreeCatalog<'a> {
             None => self.cluster.start_tree(settings.clone()).await?,
         };
         check_pinned(&tree, &settings)?;
-        self.cluster.0.check_log_provider(&settings)?;
+        self.cluster.0.logs.check_log_provider(&settings)?;
         if let Ok(wanted) = settings.interest() {
             check_kept(&tree, &wanted)?;
         }
         store(&self.meta.store(), &name, &StoredTree { deleting: false, kept: Some(settings) }).await?;
-        self.note_kept(&name);
+        self.cluster.0.trees.set_source(&name, EntrySource::Kept);
         Ok(tree)
     }
 
@@ -179,23 +158,18 @@ impl<'a> TreeCatalog<'a> {
         let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
         store(&self.meta.store(), &settings.name, &note).await?;
         self.configure(settings);
-        self.note_kept(&settings.name);
+        self.cluster.0.trees.set_source(&settings.name, EntrySource::Kept);
         Ok(())
     }
 
-    fn note_kept(self, name: &str) {
-        let mut roll = self.cluster.0.tree_roll.lock();
-        roll.unlisted.remove(name);
-        roll.kept.insert(name.to_owned());
-    }
 
     #[inline(never)]
     fn set_tree_boxed(self, settings: TreeConfig, force: bool) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
             let _one = self.cluster.0.context.lock_settings().await?;
             let before = self.tree_settings(&settings.name)?;
-            self.cluster.0.check_intact(&settings.name)?;
-            if matches!(self.cluster.0.source_of(&settings.name), TreeSource::Listed) {
+            self.cluster.0.trees.check_intact(&settings.name)?;
+            if matches!(self.cluster.0.trees.source_of(&settings.name), TreeSource::Listed) {
                 // The file still defines the tree, so the command only confirms its pending interest.
                 if !force || settings != before {
                     let message = format!(
@@ -211,7 +185,7 @@ impl<'a> TreeCatalog<'a> {
             self.check_tree(&settings)?;
             if let Some(tree) = self.cluster.find_tree(&settings.name) {
                 check_pinned(&tree, &settings)?;
-                self.cluster.0.check_log_provider(&settings)?;
+                self.cluster.0.logs.check_log_provider(&settings)?;
                 self.cluster.eviction().check_eviction_settings(&tree, &settings)?;
                 if let (false, Ok(wanted)) = (force, settings.interest()) {
                     check_kept(&tree, &wanted)?;
@@ -223,7 +197,7 @@ impl<'a> TreeCatalog<'a> {
                 let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
                 of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
             });
-            self.cluster.0.bound_logs();
+            self.cluster.0.trees.open().iter().for_each(|site_tree| site_tree.apply_settings());
             if before.canary != settings.canary {
                 self.links.probe(&settings).await?;
             }
@@ -236,9 +210,9 @@ impl<'a> TreeCatalog<'a> {
     pub(crate) fn tree_settings(self, name: &str) -> Result<TreeConfig, Error> {
         let config = self.cluster.0.context.config();
         let known = config.trees.iter().find(|tree| tree.name == name);
-        match (self.cluster.0.source_of(name), known) {
+        match (self.cluster.0.trees.source_of(name), known) {
             (TreeSource::Kept, Some(known)) => Ok(known.clone()),
-            (TreeSource::Listed, Some(known)) if self.cluster.0.pending_interests.contains(name) => {
+            (TreeSource::Listed, Some(known)) if self.cluster.0.trees.get(name).is_some_and(|it| it.pending_settings().is_some()) => {
                 Ok(known.clone())
             }
             (TreeSource::Listed, _) => Err(Error::new(
@@ -255,7 +229,7 @@ impl<'a> TreeCatalog<'a> {
                     "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first"
                 ),
             )),
-            _ => Err(self.cluster.no_tree(name)),
+            _ => Err(self.cluster.0.trees.no_tree(name)),
         }
     }
 

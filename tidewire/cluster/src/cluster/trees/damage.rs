@@ -5,9 +5,9 @@
 //!
 //! A node of a site in a store does not run without a tree, because its checkpoints would omit it.
 //!
-//! Code that looks a tree up, or that has to cover all trees, must ask this module too.
+//! Code that looks a tree up, or that has to cover all trees, must ask the table about damage too.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
@@ -17,32 +17,12 @@ use tidewire_core::id::TreeName;
 use tidewire_core::meta::keys;
 use tidewire_core::tree::Feature;
 
-use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::handle::Cluster;
 use crate::status::causes::trees as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject};
 
-impl Inner {
-    /// Returns the damaged trees, each with the error for its requests.
-    #[inline]
-    pub(in crate::cluster) fn damaged_trees(&self) -> BTreeMap<String, Error> {
-        self.tree_roll.lock().damaged.clone()
-    }
 
-    pub(in crate::cluster) fn is_damaged(&self, tree: &str) -> bool {
-        self.tree_roll.lock().damaged.contains_key(tree)
-    }
 
-    /// Fails with `Corrupt` if a tree is damaged.
-    pub(in crate::cluster) fn check_intact(&self, tree: &str) -> Result<(), Error> {
-        self.tree_roll.lock().damaged.get(tree).cloned().map_or(Ok(()), Err)
-    }
-
-    /// Fails with `Corrupt` if a damaged tree may contain sagas.
-    pub(in crate::cluster) fn check_all_sagas_known(&self) -> Result<(), Error> {
-        let tree = self.tree_roll.lock().damaged_with_sagas.first().cloned();
-        tree.map_or(Ok(()), |tree| self.check_intact(&tree))
-    }
-}
 
 /// The part of a site that keeps track of the trees whose files are damaged.
 #[derive(Clone, Copy)]
@@ -67,17 +47,14 @@ impl TreeDamage<'_> {
             return Err(cause);
         }
         let features = self.cluster.0.context.meta.get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
-        if String::from_utf8_lossy(&features).split_whitespace().any(|name| name == Feature::CrossTree.name())
-        {
-            self.cluster.0.tree_roll.lock().damaged_with_sagas.insert(tree.to_string());
-        }
+        let may_have_sagas = String::from_utf8_lossy(&features).split_whitespace().any(|name| name == Feature::CrossTree.name());
         self.cluster.0.context.coordinator.set_aside(tree).await?;
         tracing::error!(%tree, error = %cause, "a tree is damaged; it is not served, and its files are kept");
         let damage = Error::new(
             ErrorKind::Corrupt,
             format!("tree {tree} is damaged on {}: {cause}", self.cluster.id()),
         );
-        self.cluster.0.tree_roll.lock().damaged.insert(tree.to_string(), damage.clone());
+        self.cluster.0.trees.set_damaged(tree.as_str(), damage.clone(), may_have_sagas);
         self.cluster.0.context.tree_metrics.replay_monitor().forget(tree.as_str());
         self.announce_damage();
         Err(damage)
@@ -97,7 +74,7 @@ impl TreeDamage<'_> {
 
     /// Tells the receiving side of replication which trees are damaged.
     pub(in crate::cluster) fn announce_damage(self) {
-        let damaged = self.cluster.0.damaged_trees();
+        let damaged = self.cluster.0.trees.damaged_trees();
         let names: BTreeSet<TreeName> = damaged.keys().filter_map(|name| TreeName::new(name).ok()).collect();
         self.cluster.0.context.partners.set_damaged_trees(&names);
         if let Some(server) = self.cluster.0.links.server() {
@@ -105,19 +82,7 @@ impl TreeDamage<'_> {
         }
     }
 
-    /// Refuses an `action` that has to cover all trees, if one of them is damaged.
-    pub(in crate::cluster) fn check_all_intact(self, action: &str) -> Result<(), Error> {
-        let Some((tree, damage)) = self.cluster.0.damaged_trees().pop_first() else { return Ok(()) };
-        Err(damage.reworded(format!(
-            "cannot {action}, because tree {tree} is damaged; repair or delete it first, as `tidewire status` describes"
-        )))
-    }
 
-    /// Refuses an `action` for which no tree was chosen, if a tree is damaged.
-    pub(in crate::cluster) fn check_no_tree_is_skipped(self, action: &str) -> Result<(), Error> {
-        self.check_all_intact(action)
-            .map_err(|error| error.reworded(format!("{error}, or choose a tree with --tree")))
-    }
 
     /// Returns a health problem for each damaged tree.
     pub(in crate::cluster) fn damage_problems(self) -> Vec<HealthProblem> {
@@ -126,13 +91,9 @@ impl TreeDamage<'_> {
             let facts: Facts<'_> = &[("error", &damage), ("dir", &dir)];
             causes::DAMAGED.problem(ProblemSubject::of_tree(&tree), facts)
         };
-        self.cluster.0.damaged_trees().into_iter().map(describe).collect()
+        self.cluster.0.trees.damaged_trees().into_iter().map(describe).collect()
     }
 
-    /// Returns whether the subject of a problem belongs to a damaged tree.
-    pub(in crate::cluster) fn is_about_damage(self, problem: &HealthProblem) -> bool {
-        problem.subject.tree.as_deref().is_some_and(|tree| self.cluster.0.is_damaged(tree))
-    }
 }
 
 /// Reads the files that a tree needs in order to open, and returns whether that fails for one of them. Blocks.

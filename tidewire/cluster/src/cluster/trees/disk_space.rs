@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidewire_core::cursors::{PEER, READER, SINK};
 use tidewire_core::disk::Disk;
 use tidewire_core::error::Error;
-use tidewire_core::gc::{self, Holder, PassOptions};
+use tidewire_core::gc::{Holder, PassOptions, self};
 use tidewire_core::limits::{DiskNeeds, DiskSpace, Limits};
 use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::tree::{LogView, Tree};
@@ -15,10 +15,14 @@ use tokio::time::sleep;
 
 use super::gc::LogRetention;
 use crate::cluster::handle::Cluster;
-use crate::cluster::peers::links::LogConsumers;
 use crate::cluster::reserve_file::ReserveFile;
 use crate::metrics::DiskSeries;
 use crate::status::{Facts, HealthProblem, ProblemSubject, causes};
+use crate::cluster::site_tree::replicated::LogConsumers;
+
+
+
+
 
 /// How soon a site notices that another program has filled the disk. Its own writes measure the space as they go.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -186,7 +190,7 @@ impl LogRetention<'_> {
     }
 
     fn has_log_in_files(self, tree: &Tree) -> bool {
-        self.cluster.0.logs.provider_of(tree.identity().tree.as_str()).is_none()
+        self.cluster.0.trees.provider_of(tree.identity().tree.as_str()).is_none()
     }
 
     async fn measure(self, volume: &Volume) -> Result<(), Error> {
@@ -250,7 +254,7 @@ impl LogRetention<'_> {
             LogOutlook { holder: wanted.holder, held_bytes, freed_bytes, covered_bytes, log }
         };
         let local = self.trees_on(volume).filter(|tree| self.has_log_in_files(tree));
-        local.filter_map(|tree| self.links.consumers_of(tree.identity().tree.as_str())).map(examine).collect()
+        local.filter_map(|tree| self.cluster.0.trees.consumers_of(tree.identity().tree.as_str())).map(examine).collect()
     }
 
     /// Returns a problem for each volume on which writes are refused if `is_full` is set, and otherwise for each on which

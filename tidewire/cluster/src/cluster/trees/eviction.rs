@@ -90,7 +90,7 @@ impl SiteEviction<'_> {
     fn with_running_connectors(self, tree: &Tree, mut terms: EvictionTerms) -> EvictionTerms {
         let name = &tree.identity().tree;
         let consumers =
-            self.cluster.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
+            self.cluster.0.trees.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
         terms.has_sink |= consumers.iter().any(|consumer| consumer.name.starts_with(SINK));
         terms.has_source |= !self.cluster.0.sources.of_tree(name).is_empty();
         terms

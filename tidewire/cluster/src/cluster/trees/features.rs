@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::TreeTag;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::{Feature, LogView, Tree};
 
 use super::registry::TreeCatalog;
-use crate::cluster::handle::Inner;
+
+
 
 fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     let parse = |name: &str| {
@@ -24,16 +24,6 @@ fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     String::from_utf8_lossy(stored).split_whitespace().map(parse).collect()
 }
 
-impl Inner {
-    /// Finds a tree that is open, or is configured and may not have opened yet.
-    fn find_tree_name(&self, tag: TreeTag) -> Option<String> {
-        let config = self.context.config();
-        if let Some(tree) = config.trees.iter().find(|tree| TreeTag::of(&tree.name) == tag) {
-            return Some(tree.name.clone());
-        }
-        self.trees.iter().find(|tree| TreeTag::of(tree.key()) == tag).map(|tree| tree.key().clone())
-    }
-}
 
 impl TreeCatalog<'_> {
     /// Tells a newly opened tree which features it has, how to store them, and how to name the site's other trees.
@@ -61,8 +51,8 @@ impl TreeCatalog<'_> {
         }
         tree.upgrades().declare_feature_store(&used, store);
         tree.partners().load_partners(self.meta.store()).await?;
-        let site = Arc::downgrade(&self.cluster.0);
-        tree.upgrades().declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
+        let trees = Arc::downgrade(&self.cluster.0.trees);
+        tree.upgrades().declare_tree_names(move |tag| trees.upgrade()?.name_of(tag));
         tree.upgrades().announce_deadline_support()
     }
 }

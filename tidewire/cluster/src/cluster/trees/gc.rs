@@ -75,7 +75,7 @@ impl<'a> LogRetention<'a> {
     #[inline(never)]
     fn gc_boxed(self, tree: &'a str, dry_run: bool) -> BoxFuture<'a, Result<GcReport, Error>> {
         Box::pin(async move {
-            let consumers = self.links.consumers_of(tree).ok_or_else(|| {
+            let consumers = self.cluster.0.trees.consumers_of(tree).ok_or_else(|| {
                 Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.cluster.id()))
             })?;
             let _turn = consumers.collecting.lock().await;
@@ -94,7 +94,7 @@ impl<'a> LogRetention<'a> {
             return Vec::new();
         }
         let (name, bounds) = (&tree.identity().tree, tree.bounds());
-        let known = self.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
+        let known = self.cluster.0.trees.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
         let held = of_consumers(tree, known).standings;
         let statuses = readers.into_iter().map(|reader| {
             let consumer = consumer_of_reader(&reader.name);
@@ -123,7 +123,7 @@ impl<'a> LogRetention<'a> {
 
     /// Returns the consumer that retains the most of a tree's log.
     pub(in crate::cluster) fn pinned_by(self, tree: &Tree) -> Option<PinnedBy> {
-        let consumers = self.links.consumers_of(tree.identity().tree.as_str())?;
+        let consumers = self.cluster.0.trees.consumers_of(tree.identity().tree.as_str())?;
         let mut retention = of_consumers(tree, consumers.registry.consumers());
         retention.keep_unstable(tree, Lsn::ZERO);
         let Holder::Consumer(consumer) = retention.holder else { return None };

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{OriginTag, TreeName};
 use tidewire_core::limits::MAX_KEY_BYTES;
@@ -20,37 +19,17 @@ use crate::cluster::peers::links::Links;
 use crate::config;
 use crate::status::causes::trees as causes;
 use crate::status::{HealthProblem, ProblemSubject};
+use crate::cluster::site_tree::{PendingInterest, SiteTree};
+
+
 
 /// How long a start or a reload waits for the other sites to confirm their copies.
 const CONFIRMATION_TIMEOUT: Duration = REPORT_DELAY.saturating_add(Duration::from_secs(1));
 /// The first and the longest pause between two checks of those copies.
 const CHECK_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
 
-/// The trees that still have their previous prefixes too, because the new interest may remove the only copy of a key.
-#[derive(Default)]
-pub(in crate::cluster) struct PendingInterests(Mutex<SmallMap<TreeName, PendingInterest>>);
 
-struct PendingInterest {
-    settings: config::TreeConfig,
-    /// Why the last attempt did not apply it.
-    reason: String,
-}
 
-impl PendingInterests {
-    pub(super) fn contains(&self, tree: &str) -> bool {
-        self.0.lock().keys().any(|name| name.as_str() == tree)
-    }
-
-    fn settings(&self, tree: &TreeName) -> Option<config::TreeConfig> {
-        self.0.lock().get(tree).map(|pending| pending.settings.clone())
-    }
-
-    fn note_failure(&self, tree: &TreeName, error: &Error) {
-        if let Some(pending) = self.0.lock().get_mut(tree) {
-            pending.reason = error.to_string();
-        }
-    }
-}
 
 impl Links {
     /// Returns the keys of a tree that each peer's `read_prefixes` allow.
@@ -110,12 +89,12 @@ pub(super) async fn narrows(wanted: &TreeConfig) -> Result<bool, Error> {
 #[derive(Clone, Copy)]
 pub(in crate::cluster) struct Interests<'a> {
     cluster: &'a Cluster,
-    pending: &'a PendingInterests,
+    
 }
 
 impl Cluster {
     pub(in crate::cluster) fn interests(&self) -> Interests<'_> {
-        Interests { cluster: self, pending: &self.0.pending_interests }
+        Interests { cluster: self }
     }
 }
 
@@ -126,11 +105,11 @@ impl Interests<'_> {
     /// Returns `Conflict` if no other site is known to have the keys or streams that it would remove. Otherwise fails
     /// like [`hold`](Cluster::hold).
     pub(in crate::cluster) async fn hold_listed(self, settings: &config::TreeConfig) -> Result<bool, Error> {
-        let (Some(tree), Ok(wanted)) = (self.cluster.find_tree(&settings.name), settings.interest()) else {
+        let (Some(site_tree), Ok(wanted)) = (self.cluster.0.trees.get(&settings.name), settings.interest()) else {
             return self.cluster.hold(settings).await;
         };
-        let (name, pending) = (&tree.identity().tree, self.pending);
-        if pending.settings(name).is_some_and(|earlier| earlier.interest != settings.interest) {
+        let (name, tree) = (site_tree.name(), site_tree.tree.clone());
+if site_tree.pending_settings().is_some_and(|earlier| earlier.interest != settings.interest) {
             self.forget_pending_interest(name);
         }
         let mut search = CopySearch::new(wanted, self.cluster.0.context.clock.last());
@@ -138,12 +117,12 @@ impl Interests<'_> {
         let has_mailboxes = !self.cluster.0.links.longest_mailbox_delay(&tree).is_zero();
         search.needs_confirmation = !has_mailboxes;
         search.counts_silent_peers = true;
-        self.await_copies(&tree, &mut search).await.inspect_err(|error| pending.note_failure(name, error))?;
+        self.await_copies(&tree, &mut search).await.inspect_err(|error| site_tree.note_interest_failure(error))?;
         if !search.removes_data {
             return self.cluster.hold(settings).await;
         }
         // A pending interest has been announced already.
-        let mut announcement = Announcement(pending.settings(name).is_none().then(|| tree.clone()));
+        let mut announcement = Announcement(site_tree.pending_settings().is_none().then(|| tree.clone()));
         if announcement.0.is_some() {
             // If two sites do this at once, at least the later one hears of the other before its second check.
             announce(&tree, &settings.interest);
@@ -157,7 +136,7 @@ impl Interests<'_> {
         {
             let has_widened = self.add_prefixes(&tree, &search.wanted).await?;
             let waiting = PendingInterest { settings: settings.clone(), reason: error.to_string() };
-            pending.0.lock().insert(name.clone(), waiting);
+            *site_tree.pending_interest.lock() = Some(waiting);
             if announcement.0.take().is_some() {
                 self.watch_pending_interest(name);
             }
@@ -200,7 +179,8 @@ impl Interests<'_> {
 
     /// Narrows a tree that was just opened with its previous prefixes too, if that removes nothing. Otherwise the change
     /// waits for the other sites.
-    pub(super) async fn narrow_opened(self, tree: &Tree, settings: &config::TreeConfig, wanted: Interest) {
+    pub(super) async fn narrow_opened(self, site_tree: &SiteTree, settings: &config::TreeConfig, wanted: Interest) {
+let tree = &site_tree.tree;
         let mut search = CopySearch::new(wanted.clone(), self.cluster.0.context.clock.last());
         let narrowing = async {
             TreeHomes::check_interest(tree, &wanted)?;
@@ -210,25 +190,23 @@ impl Interests<'_> {
         if let Err(error) = narrowing.await {
             announce(tree, &settings.interest);
             let pending = PendingInterest { settings: settings.clone(), reason: error.to_string() };
-            self.pending.0.lock().insert(tree.identity().tree.clone(), pending);
+            *site_tree.pending_interest.lock() = Some(pending);
         }
     }
 
     /// Applies the interests that wait for other sites, at the end of a start. Those that take longer are left to tasks.
     pub(in crate::cluster) async fn apply_pending_interests(self) {
-        let pending = self.pending;
-        let names: Vec<TreeName> = pending.0.lock().keys().cloned().collect();
-        let settings: Vec<_> = names.iter().filter_map(|name| pending.settings(name)).collect();
+        let pending = self.cluster.0.trees.open_where(|site_tree| site_tree.pending_settings().is_some());
+let settings: Vec<_> = pending.iter().filter_map(|site_tree| site_tree.pending_settings()).collect();
         let attempts: Vec<_> = settings.iter().map(|settings| self.hold_listed(settings)).collect();
         futures::future::join_all(attempts).await;
-        for name in &names {
-            self.watch_pending_interest(name);
+        for site_tree in &pending { self.watch_pending_interest(site_tree.name());
         }
     }
 
     /// Starts a task that applies a tree's pending interest as soon as that is safe, if it has one.
     pub(in crate::cluster) fn watch_pending_interest(self, name: &TreeName) {
-        let Some(settings) = self.pending.settings(name) else { return };
+        let Some(settings) = self.cluster.0.trees.get(name.as_str()).and_then(|it| it.pending_settings()) else { return };
         let Ok(wanted) = settings.interest() else { return };
         tracing::info!(
             tree = %name, %wanted,
@@ -240,10 +218,8 @@ impl Interests<'_> {
         let mut rounds = self.cluster.0.context.tasks.background_loop(first).with_backoff(first, longest);
         self.cluster.0.context.tasks.spawn_until_stopped(format!("interest of {name}"), async move {
             while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                match cluster.interests().try_pending_interest(&name, &mut search).await {
-                    Ok(()) => return,
-                    Err(error) => cluster.0.pending_interests.note_failure(&name, &error),
-                }
+                let Err(error) = cluster.interests().try_pending_interest(&name, &mut search).await else { return };
+cluster.0.trees.get(name.as_str()).inspect(|site_tree| site_tree.note_interest_failure(&error));
                 rounds.failed();
             }
         });
@@ -252,7 +228,7 @@ impl Interests<'_> {
     /// Succeeds once the tree has no pending interest.
     async fn try_pending_interest(self, name: &TreeName, search: &mut CopySearch) -> Result<(), Error> {
         let _one = self.cluster.0.context.reloading.lock().await;
-        let pending = self.cluster.find_tree(name.as_str()).zip(self.pending.settings(name));
+        let pending = self.cluster.0.trees.get(name.as_str()).and_then(|it| Some((it.tree.clone(), it.pending_settings()?)));
         let Some((tree, settings)) = pending else { return Ok(()) };
         if !settings.interest().is_ok_and(|wanted| wanted == search.wanted) {
             // A reload has replaced the interest, and has started another task for it.
@@ -264,19 +240,19 @@ impl Interests<'_> {
 
     /// Ends the wait of a tree whose interest was not applied when it was opened.
     pub(in crate::cluster) fn forget_pending_interest(self, name: &TreeName) {
-        let was_pending = self.pending.0.lock().remove(name).is_some();
-        if let Some(tree) = self.cluster.find_tree(name.as_str()).filter(|_| was_pending) {
-            announce(&tree, &[]);
+        let Some(site_tree) = self.cluster.0.trees.get(name.as_str()) else { return };
+let was_pending = site_tree.pending_interest.lock().take().is_some();
+if was_pending { announce(&site_tree.tree, &[]);
         }
     }
 
     /// Returns a health problem for each tree whose configured interest is not applied yet.
     pub(in crate::cluster) fn unapplied_interests(self) -> Vec<HealthProblem> {
-        let describe = |(name, pending): (&TreeName, &PendingInterest)| {
-            let subject = ProblemSubject::of_tree(name);
-            causes::INTEREST_NOT_APPLIED.problem(subject, &[("reason", &pending.reason)])
-        };
-        self.pending.0.lock().iter().map(describe).collect()
+        let describe = |site_tree: &Arc<SiteTree>| {
+let reason = site_tree.pending_interest.lock().as_ref()?.reason.clone();
+Some(causes::INTEREST_NOT_APPLIED.problem(ProblemSubject::of_tree(site_tree.name()), &[("reason", &reason)]))
+};
+self.cluster.0.trees.open().iter().filter_map(describe).collect()
     }
 
     /// Returns a health problem for each tree whose keys are being removed.

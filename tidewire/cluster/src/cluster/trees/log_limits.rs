@@ -9,11 +9,15 @@ use tokio::time::Instant;
 
 use super::gc::LogRetention;
 use crate::cluster::log_maintenance::of_consumers;
-use crate::cluster::peers::links::LogConsumers;
 use crate::config::HumanDuration;
 use crate::metrics::RetentionSeries;
 use crate::status::causes::trees as causes;
 use crate::status::{Facts, FallOffStatus, HealthProblem, ProblemSubject};
+use crate::cluster::site_tree::replicated::LogConsumers;
+
+
+
+
 
 /// How long a log may be too large before health reports it without waiting for a pass. At the default pace, the collector
 /// has had its turn by then.
@@ -25,7 +29,7 @@ const MIN_LAG: Duration = Duration::from_secs(5);
 
 impl LogRetention<'_> {
     fn log_consumers(self, tree: &Tree) -> Option<LogConsumers> {
-        self.links.consumers_of(tree.identity().tree.as_str())
+        self.cluster.0.trees.consumers_of(tree.identity().tree.as_str())
     }
 
     pub(in crate::cluster) fn is_collector_off(self, tree: &Tree) -> bool {

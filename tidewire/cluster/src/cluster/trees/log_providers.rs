@@ -4,50 +4,46 @@
 //! provider from before the log exists until after it is removed. A tree without that record uses log files. The file
 //! [`PROVIDER_FILE`] is written once the log exists, so a provider that then lacks the log has a wrong address.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire_core::disk::write_atomically;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
-use tidewire_core::meta::{MetaChange, MetaStore, keys};
+use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::wal::LogSource;
 use tidewire_core::wal::file::FileSource;
 
-use crate::cluster::handle::Inner;
 use crate::config::{LogSettings, TreeConfig};
+use crate::cluster::context::SiteContext;
+use crate::cluster::site_tree::TreeTable;
+
+
+
+
 
 /// The file in a tree's directory that names its log provider, unless the log is stored in files.
 pub const PROVIDER_FILE: &str = "LOG_PROVIDER";
 
 /// The providers that are in use, and those that trees were created with.
 pub(in crate::cluster) struct LogProviders {
+context: Arc<SiteContext>,
+trees: Arc<TreeTable>,
     /// One instance of each provider, which all its trees share.
     started: Mutex<SmallMap<String, Arc<dyn LogSource>>>,
-    /// The provider's name for each tree whose log is not stored in files.
-    pinned: Mutex<BTreeMap<String, String>>,
 }
 
 impl LogProviders {
-    pub(in crate::cluster) async fn open(meta: Arc<dyn MetaStore>) -> Result<Self, Error> {
-        let stored = meta.list(keys::LOG_PROVIDER.prefix()).await?.into_iter();
-        let pinned = stored.map(|(key, name)| {
-            (key[keys::LOG_PROVIDER.prefix().len()..].to_owned(), String::from_utf8_lossy(&name).into_owned())
-        });
-        Ok(Self { started: Mutex::default(), pinned: Mutex::new(pinned.collect()) })
+    pub(in crate::cluster) async fn open(context: &Arc<SiteContext>, trees: &Arc<TreeTable>) -> Result<Self, Error> {
+for (key, name) in context.meta.list(keys::LOG_PROVIDER.prefix()).await? {
+let provider = String::from_utf8_lossy(&name).into_owned();
+trees.update(&key[keys::LOG_PROVIDER.prefix().len()..], |entry| entry.log_provider = Some(provider));
+}
+Ok(Self { context: context.clone(), trees: trees.clone(), started: Mutex::default() })
     }
 
-    /// Returns the trees whose logs are not stored in files.
-    pub(in crate::cluster) fn trees(&self) -> Vec<String> {
-        self.pinned.lock().keys().cloned().collect()
-    }
 
-    /// Returns the provider that a tree was created with, or `None` for files.
-    pub(in crate::cluster) fn provider_of(&self, tree: &str) -> Option<String> {
-        self.pinned.lock().get(tree).cloned()
-    }
 
     /// Takes over the new and changed `[log.NAME]` sections of providers that are not in use, and returns their keys.
     pub(in crate::cluster) fn reload(&self, running: &mut LogSettings, wanted: &LogSettings) -> Vec<String> {
@@ -59,9 +55,7 @@ impl LogProviders {
         }
         changed
     }
-}
 
-impl Inner {
     /// Returns the name of the provider that the settings of a tree select.
     fn wanted_provider(&self, settings: &TreeConfig) -> String {
         settings
@@ -72,7 +66,7 @@ impl Inner {
 
     /// Returns the provider called `name`, and creates it on first use. `None` stands for files.
     fn log_provider(&self, name: &str) -> Result<Option<Arc<dyn LogSource>>, Error> {
-        let (config, mut started) = (self.context.config(), self.logs.started.lock());
+        let (config, mut started) = (self.context.config(), self.started.lock());
         if let Some(source) = started.get(name) {
             return Ok(Some(source.clone()));
         }
@@ -91,7 +85,7 @@ impl Inner {
 
     /// Checks that the settings of an open tree select the provider that it was created with.
     pub(super) fn check_log_provider(&self, settings: &TreeConfig) -> Result<(), Error> {
-        let pinned = self.logs.provider_of(&settings.name).unwrap_or_else(|| FileSource::NAME.to_owned());
+        let pinned = self.trees.provider_of(&settings.name).unwrap_or_else(|| FileSource::NAME.to_owned());
         let wanted = self.wanted_provider(settings);
         if pinned == wanted { Ok(()) } else { Err(refused(&settings.name, &pinned, &wanted)) }
     }
@@ -107,7 +101,7 @@ impl Inner {
         files: FileSource,
     ) -> Result<Arc<dyn LogSource>, Error> {
         let (tree, name) = (TreeName::new(&settings.name)?, self.wanted_provider(settings));
-        let pinned = self.logs.provider_of(tree.as_str());
+        let pinned = self.trees.provider_of(tree.as_str());
         if let Some(pinned) = pinned.as_ref().filter(|pinned| **pinned != name) {
             return Err(refused(tree.as_str(), pinned, &name));
         }
@@ -144,16 +138,16 @@ impl Inner {
                 .meta
                 .commit(vec![MetaChange::put(keys::LOG_PROVIDER.of(&tree), name.clone())])
                 .await?;
-            self.logs.pinned.lock().insert(tree.to_string(), name);
+            self.trees.update(tree.as_str(), |entry| entry.log_provider = Some(name));
         }
         Ok(source)
     }
 
     /// Drops a provider that no open tree uses, so that a reload can correct its settings.
     fn release_if_unused(&self, name: &str) {
-        let pinned = self.logs.pinned.lock().clone();
-        if !pinned.iter().any(|(tree, provider)| provider == name && self.trees.contains_key(tree)) {
-            self.logs.started.lock().remove(name);
+        let users = self.trees.names_where(|entry| entry.log_provider.as_deref() == Some(name));
+if users.iter().all(|tree| self.trees.find(tree).is_none()) {
+            self.started.lock().remove(name);
         }
     }
 
@@ -165,7 +159,7 @@ impl Inner {
 
     /// Records that the provider of a tree has created its log. Call it before the tree accepts writes.
     pub(super) async fn record_log_created(&self, tree: &str) -> Result<(), Error> {
-        let Some(name) = self.logs.provider_of(tree) else { return Ok(()) };
+        let Some(name) = self.trees.provider_of(tree) else { return Ok(()) };
         if self.has_provider_file(tree).await? {
             return Ok(());
         }
@@ -182,7 +176,7 @@ impl Inner {
     /// # Errors
     /// Returns `Unavailable` if it cannot be removed now.
     pub(super) async fn remove_log(&self, tree: &str) -> Result<(), Error> {
-        let Some(pinned) = self.logs.provider_of(tree) else { return Ok(()) };
+        let Some(pinned) = self.trees.provider_of(tree) else { return Ok(()) };
         let Ok(Some(source)) = self.log_provider(&pinned) else {
             let message = format!(
                 "tree {tree} is deleted, but its log remains with the log provider {pinned:?}, \
@@ -192,7 +186,7 @@ impl Inner {
         };
         source.remove(&TreeName::new(tree)?).await?;
         self.context.meta.commit(vec![MetaChange::delete(keys::LOG_PROVIDER.of(tree))]).await?;
-        self.logs.pinned.lock().remove(tree);
+        self.trees.update(tree, |entry| entry.log_provider = None);
         Ok(())
     }
 }

@@ -14,7 +14,12 @@ use tidewire_core::wal::file::FileSource;
 
 use super::interest::narrows;
 use super::registry::TreeCatalog;
-use crate::config::{self, ClusterConfig};
+use crate::config::{ClusterConfig, self};
+use crate::cluster::site_tree::{EntrySource, SiteTree, apply_settings};
+use crate::cluster::site_tree::log_end::LogEndState;
+use crate::cluster::site_tree::refusal::RefusedLog;
+
+
 
 /// How many trees are opened at once when a cluster starts.
 const OPEN_AT_ONCE: usize = 16;
@@ -31,7 +36,7 @@ impl<'a> TreeCatalog<'a> {
     pub(in crate::cluster) async fn open_trees(self, config: &ClusterConfig) -> Result<(), Error> {
         let opened = self.open_all(&config.trees).await;
         let is_any_open = opened.iter().any(Result::is_ok);
-        let is_needed = |tree: &config::TreeConfig| !is_any_open || !self.cluster.0.is_damaged(&tree.name);
+        let is_needed = |tree: &config::TreeConfig| !is_any_open || !self.cluster.0.trees.is_damaged(&tree.name);
         let mut needed = config.trees.iter().zip(opened).filter(|(tree, _)| is_needed(tree));
         needed.try_for_each(|(_, opened)| opened.map(drop))
     }
@@ -39,11 +44,11 @@ impl<'a> TreeCatalog<'a> {
     /// Opens the trees that the program has opened in earlier runs. One that fails does not keep the site from starting,
     /// because the program may no longer need it. [`Cluster::tree`](crate::cluster::Cluster::tree) returns its error.
     pub(in crate::cluster) async fn open_remembered_trees(self) -> Result<(), Error> {
-        let remembered = self.cluster.0.tree_roll.lock().remembered.clone();
+        let remembered = self.cluster.0.trees.names_from(EntrySource::Remembered);
         if remembered.is_empty() {
             return Ok(());
         }
-        let stored = self.cluster.0.stored_trees().into_iter().filter(|name| remembered.contains(name));
+        let stored = self.cluster.0.trees.stored_trees().into_iter().filter(|name| remembered.contains(name));
         let trees: Vec<_> = stored.map(config::TreeConfig::new).collect();
         for (tree, opened) in trees.iter().zip(self.open_all(&trees).await) {
             match opened {
@@ -51,7 +56,7 @@ impl<'a> TreeCatalog<'a> {
                 Err(error) if error.is_shutting_down() || self.cluster.0.context.node.is_some() => {
                     return Err(error);
                 }
-                Err(error) if !self.cluster.0.is_damaged(&tree.name) => {
+                Err(error) if !self.cluster.0.trees.is_damaged(&tree.name) => {
                     tracing::warn!(tree = tree.name, %error, "cannot reopen a tree; it is not served, and its files are kept");
                 }
                 _ => {}
@@ -62,7 +67,7 @@ impl<'a> TreeCatalog<'a> {
 
     /// Opens several trees at a time, because most of the time is spent waiting for the disk.
     async fn open_all(self, trees: &[config::TreeConfig]) -> Vec<Result<Tree, Error>> {
-        let _one = self.cluster.0.opening.lock().await;
+        let _one = self.cluster.0.trees.opening.lock().await;
         // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
         let opening: Vec<_> =
             trees.iter().map(|tree| self.open_alone(tree, InterestSource::Settings)).collect();
@@ -70,7 +75,7 @@ impl<'a> TreeCatalog<'a> {
     }
 
     pub(in crate::cluster) async fn open_tree(self, settings: &config::TreeConfig) -> Result<Tree, Error> {
-        let guard = self.cluster.0.opening.lock().await;
+        let guard = self.cluster.0.trees.opening.lock().await;
         let tree = self.open_alone(settings, InterestSource::Settings).await;
         drop(guard);
         tree
@@ -79,8 +84,8 @@ impl<'a> TreeCatalog<'a> {
     /// Opens a tree whose settings are unknown. It keeps its log provider, and its interest, because a change of that is
     /// stored.
     pub(in crate::cluster) async fn open_unconfigured_tree(self, name: &str) -> Result<Tree, Error> {
-        let _one = self.cluster.0.opening.lock().await;
-        let provider = self.cluster.0.logs.provider_of(name).unwrap_or_else(|| FileSource::NAME.to_owned());
+        let _one = self.cluster.0.trees.opening.lock().await;
+        let provider = self.cluster.0.trees.provider_of(name).unwrap_or_else(|| FileSource::NAME.to_owned());
         let settings = config::TreeConfig { log_provider: Some(provider), ..config::TreeConfig::new(name) };
         self.open_alone(&settings, InterestSource::Files).await
     }
@@ -107,7 +112,7 @@ impl<'a> TreeCatalog<'a> {
             let files = FileSource::new(disk.clone(), &dir, limits.clone(), tasks.clone());
             let log = match &self.cluster.0.context.node {
                 Some(node) => node.ownership.journaled().log_source(),
-                None => self.cluster.0.log_source(settings, files).await?,
+                None => self.cluster.0.logs.log_source(settings, files).await?,
             };
             let mut tree_config = TreeConfig {
                 cluster: self.cluster.0.context.id.clone(),
@@ -137,8 +142,9 @@ impl<'a> TreeCatalog<'a> {
             };
             let narrowing = self.choose_interest(&mut tree_config, source).await;
             let narrowing = self.cluster.damage().note_damage(&tree_config.name, narrowing).await?;
-            let tree = self.recover_tree(tree_config).await?;
-            self.cluster.0.record_log_created(&settings.name).await?;
+            let refusal = RefusedLog::load(self.meta.store().as_ref(), &tree_config.name).await?;
+let (tree, log_end) = self.recover_tree(tree_config, refusal.as_ref()).await?;
+            self.cluster.0.logs.record_log_created(&settings.name).await?;
             if source == InterestSource::Settings {
                 self.forget_deletion(&settings.name).await?;
                 self.remember_tree(&settings.name).await?;
@@ -146,16 +152,17 @@ impl<'a> TreeCatalog<'a> {
             tree.history().record_start().await?;
             self.load_features(&tree).await?;
             self.cluster.discard_damaged_records(&tree).await?;
-            self.cluster.read_last_batches(&tree).await?;
-            self.cluster.0.homes.load(self.cluster, &tree).await?;
+            self.cluster.read_last_batches(&tree, &log_end).await?;
+            let home = self.cluster.0.homes.load(self.cluster, &tree).await?;
+let site_tree = Arc::new(SiteTree::new(&self.cluster.0.context, home, disk, refusal, log_end));
             if let Some(wanted) = narrowing {
-                self.cluster.interests().narrow_opened(&tree, settings, wanted).await;
+                self.cluster.interests().narrow_opened(&site_tree, settings, wanted).await;
             }
-            self.cluster.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
-            self.cluster.0.trees.insert(settings.name.clone(), tree.clone());
+            self.cluster.0.trees.set_open(site_tree.clone());
             // The reason and the limits may have changed while the tree was not listed.
             self.cluster.0.recovery_status.hold_writes(&tree);
-            tree.resize_cache();
+            site_tree.home.enforce(self.cluster);
+tree.resize_cache();
             if let Some(cause) = self.cluster.0.context.close_cause.get() {
                 tree.close(*cause);
             }
@@ -171,11 +178,11 @@ impl<'a> TreeCatalog<'a> {
         if self.cluster.0.context.is_stopping() {
             return Err(Error::shutting_down());
         }
-        self.cluster.0.context.site_files.loss().map_or_else(|| self.cluster.0.check_intact(tree), Err)
+        self.cluster.0.context.site_files.loss().map_or_else(|| self.cluster.0.trees.check_intact(tree), Err)
     }
 
     /// Replays a tree's log, completes its last batches, and checks that the log has not lost its end.
-    async fn recover_tree(self, config: TreeConfig) -> Result<Tree, Error> {
+    async fn recover_tree(self, config: TreeConfig, refusal: Option<&RefusedLog>) -> Result<(Tree, LogEndState), Error> {
         let (name, mut opened) = (config.name.clone(), None);
         let has_segments = self.cluster.check_log_has_segments(&name).await;
         self.cluster.damage().note_damage(&name, has_segments).await?;
@@ -183,15 +190,13 @@ impl<'a> TreeCatalog<'a> {
         let prepare = |tree: &Tree| {
             opened = Some(LogView::standing(tree));
             self.cluster.0.recovery_status.hold_writes(tree);
-            self.cluster.gate_refused_log(tree);
-            self.cluster.0.apply_tree_settings(tree);
+            RefusedLog::set_gate(refusal, tree);
+            apply_settings(tree, &self.cluster.0.context.tree_settings(name.as_str()));
         };
         let tree = self.cluster.0.context.coordinator.open_tree_with(config, prepare).await;
         let tree = self.cluster.damage().note_damage(&name, tree).await?;
-        if let Some(opened) = &opened {
-            self.cluster.check_log_end(&tree, opened).await?;
-        }
-        Ok(tree)
+        let log_end = match &opened { Some(opened) => self.cluster.check_log_end(&tree, opened).await?, None => LogEndState::default() };
+Ok((tree, log_end))
     }
 
     /// Sets the interest with which a tree is opened. If the wanted one has to be checked against the open tree first,

@@ -1,4 +1,4 @@
-//! [`TreeRegistry`]: the trees created at run time, and the metadata stored for them.
+//! Stores and recalls the trees that were created at run time.
 //!
 //! A tree is either *listed* in the configuration (by the file or by the embedding program) or *kept*:
 //! created by an admin command and stored in the metadata with its settings. If it is both, the configuration
@@ -6,26 +6,23 @@
 //!
 //! Any other tree that a program opens is *remembered*. Its record has no settings, and only makes the next start open it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tidewire_core::disk::FencedDisk;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::gc::LogBounds;
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
-use tidewire_core::small_map::SmallMap;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{SnapshotTriggers, Tree};
 
 use crate::cluster::directory::DataDirectory;
-use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::handle::Cluster;
 use crate::cluster::meta_store::Meta;
 use crate::cluster::peers::links::Links;
 use crate::config::TreeConfig;
 use crate::status::causes::trees as causes;
 use crate::status::{HealthProblem, ProblemSubject, TreeSource};
+use crate::cluster::site_tree::EntrySource;
+
+
 
 /// The record of a remembered tree. As TOML it is empty, so older releases ignore it.
 const REMEMBERED: &str = "\n";
@@ -41,40 +38,7 @@ pub(in crate::cluster) struct StoredTree {
     pub(in crate::cluster) kept: Option<TreeConfig>,
 }
 
-/// The sources of the trees.
-#[derive(Default)]
-pub(in crate::cluster) struct TreeRegistry {
-    /// Created at run time.
-    pub(in crate::cluster) kept: BTreeSet<String>,
-    /// Opened by the program with the default settings.
-    pub(in crate::cluster) remembered: BTreeSet<String>,
-    /// Trees that were removed from the configuration since the start.
-    pub(in crate::cluster) unlisted: BTreeSet<String>,
-    /// The trees that other settings of the configuration name.
-    pub(in crate::cluster) named: BTreeSet<String>,
-    /// The deletion time of each tree whose name is unused, in milliseconds since 1970.
-    pub(super) deleted: SmallMap<String, u64>,
-    /// The trees whose stored settings could not be decoded at the start.
-    unreadable: BTreeSet<String>,
-    /// The trees whose files are damaged, each with the error for its requests.
-    pub(super) damaged: BTreeMap<String, Error>,
-    /// Those of them that may contain sagas.
-    pub(super) damaged_with_sagas: BTreeSet<String>,
-    /// The files of each open tree as it sees them.
-    pub(in crate::cluster) disks: SmallMap<String, Arc<FencedDisk>>,
-}
 
-impl TreeRegistry {
-    /// Removes a tree from the registry.
-    pub(in crate::cluster) fn forget(&mut self, tree: &str) {
-        self.kept.remove(tree);
-        self.remembered.remove(tree);
-        self.unlisted.remove(tree);
-        self.unreadable.remove(tree);
-        self.damaged.remove(tree);
-        self.damaged_with_sagas.remove(tree);
-    }
-}
 
 /// Stores the facts about a tree durably.
 ///
@@ -149,7 +113,7 @@ impl TreeCatalog<'_> {
             && meta.get(&key).await?.is_none()
         {
             meta.commit(vec![MetaChange::put(key, REMEMBERED)]).await?;
-            self.cluster.0.tree_roll.lock().remembered.insert(name.to_owned());
+            self.cluster.0.trees.set_source(name, EntrySource::Remembered);
         }
         Ok(())
     }
@@ -158,19 +122,14 @@ impl TreeCatalog<'_> {
     pub(in crate::cluster) async fn recall_trees(self) -> Result<(), Error> {
         for (key, time) in self.meta.store().list(keys::DELETED.prefix()).await? {
             let time = String::from_utf8_lossy(&time).parse().unwrap_or(0);
-            self.cluster
-                .0
-                .tree_roll
-                .lock()
-                .deleted
-                .insert(key[keys::DELETED.prefix().len()..].to_owned(), time);
+            self.cluster.0.trees.update(&key[keys::DELETED.prefix().len()..], |entry| entry.deleted_ms = Some(time));
         }
         let listed = self.cluster.0.context.config();
         for (key, value) in self.meta.store().list(keys::TREE.prefix()).await? {
             let name = &key[keys::TREE.prefix().len()..];
             match decode(&value) {
                 None => {
-                    self.cluster.0.tree_roll.lock().unreadable.insert(name.to_owned());
+                    self.cluster.0.trees.update(name, |entry| entry.is_unreadable = true);
                     tracing::error!(
                         tree = name,
                         "cannot read the stored settings of a tree, which a newer version may have written; \
@@ -190,11 +149,11 @@ impl TreeCatalog<'_> {
                     self.forget_kept_tree(name).await?;
                 }
                 Some(StoredTree { kept: Some(kept), .. }) => {
-                    self.cluster.0.tree_roll.lock().kept.insert(name.to_owned());
+                    self.cluster.0.trees.set_source(name, EntrySource::Kept);
                     self.cluster.0.context.change_config(|config| config.trees.push(kept));
                 }
                 Some(StoredTree { kept: None, .. }) => {
-                    self.cluster.0.tree_roll.lock().remembered.insert(name.to_owned());
+                    self.cluster.0.trees.set_source(name, EntrySource::Remembered);
                 }
             }
         }
@@ -205,8 +164,8 @@ impl TreeCatalog<'_> {
     pub(in crate::cluster) fn unreadable_trees(self) -> Vec<HealthProblem> {
         let describe =
             |tree: &String| causes::SETTINGS_UNREADABLE.problem(ProblemSubject::of_tree(tree), &[]);
-        let trees = self.cluster.0.tree_roll.lock().unreadable.clone();
-        trees.iter().filter(|tree| self.cluster.0.source_of(tree) == TreeSource::None).map(describe).collect()
+        let trees = self.cluster.0.trees.names_where(|entry| entry.is_unreadable);
+        trees.iter().filter(|tree| self.cluster.0.trees.source_of(tree) == TreeSource::None).map(describe).collect()
     }
 
     /// Deletes a tree's stored settings, because the configuration lists it.
@@ -219,80 +178,11 @@ impl TreeCatalog<'_> {
             "the configuration lists this tree, which replaces the settings given at run time"
         );
         store(&self.meta.store(), name, &StoredTree::default()).await?;
-        let mut roll = self.cluster.0.tree_roll.lock();
-        roll.kept.remove(name);
-        roll.remembered.remove(name);
+        self.cluster.0.trees.set_source(name, EntrySource::Configuration);
         Ok(())
     }
 }
 
-impl Inner {
-    /// Names of the trees that have something stored here, or a log elsewhere.
-    pub(in crate::cluster) fn stored_trees(&self) -> Vec<String> {
-        let mut names = self.context.directory.trees_on_disk(&self.context.disk);
-        names.extend(self.logs.trees());
-        names.sort();
-        names.dedup();
-        names
-    }
-
-    /// Where a tree comes from.
-    pub(in crate::cluster) fn source_of(&self, tree: &str) -> TreeSource {
-        let roll = self.tree_roll.lock();
-        if roll.kept.contains(tree) {
-            TreeSource::Kept
-        } else if !roll.unlisted.contains(tree)
-            && self.context.config().trees.iter().any(|known| known.name == tree)
-        {
-            TreeSource::Listed
-        } else {
-            TreeSource::None
-        }
-    }
-
-    /// The bounds of a tree's log.
-    pub(in crate::cluster) fn log_bounds_of(&self, tree: &str) -> LogBounds {
-        if self.context.is_isolated {
-            // Nothing is collected, because no peer or sink can advance.
-            return LogBounds {
-                wal_retention: Duration::ZERO,
-                wal_max_bytes: 0,
-                gc_interval: Some(Duration::ZERO),
-            };
-        }
-        let (config, all) = (self.context.config(), LogBounds::new(&self.context.limits));
-        let own = config.trees.iter().find(|settings| settings.name == tree);
-        LogBounds {
-            wal_retention: own
-                .and_then(|own| own.wal_retention)
-                .map_or(all.wal_retention, |retention| retention.get()),
-            wal_max_bytes: own.and_then(|own| own.wal_max_bytes).map_or(all.wal_max_bytes, |most| most.get()),
-            gc_interval: own.and_then(|own| own.gc_interval).map(|interval| interval.get()),
-        }
-    }
-
-    /// Gives a tree its own settings for automatic snapshots and local conditions.
-    pub(in crate::cluster) fn apply_tree_settings(&self, tree: &Tree) {
-        let config = self.context.config();
-        let own = config.trees.iter().find(|settings| settings.name == tree.identity().tree.as_str());
-        tree.set_local_conditions(own.is_some_and(|own| own.local_conditions == Some(true)));
-        tree.set_snapshot_triggers(SnapshotTriggers {
-            interval: own.and_then(|own| own.snapshot_interval).map(|interval| interval.get()),
-            records: own.and_then(|own| own.snapshot_records).map(u64::from),
-        });
-    }
-
-    /// Applies the configured bounds to every log, and the other reloadable settings to its tree.
-    pub(in crate::cluster) fn bound_logs(&self) {
-        for enrolled in self.links.enrolled() {
-            self.apply_tree_settings(&enrolled.tree);
-            let wanted = self.log_bounds_of(enrolled.tree.identity().tree.as_str());
-            if enrolled.bounds.get() != wanted {
-                enrolled.bounds.set(wanted);
-            }
-        }
-    }
-}
 
 #[cfg(test)]
 mod tests {

@@ -18,6 +18,8 @@ use super::registry::{StoredTree, TreeCatalog, change_to, end_of_deletion};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::PEER;
 use crate::status::TreeSource;
+use crate::cluster::site_tree::{EntrySource, SiteTree};
+
 
 impl Cluster {
     /// Deletes a tree with its files, sinks and metadata, and returns the number of bytes that its log occupied.
@@ -46,7 +48,7 @@ impl TreeCatalog<'_> {
     async fn delete(self, name: &TreeName, force: bool) -> Result<u64, Error> {
         let _one = self.cluster.0.context.lock_settings().await?;
         let text = name.as_str();
-        if self.cluster.0.source_of(text) == TreeSource::Listed {
+        if self.cluster.0.trees.source_of(text) == TreeSource::Listed {
             let said = format!(
                 "tree {name} is listed in the configuration, which would create it again; \
                  remove it from the file, send SIGHUP, then delete it"
@@ -63,7 +65,7 @@ impl TreeCatalog<'_> {
         if !self.cluster.tree_members().iter().any(|member| member.name == text)
             && !self.is_half_deleted(text).await?
         {
-            return Err(self.cluster.no_tree(text));
+            return Err(self.cluster.0.trees.no_tree(text));
         }
         self.cluster.check_tree_has_no_slot(text)?;
         let needs = self.needs_of(name).await?;
@@ -76,19 +78,18 @@ impl TreeCatalog<'_> {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         // Nobody opens it meanwhile.
-        let _closed = self.cluster.0.opening.lock().await;
+        let _closed = self.cluster.0.trees.opening.lock().await;
         let paused = self.record_deletion(text).await?;
         self.cluster.0.context.change_config(|config| {
             config.trees.retain(|tree| tree.name != text);
             config.sinks.retain(|sink| sink.tree != text);
             config.sources.retain(|source| source.tree != text);
         });
-        let freed = match self.cluster.0.trees.remove(text) {
-            Some((_, tree)) => {
+        let freed = match self.cluster.0.trees.take_open(text) { Some(site_tree) => {
                 // A stopped writer takes no part of a batch, so other batches need not wait for the links and sinks.
-                tree.kill().await;
+                site_tree.tree.kill().await;
                 drop(paused);
-                self.end_tree(name, &tree).await?
+                self.end_tree(&site_tree).await?
             }
             None => {
                 self.cluster.0.sinks.end_all(name).await;
@@ -98,7 +99,7 @@ impl TreeCatalog<'_> {
         self.forget_deleted(text).await?;
         self.cluster.0.context.metrics.remove_tree(text);
         self.cluster.0.context.tree_metrics.replay_monitor().forget(text);
-        self.cluster.publish_trees();
+        self.cluster.0.trees.publish();
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");
         Ok(freed)
@@ -106,8 +107,8 @@ impl TreeCatalog<'_> {
 
     /// Removes a deleted tree from the registry. If it was damaged, releases what has waited for it.
     async fn forget_deleted(self, name: &str) -> Result<(), Error> {
-        let was_damaged = self.cluster.0.is_damaged(name);
-        self.cluster.0.tree_roll.lock().forget(name);
+        let was_damaged = self.cluster.0.trees.is_damaged(name);
+        self.cluster.0.trees.forget(name);
         self.cluster.0.recovery_status.forget_tree(name);
         self.cluster.forget_new_tree(name);
         if was_damaged {
@@ -134,7 +135,7 @@ impl TreeCatalog<'_> {
                 .store()
                 .commit(vec![record, MetaChange::put(keys::DELETED.of(name), now.to_string())])
                 .await?;
-            self.cluster.0.tree_roll.lock().deleted.insert(name.to_owned(), now);
+            self.cluster.0.trees.update(name, |entry| entry.deleted_ms = Some(now));
             Ok::<_, Error>(paused)
         };
         let recorded = record.await;
@@ -146,26 +147,22 @@ impl TreeCatalog<'_> {
 
     /// Returns the trees that were created by command, and that the configuration needs.
     pub(crate) fn named_trees(self) -> Vec<String> {
-        let roll = self.cluster.0.tree_roll.lock();
-        roll.named.intersection(&roll.kept).cloned().collect()
+        let kept = self.cluster.0.trees.names_from(EntrySource::Kept);
+self.cluster.0.named_trees.lock().intersection(&kept).cloned().collect()
     }
 
     /// Returns the names of the deleted trees that have not been used again.
     #[cfg(feature = "server")]
     pub(crate) fn deleted_trees(self) -> Vec<String> {
-        self.cluster.0.tree_roll.lock().deleted.keys().cloned().collect()
+        Vec::from_iter(self.cluster.0.trees.names_where(|entry| entry.deleted_ms.is_some()))
     }
 
-    /// Returns when a tree was deleted, unless its name has been used again.
-    pub(in crate::cluster) fn deleted_at(self, tree: &str) -> Option<u64> {
-        self.cluster.0.tree_roll.lock().deleted.get(tree).copied()
-    }
 
     /// Stores that the name of a deleted tree is in use again.
     pub(super) async fn forget_deletion(self, tree: &str) -> Result<(), Error> {
-        if self.deleted_at(tree).is_some() {
+        if self.cluster.0.trees.deleted_at(tree).is_some() {
             self.meta.store().commit(vec![MetaChange::delete(keys::DELETED.of(tree))]).await?;
-            self.cluster.0.tree_roll.lock().deleted.remove(tree);
+            self.cluster.0.trees.update(tree, |entry| entry.deleted_ms = None);
         }
         Ok(())
     }
@@ -175,26 +172,16 @@ impl TreeCatalog<'_> {
     }
 
     /// Stops everything that uses an open tree. Returns the size of its log in bytes.
-    async fn end_tree(self, name: &TreeName, tree: &Tree) -> Result<u64, Error> {
-        let bytes = tree.bounds().physical_bytes;
+    async fn end_tree(self, site_tree: &SiteTree) -> Result<u64, Error> {
+let (name, bytes) = (site_tree.name(), site_tree.tree.bounds().physical_bytes);
         self.cluster.0.sources.forget_tree(name);
         self.cluster.0.sinks.end_all(name).await;
         self.links.close_tree(name).await;
         self.cluster.0.context.partners.remove(name);
-        self.close_files(tree).await?;
+        self.close_files(site_tree).await?;
         Ok(bytes)
     }
 
-    /// Ends the tasks of a tree that has no links or sinks, and waits until nothing accesses its files.
-    pub(in crate::cluster) async fn close_files(self, tree: &Tree) -> Result<(), Error> {
-        tree.end_for_good().await;
-        self.cluster.0.homes.forget(tree);
-        let disk = self.cluster.0.tree_roll.lock().disks.remove(tree.identity().tree.as_str());
-        if let Some(disk) = disk {
-            self.tasks.blocking(move || disk.close()).await?;
-        }
-        Ok(())
-    }
 
     /// Removes the files of a deleted tree, then its metadata together with the record of the deletion.
     pub(in crate::cluster) async fn remove_remains(self, name: &str) -> Result<(), Error> {
@@ -211,12 +198,12 @@ impl TreeCatalog<'_> {
             );
             Error::new(ErrorKind::Unavailable, said).with_source(error)
         })?;
-        self.cluster.0.remove_log(name).await?;
+        self.cluster.0.logs.remove_log(name).await?;
         let (meta, tree) = (self.meta.store(), TreeName::new(name)?);
         self.cluster.0.context.coordinator.remove_set_aside(&tree).await?;
         tidewire_mailbox::forget(meta.as_ref(), &tree, None).await?;
-        self.cluster.0.log_ends.forget(&tree).await;
-        self.cluster.interests().forget_pending_interest(&tree);
+        // A commit of log ends that began while the tree was open must not come after the removals.
+drop(self.cluster.0.log_ends.storing.lock().await);
         // Leases stay: their numbers are never given out again.
         let mut gone = KeyFamily::removals(meta.as_ref(), &tree, None).await?;
         gone.push(end_of_deletion(meta.as_ref(), name).await?);
@@ -233,7 +220,7 @@ impl TreeCatalog<'_> {
             needs.extend(registry.consumers().into_iter().map(|known| known.name));
             return Ok(needs);
         };
-        let registry = self.links.cursors(name)?;
+        let registry = self.cluster.0.trees.cursors(name)?;
         registry.flush().await?;
         let bounds = tree.bounds();
         let all = Retention::of_consumers(registry.consumers(), tree.identity().incarnation, &bounds);
@@ -248,5 +235,23 @@ impl TreeCatalog<'_> {
         needs.sort();
         needs.dedup();
         Ok(needs)
+    }
+
+    /// Closes a drained tree that was opened only to be read or completed, and was never connected.
+    pub(in crate::cluster) async fn close_unconnected(self, tree: &Tree) -> Result<(), Error> {
+        let name = tree.identity().tree.as_str();
+        
+        if let Some(site_tree) = self.cluster.0.trees.take_open(name) {
+            self.close_files(&site_tree).await?;
+        }
+        self.cluster.0.context.metrics.remove_tree(name);
+        Ok(())
+    }
+
+    /// Ends a tree's tasks, after which nothing reaches its files any more.
+    async fn close_files(self, site_tree: &SiteTree) -> Result<(), Error> {
+        site_tree.tree.end_for_good().await;
+        let disk = site_tree.disk.clone();
+        self.tasks.blocking(move || disk.close()).await
     }
 }

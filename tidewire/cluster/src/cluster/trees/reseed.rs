@@ -40,9 +40,9 @@ impl<'a> Repairs<'a> {
     fn reseed_boxed(self, peer: &'a str, tree: Option<&'a str>) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
             let id = ClusterId::new(peer)?;
-            tree.map_or(Ok(()), |tree| self.cluster.0.check_intact(tree))?;
+            tree.map_or(Ok(()), |tree| self.cluster.0.trees.check_intact(tree))?;
             if tree.is_none() {
-                self.cluster.damage().check_no_tree_is_skipped("reseed all trees")?;
+                self.cluster.0.trees.check_no_tree_is_skipped("reseed all trees")?;
             }
             let mut trees = Vec::new();
             for found in self.cluster.trees() {

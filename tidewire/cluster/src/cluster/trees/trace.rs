@@ -93,7 +93,7 @@ impl Cluster {
     /// searched.
     async fn waiting_writes(&self, tree: &Tree, key: &[u8]) -> (Vec<(Version, WaitingWrite)>, bool) {
         let applier =
-            self.0.links.state.lock().trees.get(&tree.identity().tree).map(|known| known.applier.clone());
+            self.0.trees.applier(&tree.identity().tree);
         let queued = match applier {
             Some(applier) => applier.queued_writes(key).await,
             None => Some(Vec::new()),

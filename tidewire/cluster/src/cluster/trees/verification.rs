@@ -48,12 +48,9 @@ impl Repairs<'_> {
             let cluster = running(&cluster)?;
             cluster.links.check_reader(peer, name)?;
             cluster.links.check_read_prefixes(peer, name, keys)?;
-            cluster.check_intact(name.as_str())?;
-            let tree = cluster.trees.get(name.as_str()).map(|tree| tree.value().clone());
-            tree.ok_or_else(|| {
-                let deleted_ms = cluster.tree_roll.lock().deleted.get(name.as_str()).copied();
-                KnownLog::no_tree(&cluster.context.id, name, deleted_ms)
-            })
+            cluster.trees.check_intact(name.as_str())?;
+            let missing = || KnownLog::no_tree(&cluster.context.id, name, cluster.trees.deleted_at(name.as_str()));
+cluster.trees.find(name.as_str()).ok_or_else(missing)
         }));
     }
 }

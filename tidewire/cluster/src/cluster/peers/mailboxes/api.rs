@@ -46,7 +46,7 @@ impl Cluster {
                 return Err(Error::new(ErrorKind::Conflict, message));
             }
             if tree.is_none() {
-                self.damage().check_no_tree_is_skipped("tell which tree to resend")?;
+                self.0.trees.check_no_tree_is_skipped("tell which tree to resend")?;
             }
             let senders: Vec<(TreeName, MailboxSender)> = {
                 let state = links.mailboxes.state.lock();

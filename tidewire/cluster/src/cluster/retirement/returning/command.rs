@@ -74,7 +74,7 @@ impl<'a> RetirementDriver<'a> {
         Box::pin(async move {
             let site = ClusterId::new(id)?;
             self.check_not_retired()?;
-            self.cluster.damage().check_all_intact("complete the return of a site from here")?;
+            self.cluster.0.trees.check_all_intact("complete the return of a site from here")?;
             let is_retired = self.state.table().is_retired(&site);
             if !is_retired && site != *self.cluster.id() && !self.read_inbox().knows(&site) {
                 let message =

@@ -68,7 +68,7 @@ impl<'a> LogRetention<'a> {
     /// Retains a tree's log for its named readers, and expires those that are idle for too long.
     pub(in crate::cluster) async fn keep_readers(self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.clone();
-        let cursors = self.links.cursors(&name)?;
+        let cursors = self.cluster.0.trees.cursors(&name)?;
         let readers =
             Arc::new(Readers::open(self.cluster.0.context.meta.clone(), &name, cursors.clone()).await?);
         // The readers of the real site cannot reach an isolated one, so they must not expire there.
@@ -77,7 +77,7 @@ impl<'a> LogRetention<'a> {
         }
         let ended = TreeSeries::new(&self.cluster.0.context.metrics, [name.as_str()]).readers_fell_off;
         let keeper =
-            ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.cluster.collecting(tree) };
+            ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.cluster.0.trees.collecting(tree) };
         let stop = tree.tasks().stop_token();
         tree.tasks().spawn(format!("readers of {name}"), async move {
             loop {
@@ -112,8 +112,8 @@ impl<'a> LogRetention<'a> {
             let name = ReaderName::new(name)?;
             let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
             let tree = self.cluster.find_tree(tree).ok_or_else(nothing)?;
-            let cursors = self.links.cursors(&tree.identity().tree)?;
-            let collecting = self.cluster.collecting(&tree);
+            let cursors = self.cluster.0.trees.cursors(&tree.identity().tree)?;
+            let collecting = self.cluster.0.trees.collecting(&tree);
             let keeper = ReaderExpiry { readers: tree.readers()?, tree, cursors, collecting };
             self.cluster
                 .0

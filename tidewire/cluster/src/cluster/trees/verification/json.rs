@@ -41,7 +41,7 @@ impl Repairs<'_> {
         peer: &str,
         options: &RepairOptions,
     ) -> Result<TreeRepair, Error> {
-        let open = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.no_tree(tree))?;
+        let open = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.0.trees.no_tree(tree))?;
         let report = self.cluster.repair(tree, peer, options).await?;
         let with_outcome = |key: &KeyRepair| KeyOutcome {
             found: shown_key(&open, &key.found, key.outcome == RepairOutcome::Refused),

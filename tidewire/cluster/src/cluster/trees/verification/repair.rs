@@ -57,7 +57,7 @@ impl<'a> Repairs<'a> {
         options: &'a RepairOptions,
     ) -> BoxFuture<'a, Result<RepairReport, Error>> {
         Box::pin(async move {
-            let open: Tree = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.no_tree(tree))?;
+            let open: Tree = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.0.trees.no_tree(tree))?;
             let name = &open.identity().tree;
             let replica = self.links.replica(peer, name)?;
             let barred = self.links.check_repair_source(replica.site(), name)?;

@@ -19,22 +19,22 @@ const MAX_BYTES: usize = 16 * 1024;
 
 /// The moment from which a home accepted writes.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(super) struct HomeStart {
+pub(in crate::cluster) struct HomeStart {
     /// The time and the home.
     #[prost(message, required, tag = "1")]
-    pub(super) at: SiteTime,
+    pub(in crate::cluster) at: SiteTime,
     /// The time up to which it had the writes of each site that was retired, sealed, skipped or restored.
     #[prost(message, repeated, tag = "2")]
-    pub(super) last_writes: Vec<SiteTime>,
+    pub(in crate::cluster) last_writes: Vec<SiteTime>,
 }
 
 /// The starts that a copy has passed, oldest first. Earlier ones stay, because the next writes of a site that has
 /// rejoined would otherwise hide its late ones on a third site.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(super) struct HomeStarts {
+pub(in crate::cluster) struct HomeStarts {
     /// The record of the last start.
     #[prost(message, optional, tag = "1")]
-    pub(super) record: Option<HomeRecord>,
+    pub(in crate::cluster) record: Option<HomeRecord>,
     #[prost(message, repeated, tag = "2")]
     starts: Vec<HomeStart>,
     /// Whether older starts have been dropped.
@@ -43,20 +43,20 @@ pub(super) struct HomeStarts {
 }
 
 /// The facts about a copy that decide whether it is late.
-pub(super) struct CopyFacts<'a> {
-    pub(super) site: OriginTag,
+pub(in crate::cluster) struct CopyFacts<'a> {
+    pub(in crate::cluster) site: OriginTag,
     /// The frontier of the other origins, and the site's own last write.
-    pub(super) applied: VersionVector,
-    pub(super) reaped: Hlc,
+    pub(in crate::cluster) applied: VersionVector,
+    pub(in crate::cluster) reaped: Hlc,
     /// Returns whether the origin of a version has written an ordinary key after it.
-    pub(super) has_write_after: &'a dyn Fn(Version) -> bool,
+    pub(in crate::cluster) has_write_after: &'a dyn Fn(Version) -> bool,
 }
 
-pub(super) fn version(time: &SiteTime) -> Version {
+pub(in crate::cluster) fn version(time: &SiteTime) -> Version {
     Version { hlc: Hlc::new(time.hlc), origin: OriginTag::new(time.origin) }
 }
 
-pub(super) fn offered_bytes(offer: &str) -> Option<Vec<u8>> {
+pub(in crate::cluster) fn offered_bytes(offer: &str) -> Option<Vec<u8>> {
     STANDARD_NO_PAD
         .decode(offer.strip_prefix(HomeCheck::PREFIX)?)
         .ok()
@@ -65,7 +65,7 @@ pub(super) fn offered_bytes(offer: &str) -> Option<Vec<u8>> {
 
 impl HomeStarts {
     /// Encodes the list, followed by the takeovers if there is room for them.
-    pub(super) fn to_offer(&self, takeovers: &Takeovers) -> String {
+    pub(in crate::cluster) fn to_offer(&self, takeovers: &Takeovers) -> String {
         let mut bytes = self.encode_to_vec();
         if bytes.len() + takeovers.encoded_len() <= MAX_BYTES {
             bytes.extend(takeovers.encode_to_vec());
@@ -73,25 +73,25 @@ impl HomeStarts {
         format!("{}{}", HomeCheck::PREFIX, STANDARD_NO_PAD.encode(bytes))
     }
 
-    pub(super) fn from_offer(offer: &str) -> Option<Self> {
+    pub(in crate::cluster) fn from_offer(offer: &str) -> Option<Self> {
         let list = Self::decode(&offered_bytes(offer)?[..]).ok()?;
         list.record.as_ref().map_or(list.starts.is_empty(), HomeRecord::is_valid).then_some(list)
     }
 
     /// Compares the records first, so that a former home never displaces its heir, however often it starts.
-    pub(super) fn outranks(&self, other: &Self) -> bool {
+    pub(in crate::cluster) fn outranks(&self, other: &Self) -> bool {
         (&self.record, self.starts.last().map(|it| it.at))
             > (&other.record, other.starts.last().map(|it| it.at))
     }
 
     /// Returns whether a start would exclude no further writes, as in each move after a site was retired.
-    pub(super) fn covers(&self, record: &HomeRecord, last_writes: &[SiteTime]) -> bool {
+    pub(in crate::cluster) fn covers(&self, record: &HomeRecord, last_writes: &[SiteTime]) -> bool {
         let is_same_line = self.record.as_ref().is_some_and(|it| it.last_takeover == record.last_takeover);
         let last = self.starts.last().filter(|_| is_same_line);
         last_writes.iter().all(|write| last.is_some_and(|start| start.last_writes.contains(write)))
     }
 
-    pub(super) fn push(&mut self, record: HomeRecord, mut start: HomeStart) {
+    pub(in crate::cluster) fn push(&mut self, record: HomeRecord, mut start: HomeStart) {
         start.at.hlc = start.at.hlc.max(self.starts.last().map_or(0, |last| last.at.hlc.saturating_add(1)));
         self.record = Some(record);
         self.starts.push(start);
@@ -108,13 +108,13 @@ impl HomeStarts {
     }
 
     /// Returns the last writes that a copy with the list `behind` may have. A home that only it knows must not have written.
-    pub(super) fn last_writes_for(&self, behind: &Self) -> Vec<Version> {
+    pub(in crate::cluster) fn last_writes_for(&self, behind: &Self) -> Vec<Version> {
         let listed = self.unknown_to(behind).iter().flat_map(|start| &start.last_writes);
         listed.chain(behind.unknown_to(self).iter().map(|rival| &rival.at)).map(version).collect()
     }
 
     /// Returns whether a copy with the list `behind` must not adopt this one.
-    pub(super) fn is_late(&self, behind: &Self, copy: &CopyFacts<'_>) -> bool {
+    pub(in crate::cluster) fn is_late(&self, behind: &Self, copy: &CopyFacts<'_>) -> bool {
         let (unseen, rivals) = (self.unknown_to(behind), behind.unknown_to(self));
         for start in unseen.iter().rev() {
             let Version { hlc, origin: home } = version(&start.at);

@@ -10,7 +10,12 @@ use tidewire_core::id::{Hlc, Lsn, TreeName, TreeTag};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
+use crate::cluster::site_tree::log_end::parse_pair;
 use crate::cluster::handle::Cluster;
+use crate::cluster::site_tree::SiteTree;
+use crate::cluster::site_tree::log_end::LogEndState;
+
+
 
 /// The local batches across trees after the stored ends. They are whole unless `INTENTS` was lost in a crash.
 #[derive(Default)]
@@ -66,15 +71,15 @@ async fn note_split_batch(tree: &Tree) {
 
 impl Cluster {
     /// Finds the batches across trees after the stored end of a tree that is being opened for the first time in this run.
-    pub(in crate::cluster) async fn read_last_batches(&self, tree: &Tree) -> Result<(), Error> {
+    pub(in crate::cluster) async fn read_last_batches(&self, tree: &Tree, end: &LogEndState) -> Result<(), Error> {
         let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
         let is_searched = ends.last_batches.lock().searched.contains(&name.tag());
         if !is_searched
             && self.0.context.node.is_none()
             && tree.has_cross_tree_feature()
-            && !ends.is_shortened(name)
+            && end.shortened.is_none()
         {
-            let stored = ends.stored.lock().await.get(name).copied().flatten();
+            let stored = end.stored.flatten();
             match Box::pin(tree.partners().last_own_batches(stored.map_or(Lsn::new(0), |stored| stored.lsn)))
                 .await
             {
@@ -98,20 +103,19 @@ impl Cluster {
         if ends.last_batches.lock().expected.is_empty() {
             return;
         }
-        for tree in self.trees() {
+        for site_tree in self.0.trees.open() {
+let tree = &site_tree.tree;
             let tag = tree.identity().tree.tag();
             let Some(checked) = ends.last_batches.lock().expected.get(&tag).cloned() else { continue };
-            let lacks_part = ends.last_batches.lock().lacks_part(&tree);
-            if lacks_part && !ends.is_shortened(&tree.identity().tree) {
-                note_split_batch(&tree).await;
+            let lacks_part = ends.last_batches.lock().lacks_part(tree);
+            if lacks_part && !site_tree.is_log_shortened() {
+                note_split_batch(tree).await;
             }
             // The next round stores these ends again, without the checked batches.
-            ends.stored.lock().await.retain(|name, _| checked.iter().all(|(other, _)| *other != name.tag()));
+            let _one = ends.storing.lock().await;
+let is_checked = |partner: &SiteTree| checked.iter().any(|(other, _)| *other == partner.name().tag());
+for partner in self.0.trees.open_where(is_checked) { partner.log_end.lock().stored = None; }
         }
     }
 }
 
-pub(in crate::cluster) fn parse_pair(word: &str) -> Option<(u64, u64)> {
-    let (first, second) = word.split_once(':')?;
-    first.parse().ok().zip(second.parse().ok())
-}

@@ -10,7 +10,7 @@ use super::messages::{HomeBulletin, HomeRecord};
 
 /// What is known of another site's view of the home.
 #[derive(Clone, Debug)]
-pub(super) enum SiteVoice {
+pub(in crate::cluster) enum SiteVoice {
     /// No report has arrived since this site started.
     Unheard,
     /// The site may not read the tree, so it never learns of a home.
@@ -20,19 +20,19 @@ pub(super) enum SiteVoice {
 
 /// Another site of the tree that is neither retired nor sealed.
 #[derive(Clone, Debug)]
-pub(super) struct OtherSite {
-    pub(super) name: ClusterId,
+pub(in crate::cluster) struct OtherSite {
+    pub(in crate::cluster) name: ClusterId,
     /// Whether this site accepts its writes. Only such a site can name a home.
-    pub(super) is_writer: bool,
+    pub(in crate::cluster) is_writer: bool,
     /// Its own last write, according to its last report.
-    pub(super) last_write: Hlc,
+    pub(in crate::cluster) last_write: Hlc,
     /// The time of that report.
-    pub(super) reported_at: Hlc,
-    pub(super) voice: SiteVoice,
+    pub(in crate::cluster) reported_at: Hlc,
+    pub(in crate::cluster) voice: SiteVoice,
 }
 
 impl OtherSite {
-    pub(super) fn bulletin(&self) -> Option<&HomeBulletin> {
+    pub(in crate::cluster) fn bulletin(&self) -> Option<&HomeBulletin> {
         match &self.voice {
             SiteVoice::Bulletin(bulletin) => Some(bulletin),
             SiteVoice::Unheard | SiteVoice::Unaware => None,
@@ -42,24 +42,24 @@ impl OtherSite {
 
 /// One inquiry, and the wait for its answers.
 #[derive(Clone, Debug)]
-pub(super) struct HomeWait {
-    pub(super) inquiry: u64,
-    pub(super) began: Instant,
+pub(in crate::cluster) struct HomeWait {
+    pub(in crate::cluster) inquiry: u64,
+    pub(in crate::cluster) began: Instant,
     /// The time at which it began, or the last write of an unaware site if that is later.
     began_hlc: Hlc,
 }
 
 /// What a wait still needs.
 #[derive(Debug, Default)]
-pub(super) struct WaitNeeds {
+pub(in crate::cluster) struct WaitNeeds {
     /// The sites that have not answered.
-    pub(super) silent: Vec<ClusterId>,
+    pub(in crate::cluster) silent: Vec<ClusterId>,
     /// The origins of which another site has more writes.
-    pub(super) origins: BTreeSet<OriginTag>,
+    pub(in crate::cluster) origins: BTreeSet<OriginTag>,
 }
 
 impl HomeWait {
-    pub(super) fn begin(inquiry: u64, now: Hlc, others: &[OtherSite]) -> Self {
+    pub(in crate::cluster) fn begin(inquiry: u64, now: Hlc, others: &[OtherSite]) -> Self {
         let unaware = others.iter().filter(|site| matches!(site.voice, SiteVoice::Unaware));
         Self {
             inquiry,
@@ -69,7 +69,7 @@ impl HomeWait {
     }
 
     /// Compares the answers with this site's record, and with the writes that it has applied.
-    pub(super) fn needs(
+    pub(in crate::cluster) fn needs(
         &self,
         record: Option<&HomeRecord>,
         applied: &VersionVector,
