@@ -53,7 +53,7 @@ commands! {
         sink: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> SinkDeadLetters, "The records that the sink's destination rejected, without their contents."
-    => |site| site.list_sink_letters(&site.tree_or_that_of_sink(tree, &sink)?, &sink).await?;
+    => |site| site.parts().sinks.list_sink_letters(&site.parts().sinks.tree_or_that_of_sink(tree, &sink)?, &sink).await?;
 
     /// Get a dead letter of a sink
     GetSinkDeadLetter: Get "/v1/admin/dead-letters/{sink}/{origin}/{partition}/{offset}", Admin {
@@ -66,8 +66,8 @@ commands! {
         "The dead letter, including its contents in value_base64. The sink's exclude_fields and mask_fields \
          apply, and value_base64 is null if they cannot."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &sink)?;
-        site.show_sink_letter(&tree, &sink, &dot([origin, partition, offset])).await?
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &sink)?;
+        site.parts().sinks.show_sink_letter(&tree, &sink, &dot([origin, partition, offset])).await?
     };
 
     /// Drop a dead letter of a sink
@@ -79,8 +79,8 @@ commands! {
         tree: Option<String> = TREE_OF_SINK,
     } -> DroppedDeadLetter, "The dead letter was dropped. Its record will never be delivered."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &sink)?;
-        site.drop_sink_letter(&tree, &sink, dot([origin, partition, offset])).await?
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &sink)?;
+        site.parts().sinks.drop_sink_letter(&tree, &sink, dot([origin, partition, offset])).await?
     };
 
     /// Replay a dead letter of a sink by sending the current value of its key
@@ -92,8 +92,8 @@ commands! {
         tree: Option<String> = TREE_OF_SINK,
     } -> ReplayedDeadLetter, "The key was delivered, and the dead letter was removed."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &sink)?;
-        site.replay_sink_letter(&tree, &sink, dot([origin, partition, offset])).await?
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &sink)?;
+        site.parts().sinks.replay_sink_letter(&tree, &sink, dot([origin, partition, offset])).await?
     };
 }
 

@@ -20,7 +20,7 @@ commands! {
             .example("us-east")
             .if_missing("peer is missing; set it to the id of the site to compare with"),
     } -> TreeComparison, "The keys that differ, and how far each site had replicated."
-    => |site| site.repairs().verify_by_command(&tree, &peer).await?;
+    => |site| site.parts().repairs.verify_by_command(&tree, &peer).await?;
 
     /// Write a snapshot of a tree
     WriteSnapshot: Post "/v1/admin/trees/{tree}/snapshot", Admin, TreeScoped, IgnoresBody, ExactPath {
@@ -64,7 +64,7 @@ commands! {
     } -> TreeRepair,
         "The keys that differed, each with the outcome of its repair, and the numbers of repaired and remaining keys."
     let prefer = prefer.as_deref().map(preferred_site).transpose()?;
-    => |site| site.repairs().repair_by_command(&tree, &peer, &RepairOptions { dry_run, prefer, force }).await?;
+    => |site| site.parts().repairs.repair_by_command(&tree, &peer, &RepairOptions { dry_run, prefer, force }).await?;
 
     /// Write a backup of the running node
     WriteBackup: Post "/v1/admin/backup", Admin, IgnoresBody, ExactPath {

@@ -9,7 +9,7 @@ commands! {
     /// List the named readers
     ListReaders: Get "/v1/admin/readers", Admin {} -> ReaderList,
         "The named readers, and how much log each one retains."
-    => |site| site.retention().reader_list();
+    => |site| site.reader_list();
 
     /// Remove a named reader
     RemoveReader: Delete "/v1/admin/readers/{name}", Admin {
@@ -18,7 +18,7 @@ commands! {
             Parameter::query("Selects the tree, if several trees have a reader with this name."),
     } -> RemovedReader, "The reader was removed, and the log retained for it was released."
     => |site| {
-        let tree = site.retention().tree_or_that_of_reader(tree, &name)?;
+        let tree = site.tree_or_that_of_reader(tree, &name)?;
         let freed_bytes = site.remove_reader(&tree, &name).await?;
         RemovedReader { reader: name, tree, freed_bytes }
     };

@@ -26,8 +26,8 @@ commands! {
     ListSinkSettings: Get "/v1/admin/sink-settings", Admin {} -> AddedSinks,
         "The settings as they were given, with the names of secret files but not their contents."
     => |site| AddedSinks {
-        sinks: site.kept_sinks().await?,
-        has_members_file: site.restoration().has_members_file(),
+        sinks: site.parts().sinks.kept_sinks().await?,
+        has_members_file: site.parts().recovery.has_members_file(),
     };
 
     /// Add a sink
@@ -37,8 +37,8 @@ commands! {
         ).example(r#"{"name": "out", "tree": "orders", "type": "kafka", "brokers": "localhost:9092"}"#),
     } -> ConfiguredSink, "The sink was added. It is kept across restarts."
     => |site| {
-        let sink = site.keep_sink(settings).await?;
-        site.configured_sink(sink.tree, sink.name).await
+        let sink = site.parts().sinks.keep_sink(settings).await?;
+        site.parts().sinks.configured_sink(sink.tree, sink.name).await
     };
 
     /// Change the settings of a sink that was added by command
@@ -49,9 +49,9 @@ commands! {
             .example(r#"{"topic": "orders2"}"#),
     } -> ConfiguredSink, "The sink continues with the new settings."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
-        site.change_sink(&tree, &name, settings).await?;
-        site.configured_sink(tree, name).await
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
+        site.parts().sinks.change_sink(&tree, &name, settings).await?;
+        site.parts().sinks.configured_sink(tree, name).await
     };
 
     /// Remove a sink
@@ -60,7 +60,7 @@ commands! {
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink was removed, and the log retained for it was released."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
         AffectedSink { freed_bytes: site.remove_sink(&tree, &name).await?, sink: name, tree }
     };
 
@@ -70,7 +70,7 @@ commands! {
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink is paused until you resume it."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
         site.pause_sink(&tree, &name).await?;
         AffectedSink { sink: name, tree, freed_bytes: 0 }
     };
@@ -81,7 +81,7 @@ commands! {
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink was resumed."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
         site.resume_sink(&tree, &name).await?;
         AffectedSink { sink: name, tree, freed_bytes: 0 }
     };
@@ -92,7 +92,7 @@ commands! {
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The sink was restarted."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
         site.restart_sink(&tree, &name)?;
         AffectedSink { sink: name, tree, freed_bytes: 0 }
     };
@@ -103,7 +103,7 @@ commands! {
         tree: Option<String> = TREE_OF_SINK,
     } -> AffectedSink, "The destination was accepted. The sink resumes from its position."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
         site.accept_sink(&tree, &name).await?;
         AffectedSink { sink: name, tree, freed_bytes: 0 }
     };
@@ -116,7 +116,7 @@ commands! {
         name: String = SINK,
         tree: Option<String> = TREE_OF_SINK,
     } -> SinkTakeover, "This site owns the sink."
-    => |site| site.take_over_sink(&site.tree_or_that_of_sink(tree, &name)?, &name).await?;
+    => |site| site.take_over_sink(&site.parts().sinks.tree_or_that_of_sink(tree, &name)?, &name).await?;
 
     /// Send the current state of some keys to a sink again
     ResendToSink: Post "/v1/admin/sinks/{name}/resend", Admin {
@@ -135,7 +135,7 @@ commands! {
          or null at the end."
     let keys = selected_keys(either("key", key, key_base64)?, either("prefix", prefix, prefix_base64)?)?;
     let keys = keys_after(keys, after, after_base64)?;
-    => |site| site.resend_page(&site.tree_or_that_of_sink(tree, &name)?, &name, keys).await?;
+    => |site| site.parts().sinks.resend_page(&site.parts().sinks.tree_or_that_of_sink(tree, &name)?, &name, keys).await?;
 
     /// Skip the record at which a sink has halted
     SkipSinkRecord: Post "/v1/admin/sinks/{name}/skip", Admin {
@@ -146,7 +146,7 @@ commands! {
             .if_missing("dot is missing; set it to the record's identity, as shown in the sink's status"),
     } -> SkippedRecord, "The record was stored as a dead letter, and the sink continues after it."
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
         site.skip_sink_record(&tree, &name, &dot).await?;
         SkippedRecord { sink: name, tree, dot }
     };
@@ -161,7 +161,7 @@ commands! {
     } -> AffectedSink, "The position was reset."
     let to = parse_start(&to)?;
     => |site| {
-        let tree = site.tree_or_that_of_sink(tree, &name)?;
+        let tree = site.parts().sinks.tree_or_that_of_sink(tree, &name)?;
         site.reset_sink(&tree, &name, to).await?;
         AffectedSink { sink: name, tree, freed_bytes: 0 }
     };

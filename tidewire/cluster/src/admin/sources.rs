@@ -24,7 +24,7 @@ commands! {
         keep_slot: bool = Parameter::query("If true, leaves the replication slot to another reader, and needs no database."),
     } -> AffectedSource, "The source was removed."
     => |site| {
-        let tree = site.tree_or_that_of_source(tree, &source)?;
+        let tree = site.parts().sources.tree_or_that_of_source(tree, &source)?;
         site.remove_source(&tree, &source, keep_slot).await?;
         AffectedSource { source, tree }
     };
@@ -37,7 +37,7 @@ commands! {
         tree: Option<String> = TREE_OF_SOURCE,
     } -> AffectedSource, "The source is paused until you resume it."
     => |site| {
-        let tree = site.tree_or_that_of_source(tree, &source)?;
+        let tree = site.parts().sources.tree_or_that_of_source(tree, &source)?;
         site.pause_source(&tree, &source).await?;
         AffectedSource { source, tree }
     };
@@ -50,7 +50,7 @@ commands! {
         tree: Option<String> = TREE_OF_SOURCE,
     } -> AffectedSource, "The source was resumed."
     => |site| {
-        let tree = site.tree_or_that_of_source(tree, &source)?;
+        let tree = site.parts().sources.tree_or_that_of_source(tree, &source)?;
         site.resume_source(&tree, &source).await?;
         AffectedSource { source, tree }
     };
@@ -64,7 +64,7 @@ commands! {
         tree: Option<String> = TREE_OF_SOURCE,
     } -> AffectedSource, "The position was discarded."
     => |site| {
-        let tree = site.tree_or_that_of_source(tree, &source)?;
+        let tree = site.parts().sources.tree_or_that_of_source(tree, &source)?;
         site.reset_source(&tree, &source).await?;
         AffectedSource { source, tree }
     };
@@ -79,7 +79,7 @@ commands! {
         table: Option<String> = Parameter::query("The table to compare. The default is all tables."),
     } -> AffectedSource, "The comparison was requested."
     => |site| {
-        let tree = site.tree_or_that_of_source(tree, &source)?;
+        let tree = site.parts().sources.tree_or_that_of_source(tree, &source)?;
         site.resync_source(&tree, &source, table.as_deref()).await?;
         AffectedSource { source, tree }
     };
@@ -92,7 +92,7 @@ commands! {
         tree: Option<String> = TREE_OF_SOURCE,
     } -> SourceOwner, "This site owns the source."
     => |site| {
-        let tree = site.tree_or_that_of_source(tree, &source)?;
+        let tree = site.parts().sources.tree_or_that_of_source(tree, &source)?;
         let SourceTakeover { owner, epoch, from, waiting, .. } = site.take_over_source(&tree, &source).await?;
         SourceOwner { source, tree, owner, epoch, former_owner: from, waiting }
     };

@@ -22,14 +22,14 @@ commands! {
             .example("us-east")
             .if_missing("to is missing; set it to the site that the consumer moves to"),
     } -> ConsumerHome, "The consumer's home, and in changed whether this call has changed it."
-    => |site| site.change_consumer_home(&tree, &name, Some(&to)).await?;
+    => |site| site.parts().homes.change_consumer_home(&tree, &name, Some(&to)).await?;
 
     /// Take over a consumer whose home site has been sealed
     TakeConsumerOver: Post "/v1/admin/trees/{tree}/consumers/failover", Admin {
         tree: String = TREE,
         name: String = CONSUMER,
     } -> ConsumerHome, "The consumer's home, and in changed whether this call has changed it."
-    => |site| site.change_consumer_home(&tree, &name, None).await?;
+    => |site| site.parts().homes.change_consumer_home(&tree, &name, None).await?;
 
     /// Move streams from this site to another home site
     MoveStreams: Post "/v1/admin/trees/{tree}/streams/move", Admin {
@@ -40,8 +40,8 @@ commands! {
             .if_missing("to is missing; set it to the site that the streams move to"),
     } -> MovedStreams, "The paths of the streams and the names of the consumers that were moved."
     => |site| {
-        let moved = site.change_homes(&tree, &prefix, Some(&to)).await?;
-        site.follow_streams((&tree, &prefix, Some(&to)), moved).await?
+        let moved = site.parts().homes.change_homes(&tree, &prefix, Some(&to)).await?;
+        site.parts().homes.follow_streams((&tree, &prefix, Some(&to)), moved).await?
     };
 
     /// Take over streams whose home site has been sealed
@@ -50,8 +50,8 @@ commands! {
         prefix: String = PREFIX,
     } -> MovedStreams, "The paths of the streams and the names of the consumers that were taken over."
     => |site| {
-        let moved = site.change_homes(&tree, &prefix, None).await?;
-        site.follow_streams((&tree, &prefix, None), moved).await?
+        let moved = site.parts().homes.change_homes(&tree, &prefix, None).await?;
+        site.parts().homes.follow_streams((&tree, &prefix, None), moved).await?
     };
 
     /// List the items that were rolled back because another home took over the stream without them
@@ -61,7 +61,7 @@ commands! {
     } -> RolledBackItems,
         "The first 1,000 rolled-back items, and the number of all of them in `total`. `exists` is false if this \
          site has no such stream."
-    => |site| site.left_out_items(&tree, &path, false).await?;
+    => |site| site.parts().homes.left_out_items(&tree, &path, false).await?;
 
     /// Append each rolled-back item to the stream again, exactly once, and settle the stream's dead letters
     AppendRolledBackItems: Post "/v1/admin/trees/{tree}/streams/rolled-back", Admin {
@@ -69,7 +69,7 @@ commands! {
         path: String = STREAM,
     } -> RolledBackItems,
         "The first 1,000 items, and in `appended` the new positions of all items that this request appended."
-    => |site| site.left_out_items(&tree, &path, true).await?;
+    => |site| site.parts().homes.left_out_items(&tree, &path, true).await?;
 
     /// Stop reporting the stream's current rolled-back items in the health of this site
     DismissRolledBackItems: Delete "/v1/admin/trees/{tree}/streams/rolled-back", Admin {
@@ -79,7 +79,7 @@ commands! {
     => |site| {
         let stored = site.find_tree(&tree).map_or(path.as_str(), |tree| tree.stream_admin().stream_path(&path));
         site.dismiss_rolled_back(&tree, stored).await?;
-        site.left_out_items(&tree, &path, false).await?
+        site.parts().homes.left_out_items(&tree, &path, false).await?
     };
 }
 

@@ -20,7 +20,7 @@ commands! {
     /// List the trees
     ListTrees: Get "/v1/admin/trees", Admin {} -> TreeList, "The trees and their settings."
     => |site| {
-        let (deleted, named) = (site.catalog().deleted_trees(), site.catalog().named_trees());
+        let (deleted, named) = (site.parts().lifecycle.deleted_trees(), site.parts().lifecycle.named_trees());
         TreeList { trees: site.tree_members(), deleted, named }
     };
 
@@ -51,7 +51,7 @@ commands! {
             .example(r#"{"wal_retention": "7d"}"#),
     } -> ChangedTree, "The new settings are in effect."
     => |site| {
-        let changed = tree_with(&site.catalog().tree_settings(&tree)?, settings);
+        let changed = tree_with(&site.parts().lifecycle.tree_settings(&tree)?, settings);
         let changed = changed.map_err(|error| invalid_tree(&tree, &error))?;
         ChangedTree { tree, needs_restart: site.set_tree(changed, force).await? }
     };

@@ -1,14 +1,8 @@
-//! Connects the consumers of all trees to the site's webhook sender, its health and its traces.
-
-use std::sync::Arc;
+//! Describes the consumers of a tree for the site's health and its traces.
 
 use tidewire_core::id::ClusterId;
-use tidewire_core::tree::{
-    Consumer, ConsumerState, StreamPosition, StuckStream, Tree, WebhookAllowList, WebhookSender,
-    WebhookService,
-};
+use tidewire_core::tree::{Consumer, ConsumerState, StreamPosition, StuckStream, Tree};
 
-use super::handle::Cluster;
 use crate::status::causes::streams as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject};
 use crate::trace::{DeliveryState, DeliveryTrace};
@@ -17,25 +11,6 @@ use crate::trace::{DeliveryState, DeliveryTrace};
 const NAMED_CONSUMERS: usize = 100;
 /// The number of stuck streams of one consumer that health names.
 const NAMED_STREAMS: usize = 5;
-
-impl Cluster {
-    /// Starts to send the webhooks of all trees, including those that are opened later.
-    #[doc(hidden)]
-    pub fn send_webhooks(&self, allowed: WebhookAllowList, sender: Arc<dyn WebhookSender>) {
-        if self.0.context.is_isolated {
-            return;
-        }
-        *self.0.webhooks.lock() =
-            Some(Arc::new(WebhookService::new(allowed, sender, self.0.context.random.fork())));
-        self.trees().iter().for_each(|tree| self.start_webhooks(tree));
-    }
-
-    pub(super) fn start_webhooks(&self, tree: &Tree) {
-        if let Some(service) = &*self.0.webhooks.lock() {
-            tree.consumer_admin().serve_webhooks(service.clone());
-        }
-    }
-}
 
 /// Describes the failing webhooks and the stuck streams of a tree. These replace the vaguer problems in `stalled`.
 pub(super) fn with_stuck_consumers(tree: &Tree, mut stalled: Vec<HealthProblem>) -> Vec<HealthProblem> {

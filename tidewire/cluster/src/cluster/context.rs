@@ -17,15 +17,15 @@ use tidewire_core::meta::MetaStore;
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{CloseCause, TreeMetrics};
+use tidewire_core::tree::{CloseCause, EvictionTerms, TreeMetrics};
 use tidewire_core::wal::{CommitRunner, WalMetrics};
 use tokio::sync::MutexGuard;
 use tokio::time::{Instant, timeout};
 
 use super::directory::DataDirectory;
-use super::directory_watch::SiteFiles;
 use super::node_ownership::NodeOwnership;
 use super::redis_port::RedisPort;
+use super::site_files::SiteFiles;
 use crate::config::{ClusterConfig, TreeConfig, Types};
 
 /// How long a settings change waits for another one to finish.
@@ -123,4 +123,19 @@ impl SiteContext {
         let Some(node) = &self.node else { return Ok(()) };
         node.ownership.owner().lease().wait().await
     }
+
+    /// Refuses a new source or sink, which `added` describes, if this site's settings for eviction forbid it.
+    pub(super) fn check_eviction_allows(&self, tree: &str, added: &EvictionTerms) -> Result<(), Error> {
+        eviction_refusal(tree, self.config().eviction_terms(tree).conflict_with(added))
+    }
+
+    pub(super) fn id(&self) -> &ClusterId {
+        &self.id
+    }
+}
+
+pub(super) fn eviction_refusal(tree: &str, conflict: Option<&str>) -> Result<(), Error> {
+    conflict.map_or(Ok(()), |why| {
+        Err(Error::new(ErrorKind::Invalid, format!("tree {tree} cannot evict if {why}")))
+    })
 }

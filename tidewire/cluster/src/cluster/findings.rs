@@ -1,21 +1,20 @@
 //! [`FindingSource`]: one interface for everything that records possible losses.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tidewire_core::error::Error;
-use tidewire_core::tree::Tree;
 
-use super::handle::Cluster;
 use crate::status::HealthProblem;
 
 /// Keeps the evidence of possible losses, which health reports until they are repaired or accepted.
-pub(super) trait FindingSource: Sync {
+pub(super) trait FindingSource: Send + Sync {
     /// Describes the open findings, each with an ID of its own.
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem>;
+    fn list(&self) -> Vec<HealthProblem>;
 
     /// Durably ends one of the listed findings. Returns `false` if it has ended or occurred again since.
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a>;
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a>;
 }
 
 /// The result of [`FindingSource::accept`].
@@ -28,7 +27,5 @@ pub(super) fn revision_of(evidence: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// Returns the tree that a problem is about, if it is open.
-pub(super) fn tree_of(cluster: &Cluster, problem: &HealthProblem) -> Option<Tree> {
-    cluster.find_tree(problem.subject.tree.as_deref()?)
-}
+/// Returns the current problems of the site, for a part that has to decide by them.
+pub(super) type ProblemReader = Arc<dyn Fn() -> Vec<HealthProblem> + Send + Sync>;

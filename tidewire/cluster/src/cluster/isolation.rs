@@ -3,18 +3,13 @@
 //! This start lists what an isolated site does, so background work that is added to the ordinary start stays off here.
 //! The trees never learn who their peers are, and therefore assume that everything in them is still needed. The HTTP API
 //! refuses the admin commands that change anything.
-//!
-//! The writes of a drill must never reach the live sites. Before a tree is served in isolation, the site stores how many
-//! writes of its own the tree has. The first write then marks the directory by exceeding that number, so no crash can
-//! separate the two, and the write path needs no check.
 
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::tree::{GateReason, LogView, Tree, TreeHome};
+use tidewire_core::tree::{GateReason, Tree, TreeHome};
 
-use super::handle::Cluster;
 use super::peers::registry::PeerRegistry;
+use crate::cluster::Cluster;
 use crate::config::BackupSettings;
 
 impl Cluster {
@@ -37,12 +32,12 @@ impl Cluster {
                 config.trees.retain(|tree| is_new || stored.contains(&tree.name));
             });
             self.0.context.clock.declare_peers(Some(&[]));
-            self.catalog().open_trees(&self.0.context.config()).await?;
-            self.catalog().open_remembered_trees().await?;
-            self.complete_last_batches().await?;
-            self.guard_against_drills(&self.trees()).await?;
-            for tree in self.trees() {
-                self.enroll(&tree).await?;
+            self.0.lifecycle.open_trees(&self.0.context.config()).await?;
+            self.0.lifecycle.open_remembered_trees().await?;
+            self.0.lifecycle.complete_last_batches().await?;
+            self.0.lifecycle.guard_against_drills(&self.trees()).await?;
+            for site_tree in self.0.trees.open() {
+                self.0.lifecycle.connect_tree(&site_tree).await?;
             }
             // The file of a drill may leave out peers, but their positions in the logs still reveal them.
             let is_alone = !has_peers && links.unlisted_holders().is_empty();
@@ -51,41 +46,10 @@ impl Cluster {
                 serve_locally(&tree, is_restored, is_alone);
             }
             self.watch_directory();
-            self.watch_log_ends();
+            self.0.log_ends.watch_log_ends();
             tracing::info!("isolated: no links, mailboxes, sinks, sources, webhooks or backups will run");
             Ok(())
         })
-    }
-
-    /// In isolation, stores the number of own writes of each tree that has none stored. Otherwise fails if a tree has
-    /// more than that. Call it before the trees accept writes or are replicated.
-    pub(super) async fn guard_against_drills(&self, trees: &[Tree]) -> Result<(), Error> {
-        let (meta, mut changes) = (self.0.context.meta.clone(), Vec::new());
-        let counts = meta.list(keys::DRILL.prefix()).await?;
-        for tree in trees {
-            let name = &tree.identity().tree;
-            let (key, count) = (keys::DRILL.of(name), tree.tails().covered());
-            match counts.iter().find(|(other, _)| *other == key) {
-                None if self.0.context.is_isolated => changes.push(MetaChange::put(key, count.to_string())),
-                Some((_, before)) if !self.0.context.is_isolated => {
-                    if !String::from_utf8_lossy(before).parse().is_ok_and(|before: u64| count <= before) {
-                        let message = format!(
-                            "data_dir {} is the copy of a restore drill: tree {name} was written under --isolated, \
-                             and a normal start would send those writes to peers and sinks; start it with --isolated, \
-                             or restore the backup into a new directory",
-                            self.0.context.directory.root.display()
-                        );
-                        return Err(Error::new(ErrorKind::Refused, message));
-                    }
-                    changes.push(MetaChange::delete(key));
-                }
-                _ => {}
-            }
-        }
-        if !changes.is_empty() {
-            meta.commit(changes).await?;
-        }
-        Ok(())
     }
 }
 

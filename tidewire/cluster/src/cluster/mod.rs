@@ -6,50 +6,42 @@
 //!
 //! # Floors
 //!
-//! The modules are ordered, and each imports only from those before it:
+//! A site consists of parts, and **a part never sees the whole.** Its fields are the parts that it uses, and those are all
+//! on earlier floors:
 //!
-//! 1. The basics: `findings`, `meta_store`, `reloaded`, `owned_work`, `log_maintenance`.
-//! 2. The process and its files: `directory`, `directory_watch`, `reserve_file`, `certificates`, `redis_port`, `shutdowns`.
-//! 3. Work inside trees: `consumers`, `sagas`, `cross_tree`, `log_ends`.
-//! 4. Replication and delivery: `peers`, `homes`, `trees`, `sinks`, `sources`.
-//! 5. The site as a whole: `backup`, `retirement`, `isolation`, `reload`, `stopping`, `site`, `health`, `api`.
+//! 1. The basics: `findings`, `meta_store`, `reloaded`, `owned_work`, `log_maintenance` and `consumers`.
+//! 2. The process and its files: `directory`, `site_files`, `reserve_file`, `certificates`, `redis_port` and `node_ownership`.
+//! 3. What all parts share: `context`, `recovery_status` and `site_tree`, which has the table of trees.
+//! 4. Upkeep: `shutdowns`, `clock_upkeep`, `cross_tree` and `log_ends`.
+//! 5. Replication and delivery: `peers`, `first_catch_up`, `sinks`, `sources` and `homes`.
+//! 6. The life of a tree: `trees`.
+//! 7. Protocols of the site: `retirement`, `recovery` and `backup`.
 //!
-//! `handle` holds the state of them all, and each may name [`Cluster`] and that state. `tests/tidy` checks the order.
-//!
-//! # Parts
-//!
-//! Like a tree, a cluster hands its work to parts that borrow from it, such as `cluster.catalog()` and `cluster.repairs()`.
+//! Only `api`, `site`, `health`, `reload`, `isolation` and `stopping` may name [`Cluster`]. `tests/tidy` checks all of this.
 
-// Rustdoc lists methods in the order of their modules, so the everyday ones come first. Blank lines keep rustfmt from sorting.
-mod handle;
+// Rustdoc lists methods in the order of their modules, so the everyday ones come first.
+mod api;
 
 mod health;
 
-pub(crate) mod peers;
-
-mod sinks;
-
-pub(crate) mod trees;
-
-#[cfg(feature = "server")]
-mod api;
 #[cfg(feature = "server")]
 pub(crate) mod backup;
 pub(crate) mod certificates;
+mod clock_upkeep;
 mod consumers;
 mod context;
 mod cross_tree;
 mod directory;
-mod directory_watch;
 mod findings;
+mod first_catch_up;
 mod homes;
 mod isolation;
-mod lifecycle;
 mod log_ends;
 mod log_maintenance;
 mod meta_store;
 mod node_ownership;
 mod owned_work;
+pub(crate) mod peers;
 pub(crate) mod recovery;
 mod recovery_status;
 mod redis_port;
@@ -57,14 +49,16 @@ mod reload;
 mod reloaded;
 mod reserve_file;
 mod retirement;
-mod sagas;
 pub(crate) mod shutdowns;
+mod sinks;
 pub(crate) mod site;
+mod site_files;
 mod site_tree;
 mod sources;
 mod stopping;
+pub(crate) mod trees;
 
-pub use handle::Cluster;
+pub use api::Cluster;
 pub use reloaded::Reloaded;
 pub use sinks::SinkOptions;
 pub use site::ClusterBuilder;

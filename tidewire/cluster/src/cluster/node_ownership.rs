@@ -52,4 +52,15 @@ impl NodeOwnership {
         self.postponed.lock().clear();
         Ok(())
     }
+
+    /// Returns the metadata that a backup must contain although a node keeps it in the descriptor: the clock's ceiling.
+    #[cfg(feature = "server")]
+    pub(super) fn descriptor_entries(&self) -> Vec<(String, bytes::Bytes)> {
+        let descriptor = self.ownership.owner().descriptor();
+        let entry = |key: &str, hlc: u64| (key.to_owned(), hlc.to_le_bytes().to_vec().into());
+        vec![
+            entry(keys::CLOCK_CEILING.key(), descriptor.ceiling),
+            entry(keys::CLOCK_ACCEPTED.key(), descriptor.accepted),
+        ]
+    }
 }

@@ -12,8 +12,6 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
-use super::handle::Cluster;
-
 /// How long a takeover command waits for the new owner to start working, and how often it checks.
 const COMMAND_PATIENCE: Duration = Duration::from_secs(10);
 const CHECK_EVERY: Duration = Duration::from_millis(20);
@@ -70,22 +68,22 @@ impl OwnedItem {
 
 /// All items of one kind that run on one site at a time.
 #[async_trait]
-pub(super) trait OwnedWork: Sync {
+pub(super) trait OwnedWork: Send + Sync {
     fn kind(&self) -> WorkKind;
 
     /// Lists what `owner` owns in a tree, sorted by name. This includes items that are not configured on this site.
-    fn owned_by(&self, cluster: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error>;
+    fn owned_by(&self, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error>;
 
     /// Checks that `heir` can own items of this kind in a tree. An error refuses a retirement that would give it any.
     ///
     /// Kinds that have standbys need no check. An item for which the heir is no standby stays behind, with a warning.
-    fn check_heir(&self, _cluster: &Cluster, _tree: &Tree, _heir: &ClusterId) -> Result<(), Error> {
+    fn check_heir(&self, _tree: &Tree, _heir: &ClusterId) -> Result<(), Error> {
         Ok(())
     }
 
     /// Takes over the items of `lost` in a tree that [can move](OwnedItem::can_move_to) to this site, and returns their
     /// number. The caller must have sealed `lost`. After an error, call it again to take over the rest.
-    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error>;
+    async fn inherit(&self, tree: &Tree, lost: &ClusterId) -> Result<usize, Error>;
 }
 
 /// The time for which a takeover command waits for its sink or source. The takeover itself continues after that.

@@ -3,7 +3,7 @@
 //! A process that exits cannot be scraped, so the counters continue across restarts. A shutdown that abandons nothing
 //! normally stores nothing, which keeps a handover between nodes short.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
@@ -11,19 +11,18 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::logging::{log_at, warn_if};
 use tidewire_core::meta::{Codec, StoredValue, keys};
-use tidewire_core::tree::Tree;
 
-use super::handle::Cluster;
+use super::context::SiteContext;
 use crate::metrics::SiteSeries;
-use crate::status::{AbandonedWork, Direction, ShutdownReport};
+use crate::status::{AbandonedWork, ShutdownReport};
 
 /// What is stored about earlier shutdowns, as TOML.
 #[derive(Clone, Copy, Default, PartialEq, Deserialize, Serialize)]
 #[serde(default)]
-struct StoredShutdowns {
+pub(super) struct StoredShutdowns {
     total: AbandonedWork,
     #[serde(skip_serializing_if = "Option::is_none")]
-    last: Option<ShutdownReport>,
+    pub(super) last: Option<ShutdownReport>,
 }
 
 impl Codec for StoredShutdowns {
@@ -69,15 +68,6 @@ impl AbandonedClients {
     }
 }
 
-/// The earlier shutdowns of a site, and the counts for the next one.
-#[derive(Default)]
-pub(super) struct ShutdownHistory {
-    pub(super) clients: AbandonedClients,
-    stored: StoredValue<StoredShutdowns>,
-    /// Whether this run's shutdown has been counted. A program may call `shutdown` more than once.
-    is_counted: AtomicBool,
-}
-
 /// Logs the counts unless all are zero.
 pub fn log_abandoned(work: AbandonedWork) {
     if work != AbandonedWork::default() {
@@ -94,62 +84,54 @@ pub fn log_abandoned(work: AbandonedWork) {
     }
 }
 
-impl Cluster {
-    /// Returns what the last [`shutdown`](Self::shutdown) of this site had to abandon, or `None` if it finished
-    /// everything.
-    ///
-    /// The report is available once `shutdown` has returned, and again after the next start. A crash leaves the
-    /// previous report in place.
-    pub fn last_shutdown(&self) -> Option<ShutdownReport> {
-        self.0.shutdowns.stored.lock().last
+/// The earlier shutdowns of a site, and the counts for the next one.
+pub(crate) struct ShutdownHistory {
+    pub(super) context: Arc<SiteContext>,
+    pub(super) clients: AbandonedClients,
+    pub(super) stored: StoredValue<StoredShutdowns>,
+    /// Whether this run's shutdown has been counted. A program may call `shutdown` more than once.
+    is_counted: AtomicBool,
+}
+
+impl ShutdownHistory {
+    pub(in crate::cluster) fn new(context: &Arc<SiteContext>) -> Self {
+        Self {
+            context: context.clone(),
+            clients: AbandonedClients::default(),
+            stored: StoredValue::default(),
+            is_counted: AtomicBool::default(),
+        }
     }
 
     /// Loads the counts of earlier shutdowns into the status and the metrics.
     pub(super) async fn recall_shutdowns(&self) -> Result<(), Error> {
-        let stored = &self.0.shutdowns.stored;
-        stored.load(self.0.context.meta.clone(), keys::SHUTDOWNS.key().to_owned()).await?;
+        let stored = &self.stored;
+        stored.load(self.context.meta.clone(), keys::SHUTDOWNS.key().to_owned()).await?;
         self.add_to_counters(stored.get().total);
         Ok(())
     }
 
     fn add_to_counters(&self, work: AbandonedWork) {
-        let counters = SiteSeries::new(&self.0.context.metrics, []).abandoned;
+        let counters = SiteSeries::new(&self.context.metrics, []).abandoned;
         for (kind, count) in work.by_kind() {
             counters.with(kind).inc_by(count);
         }
     }
 
-    /// Returns the tree and name of each sink that another site delivers. Call it before the sinks stop.
-    pub(super) fn standby_sinks(&self) -> BTreeSet<(String, String)> {
-        let standbys = self.0.sinks.status().into_iter().filter(|sink| sink.state == "standby");
-        standbys.map(|sink| (sink.tree, sink.name)).collect()
-    }
-
     /// Counts, logs and stores what is left after the trees, links, sinks and client connections have stopped.
-    pub(super) async fn record_shutdown(&self, standbys: &BTreeSet<(String, String)>) {
-        let history = &self.0.shutdowns;
-        if history.is_counted.swap(true, Ordering::Relaxed) {
+    pub(super) async fn record_shutdown(&self, abandoned: AbandonedWork) {
+        if self.is_counted.swap(true, Ordering::Relaxed) {
             return;
         }
-        let links = self.0.links.status().into_iter().filter(|link| link.direction == Direction::Send);
-        let links = links.filter(|link| !self.0.links.mailboxes.is_drained(&link.id, &link.tree));
-        let mut sinks = self.0.sinks.status();
-        sinks.retain(|sink| sink.state != crate::status::REMOVED);
-        sinks.retain(|sink| !standbys.contains(&(sink.tree.clone(), sink.name.clone())));
-        let abandoned = AbandonedWork {
-            uncommitted_records: self.trees().iter().map(Tree::abandoned_records).sum(),
-            unsent_records: links.map(|link| link.lag.entries).sum(),
-            undelivered_changes: sinks.iter().map(|sink| sink.lag.entries).sum(),
-            ..history.clients.counts()
-        };
+
         log_abandoned(abandoned);
         self.add_to_counters(abandoned);
-        let (before, stopped_ms) = (*history.stored.lock(), self.0.context.clock.wall_millis());
+        let (before, stopped_ms) = (*self.stored.lock(), self.context.clock.wall_millis());
         let last =
             (abandoned != AbandonedWork::default()).then_some(ShutdownReport { stopped_ms, abandoned });
-        *history.stored.lock() = StoredShutdowns { total: before.total.plus(abandoned), last };
+        *self.stored.lock() = StoredShutdowns { total: before.total.plus(abandoned), last };
         let stored =
-            tokio::time::timeout(self.0.context.limits.commit_deadline(), history.stored.flush(Vec::new()));
+            tokio::time::timeout(self.context.limits.commit_deadline(), self.stored.flush(Vec::new()));
         let timed_out = |_| Err(Error::new(ErrorKind::Unavailable, "the metadata store does not respond"));
         if let Err(error) = stored.await.unwrap_or_else(timed_out) {
             tracing::warn!(%error, "cannot store what the shutdown abandoned; the next start will not show it");

@@ -3,6 +3,7 @@
 //! Each of them closes the trees, then the metadata, and unlocks the data directory last. The end of the runtime only
 //! closes the trees, and leaves the rest to a later shutdown or drop.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +13,10 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::{CloseCause, Tree, watch_runtime};
 use tokio::time::{Instant, timeout};
 
-use super::handle::{Cluster, Inner};
 use super::meta_store::Meta;
+use super::site::parts::Inner;
+use crate::cluster::Cluster;
+use crate::status::{AbandonedWork, Direction};
 
 /// The time that a step of a shutdown gets if earlier steps have used up the drain budget.
 const STEP_MINIMUM: Duration = Duration::from_secs(5);
@@ -113,7 +116,7 @@ impl Cluster {
             return Ok(());
         }
         let (budget, began, lone_parts) =
-            (self.0.context.limits.drain_budget(), Instant::now(), self.lone_parts());
+            (self.0.context.limits.drain_budget(), Instant::now(), self.0.batches.lone_parts());
         let left = || budget.saturating_sub(began.elapsed()).max(STEP_MINIMUM.min(budget));
         // Handlers come first, because acknowledging an item is a write.
         join_all(self.trees().iter().map(|tree| tree.consumer_admin().stop_handlers(budget))).await;
@@ -142,9 +145,9 @@ impl Cluster {
             );
             self.0.context.tasks.abort();
         }
-        self.record_shutdown(&standbys).await;
-        self.store_final_log_ends().await;
-        self.forget_lone_parts(lone_parts).await;
+        self.0.shutdowns.record_shutdown(self.abandoned_work(&standbys)).await;
+        self.0.log_ends.store_final_log_ends().await;
+        self.0.batches.forget_lone_parts(lone_parts).await;
         self.0.context.clock.close().await
     }
 
@@ -156,5 +159,26 @@ impl Cluster {
             self.0.close_trees(CloseCause::Aborted);
             self.0.release_directory().await;
         })
+    }
+
+    /// Returns the tree and name of each sink that another site delivers. Call it before the sinks stop.
+    fn standby_sinks(&self) -> BTreeSet<(String, String)> {
+        let standbys = self.0.sinks.status().into_iter().filter(|sink| sink.state == "standby");
+        standbys.map(|sink| (sink.tree, sink.name)).collect()
+    }
+
+    /// Counts the work that the shutdown leaves. `standbys` are the sinks that had nothing to deliver here.
+    fn abandoned_work(&self, standbys: &BTreeSet<(String, String)>) -> AbandonedWork {
+        let links = self.0.links.status().into_iter().filter(|link| link.direction == Direction::Send);
+        let links = links.filter(|link| !self.0.links.mailboxes.is_drained(&link.id, &link.tree));
+        let mut sinks = self.0.sinks.status();
+        sinks.retain(|sink| sink.state != crate::status::REMOVED);
+        sinks.retain(|sink| !standbys.contains(&(sink.tree.clone(), sink.name.clone())));
+        AbandonedWork {
+            uncommitted_records: self.trees().iter().map(Tree::abandoned_records).sum(),
+            unsent_records: links.map(|link| link.lag.entries).sum(),
+            undelivered_changes: sinks.iter().map(|sink| sink.lag.entries).sum(),
+            ..self.0.shutdowns.clients.counts()
+        }
     }
 }

@@ -7,9 +7,9 @@ use prost::Message;
 use tidewire_core::error::Error;
 use tidewire_core::meta::{MetaChange, keys};
 
+use super::Backups;
 use super::failures::BackupFailures;
 use crate::cluster::findings::{Accepting, FindingSource};
-use crate::cluster::handle::Cluster;
 use crate::metrics::BackupSeries;
 use crate::status::{BackupStatus, HealthProblem};
 
@@ -44,33 +44,30 @@ impl BackupOutcomes {
     }
 }
 
-/// The backups that keep failing.
-pub(in crate::cluster) struct FailingBackups;
-
-impl FindingSource for FailingBackups {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        cluster.0.backups.history.outcomes.lock().failures.problems()
+impl FindingSource for Backups {
+    fn list(&self) -> Vec<HealthProblem> {
+        self.jobs.history.outcomes.lock().failures.problems()
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
-            let history = &cluster.0.backups.history;
+            let history = &self.jobs.history;
             let _storing = history.storing.lock().await;
             let mut outcomes = history.outcomes.lock().clone();
             if !outcomes.failures.accept(&problem.id) {
                 return Ok(false);
             }
-            cluster.0.context.meta.commit(outcomes.changes()).await?;
+            self.context.meta.commit(outcomes.changes()).await?;
             *history.outcomes.lock() = outcomes;
             Ok(true)
         })
     }
 }
 
-impl Cluster {
+impl Backups {
     /// Reads the time of the last backup and the failed attempts from the metadata.
     pub(in crate::cluster) async fn recall_last_backup(&self) -> Result<(), Error> {
-        let meta = self.0.context.meta.clone();
+        let meta = self.context.meta.clone();
         let time = |text: Bytes| std::str::from_utf8(&text).ok()?.parse::<u64>().ok();
         let outcomes = BackupOutcomes {
             last_ms: meta.get(keys::LAST_BACKUP.key()).await?.and_then(time),
@@ -82,7 +79,7 @@ impl Cluster {
                 .map(BackupFailures::from_stored)
                 .unwrap_or_default(),
         };
-        *self.0.backups.history.outcomes.lock() = outcomes;
+        *self.jobs.history.outcomes.lock() = outcomes;
         Ok(())
     }
 
@@ -92,7 +89,7 @@ impl Cluster {
         name: &str,
         backup: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
-        let (history, began_ms) = (&self.0.backups.history, self.0.context.clock.wall_millis());
+        let (history, began_ms) = (&self.jobs.history, self.context.clock.wall_millis());
         let result = backup.await;
         // On a site that has never had a place for backups, only the request was wrong.
         if result.is_err() && self.backup_status().is_none() {
@@ -101,11 +98,10 @@ impl Cluster {
         let _storing = history.storing.lock().await;
         let mut outcomes = history.outcomes.lock().clone();
         if let Err(error) = &result {
-            let now_ms = self.0.context.clock.wall_millis();
+            let now_ms = self.context.clock.wall_millis();
             outcomes.failures.note_failure(name, &error.to_string(), now_ms);
             if outcomes.last_ms.is_none() {
-                let uptime_ms =
-                    u64::try_from(self.0.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
+                let uptime_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
                 outcomes.awaited_since_ms.get_or_insert(now_ms.saturating_sub(uptime_ms));
             }
         } else {
@@ -115,7 +111,7 @@ impl Cluster {
         let changes = outcomes.changes();
         *history.outcomes.lock() = outcomes;
         // This affects only what the site reports after a restart, so it does not fail the backup.
-        if let Err(error) = self.0.context.meta.commit(changes).await {
+        if let Err(error) = self.context.meta.commit(changes).await {
             tracing::warn!(%error, "cannot store the outcome of the backup");
         }
         result
@@ -123,8 +119,8 @@ impl Cluster {
 
     /// Returns `None` if the site has no place for backups, and has never made one.
     pub(in crate::cluster) fn backup_status(&self) -> Option<BackupStatus> {
-        let (config, now_ms) = (self.0.context.config(), self.0.context.clock.wall_millis());
-        let outcomes = self.0.backups.history.outcomes.lock();
+        let (config, now_ms) = (self.context.config(), self.context.clock.wall_millis());
+        let outcomes = self.jobs.history.outcomes.lock();
         let age_seconds = outcomes.last_ms.map(|began_ms| now_ms.saturating_sub(began_ms) / 1_000);
         (config.backup.dir.is_some() || config.backup.store.is_some() || age_seconds.is_some())
             .then_some(BackupStatus { age_seconds, failures: outcomes.failures.in_a_row })
@@ -132,16 +128,15 @@ impl Cluster {
 
     /// Updates the gauges about backups, if the site has a place for them.
     pub(in crate::cluster) fn show_backups(&self) {
-        let (config, history, metrics) =
-            (self.0.context.config(), &self.0.backups.history, &self.0.context.metrics);
+        let (config, history, metrics) = (self.context.config(), &self.jobs.history, &self.context.metrics);
         if config.backup.dir.is_none() && config.backup.store.is_none() {
             BackupSeries::GROUP.remove(metrics, []);
             return;
         }
         let outcomes = history.outcomes.lock();
         let seconds = match outcomes.last_ms.or(outcomes.awaited_since_ms) {
-            None => self.0.context.started.elapsed().as_secs(),
-            Some(began_ms) => self.0.context.clock.wall_millis().saturating_sub(began_ms) / 1_000,
+            None => self.context.started.elapsed().as_secs(),
+            Some(began_ms) => self.context.clock.wall_millis().saturating_sub(began_ms) / 1_000,
         };
         let series = BackupSeries::new(metrics, []);
         series.age.set(seconds);

@@ -21,11 +21,48 @@ mod store_backup;
 #[cfg(test)]
 mod store_tests;
 mod target;
+/// The part of a site that writes its backups.
+pub(crate) struct Backups {
+    context: Arc<SiteContext>,
+    trees: Arc<TreeTable>,
+    batches: Arc<Batches>,
+    first_catch_up: Arc<FirstCatchUp>,
+    recovery: Arc<Recovery>,
+    jobs: BackupJobs,
+}
+
+impl Backups {
+    pub(in crate::cluster) fn new(
+        context: &Arc<SiteContext>,
+        trees: &Arc<TreeTable>,
+        batches: &Arc<Batches>,
+        first_catch_up: &Arc<FirstCatchUp>,
+        recovery: &Arc<Recovery>,
+    ) -> Self {
+        Self {
+            context: context.clone(),
+            trees: trees.clone(),
+            batches: batches.clone(),
+            first_catch_up: first_catch_up.clone(),
+            recovery: recovery.clone(),
+            jobs: BackupJobs::default(),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests;
 mod trees;
 mod writer;
 
+use std::sync::Arc;
+
+use self::jobs::BackupJobs;
+use super::context::SiteContext;
+use super::cross_tree::Batches;
+use super::first_catch_up::FirstCatchUp;
+use super::recovery::Recovery;
+use super::site_tree::TreeTable;
 pub use {
     directory_backup::DirectoryBackup,
     list::BackupList,
@@ -34,4 +71,3 @@ pub use {
     storage::BackupSource,
     store_backup::StoreBackup,
 };
-pub(super) use {history::FailingBackups, jobs::BackupJobs};

@@ -12,51 +12,36 @@ use prost::Message;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::meta::{MetaChange, keys};
 
+use super::Backups;
 use super::coverage::TreeCoverage;
 use super::list::BackupList;
 use super::reader::{read_meta, read_small_file};
 use super::storage::BackupSource;
-use crate::cluster::handle::Cluster;
 use crate::config::TreeConfig;
 use crate::config::members::Members;
-use crate::status::causes;
+use crate::status::{HealthProblem, causes};
 
 /// The key of the mark in the metadata.
 const MARK: &str = keys::BACKUP_MARK.key();
 
-impl Cluster {
+impl Backups {
     /// Returns the mark of this data directory, and creates it for the first backup.
     pub(super) async fn backup_mark(&self) -> Result<Bytes, Error> {
-        let (_one, meta) = (self.0.backups.marking.lock().await, self.0.context.meta.clone());
+        let (_one, meta) = (self.jobs.marking.lock().await, self.context.meta.clone());
         if let Some(mark) = meta.get(MARK).await? {
             return Ok(mark);
         }
-        let mark = Bytes::from(format!("{:016x}", self.0.context.random.next_u64()));
+        let mark = Bytes::from(format!("{:016x}", self.context.random.next_u64()));
         meta.commit(vec![MetaChange::put(MARK, mark.clone())]).await?;
         Ok(mark)
-    }
-
-    /// Refuses to replace the backup at `location` while the site knows that it has lost data.
-    pub(super) fn check_nothing_is_lost(&self, location: &str) -> Result<(), Error> {
-        // A cause that only a newer release knows may be such a loss too.
-        let protects = |cause: &str| causes::find(cause).is_none_or(|cause| cause.protects_backup);
-        let mut of_data = self.problems().into_iter().filter(|problem| problem.subject.sink.is_none());
-        let loss = of_data.find(|problem| problem.cause.as_deref().is_some_and(protects));
-        let Some(loss) = loss else { return Ok(()) };
-        let message = format!(
-            "cannot replace the backup in {location}, because it may have data that this site has lost; back up \
-             under a new name, or first resolve the problem {} ({}), which `tidewire problems` describes",
-            loss.id, loss.kind
-        );
-        Err(Error::new(ErrorKind::Unavailable, message))
     }
 
     /// Also asks the peers, because this site may have lost its own record. An earlier deletion has come back with a
     /// restore, and concerned another tree of this name.
     async fn was_deleted_since(&self, tree: &str, since_ms: u64) -> Result<bool, Error> {
-        let peers = self.restoration().active_peers(&Members::default()).await?;
-        Ok(self.0.trees.deleted_at(tree) >= Some(since_ms)
-            || self.restoration().deleted_by(&peers, &TreeConfig::new(tree)).await >= Some(since_ms))
+        let peers = self.recovery.active_peers(&Members::default()).await?;
+        Ok(self.trees.deleted_at(tree) >= Some(since_ms)
+            || self.recovery.deleted_by(&peers, &TreeConfig::new(tree)).await >= Some(since_ms))
     }
 
     /// Checks that this site, whose data directory has `mark`, may replace the backup whose list is `text`.
@@ -66,7 +51,7 @@ impl Cluster {
         text: &str,
         mark: &[u8],
     ) -> Result<(), Error> {
-        let id = self.id().as_str();
+        let id = self.context.id().as_str();
         let refuse = |what: &str| {
             let message = format!(
                 "{} holds a backup of {what}, which this backup would replace; use another name or location, or \
@@ -88,17 +73,17 @@ impl Cluster {
         let is_foreign = stored(MARK).is_some_and(|other| other != mark);
         let refuse_foreign = || refuse(&format!("another data directory of a site named {id}"));
         let refuse_lacking = |tree: &str| refuse(&format!("a tree that this site lacks ({tree})"));
-        let (meta, restore_end) = (self.0.context.meta.clone(), keys::RESTORE_END.key());
+        let (meta, restore_end) = (self.context.meta.clone(), keys::RESTORE_END.key());
         if meta.get(restore_end).await?.is_none_or(|end| stored(restore_end) == Some(&end)) {
             if is_foreign {
                 return refuse_foreign();
             }
             let is_lacking =
-                |tree: &&str| self.find_tree(tree).is_none() && self.0.trees.deleted_at(tree).is_none();
+                |tree: &&str| self.trees.find(tree).is_none() && self.trees.deleted_at(tree).is_none();
             return list.trees().into_iter().find(is_lacking).map_or(Ok(()), refuse_lacking);
         }
         for name in list.trees() {
-            let Some(tree) = self.find_tree(name) else {
+            let Some(tree) = self.trees.find(name) else {
                 if self.was_deleted_since(name, list.written_ms).await? {
                     continue;
                 }
@@ -136,4 +121,19 @@ fn unless_damaged<T>(read: Result<T, Error>) -> Result<Option<T>, Error> {
         Err(error) if error.kind() == ErrorKind::Corrupt => Ok(None),
         read => read.map(Some),
     }
+}
+
+/// Refuses to replace the backup at `location` while the site knows that it has lost data.
+pub(super) fn check_nothing_is_lost(location: &str, problems: Vec<HealthProblem>) -> Result<(), Error> {
+    // A cause that only a newer release knows may be such a loss too.
+    let protects = |cause: &str| causes::find(cause).is_none_or(|cause| cause.protects_backup);
+    let mut of_data = problems.into_iter().filter(|problem| problem.subject.sink.is_none());
+    let loss = of_data.find(|problem| problem.cause.as_deref().is_some_and(protects));
+    let Some(loss) = loss else { return Ok(()) };
+    let message = format!(
+        "cannot replace the backup in {location}, because it may have data that this site has lost; back up \
+             under a new name, or first resolve the problem {} ({}), which `tidewire problems` describes",
+        loss.id, loss.kind
+    );
+    Err(Error::new(ErrorKind::Unavailable, message))
 }

@@ -20,7 +20,7 @@ use super::list::BackupList;
 use super::reader::{read_file, read_meta, unless_replaced};
 use super::storage::BackupSource;
 use super::target::{RestoreTarget, unwritable};
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, TreeConfig, ValueStorage};
 
 /// Creates a data directory from a backup. No node starts on the directory until it is complete.

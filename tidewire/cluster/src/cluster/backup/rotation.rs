@@ -3,9 +3,11 @@
 use tidewire_core::error::Error;
 use time::{Date, Month, OffsetDateTime};
 
+use super::Backups;
+use super::ownership::check_nothing_is_lost;
 use super::storage::BackupDestination;
 use crate::admin::maintenance::BackupProgress;
-use crate::cluster::handle::Cluster;
+use crate::cluster::findings::ProblemReader;
 
 /// With a nightly backup, this leaves a week to notice a mistake.
 const KEPT_BACKUPS: usize = 7;
@@ -39,9 +41,9 @@ fn next_time(now: i64, taken: &[i64]) -> i64 {
     next
 }
 
-impl Cluster {
+impl Backups {
     fn wall_seconds(&self) -> i64 {
-        i64::try_from(self.0.context.clock.wall_millis() / 1_000).unwrap_or_default()
+        i64::try_from(self.context.clock.wall_millis() / 1_000).unwrap_or_default()
     }
 
     /// Returns the name that a backup gets now, unless it is taken.
@@ -50,16 +52,16 @@ impl Cluster {
     }
 
     /// Writes a backup under a new name, and then removes those that are no longer among the last seven.
-    pub(super) async fn write_dated_backup(&self) -> Result<BackupProgress, Error> {
+    pub(super) async fn write_dated_backup(&self, problems: &ProblemReader) -> Result<BackupProgress, Error> {
         let names = self.backup_destination(&self.dated_backup_name())?.neighbour_names().await?;
         let mut times: Vec<i64> = names.iter().filter_map(|name| time_of(name)).collect();
         times.sort_unstable();
         times.dedup();
         let name = name_at(next_time(self.wall_seconds(), &times));
-        let written = self.write_backup(&name, self.backup_destination(&name)?).await;
+        let written = self.write_backup(&name, self.backup_destination(&name)?, problems).await;
         if written.is_ok() {
-            self.remove_old_backups(&times).await;
-        } else if self.0.context.config().backup.store.is_none() {
+            self.remove_old_backups(&times, problems).await;
+        } else if self.context.config().backup.store.is_none() {
             // An empty folder would pass for the newest backup. In a store, a failed commit may still take effect.
             let failed = self.backup_destination(&name)?;
             if matches!(failed.read_list().await, Ok(None)) {
@@ -70,17 +72,17 @@ impl Cluster {
     }
 
     /// `times` are those of the backups before the new one, in ascending order. The next backup retries failures.
-    async fn remove_old_backups(&self, times: &[i64]) {
+    async fn remove_old_backups(&self, times: &[i64], problems: &ProblemReader) {
         let mut kept = 1;
         for name in times.iter().rev().map(|time| name_at(*time)) {
             let Ok(backup) = self.backup_destination(&name) else { return };
             let result = if kept < KEPT_BACKUPS {
                 // Neither an interrupted backup nor one of another site in the same directory counts.
-                let line = format!("cluster {}", self.id());
+                let line = format!("cluster {}", self.context.id());
                 let is_own = |list: String| list.lines().any(|other| other == line);
                 backup.read_list().await.map(|list| kept += usize::from(list.is_some_and(is_own)))
             } else {
-                self.remove_backup(backup.as_ref()).await
+                self.remove_backup(backup.as_ref(), problems).await
             };
             if let Err(error) = result {
                 tracing::info!(path = backup.location(), reason = %error, "keeping an old backup");
@@ -89,10 +91,14 @@ impl Cluster {
     }
 
     /// Removes a backup only if the site may replace it, because it could be the last copy of some data.
-    async fn remove_backup(&self, backup: &dyn BackupDestination) -> Result<(), Error> {
+    async fn remove_backup(
+        &self,
+        backup: &dyn BackupDestination,
+        problems: &ProblemReader,
+    ) -> Result<(), Error> {
         if let Some(list) = backup.read_list().await? {
             self.check_may_replace(backup, &list, &self.backup_mark().await?).await?;
-            self.check_nothing_is_lost(&backup.location())?;
+            check_nothing_is_lost(&backup.location(), problems())?;
         }
         backup.remove().await
     }

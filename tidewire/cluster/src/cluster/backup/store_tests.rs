@@ -23,8 +23,11 @@ use tokio_util::sync::CancellationToken;
 use super::storage::{BackupDestination, PIECE_BYTES};
 use super::writer::BackupWriter;
 use super::{BackupList, StoreBackup, check, restore};
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::config::ClusterConfig;
+use crate::cluster::Cluster;
+
+
 
 fn daily(store: impl Store, seed: u64) -> StoreBackup {
     StoreBackup::new(Arc::new(store), "a", "daily", Random::from_seed(seed), CancellationToken::new())

@@ -24,8 +24,11 @@ use super::reader::read_meta;
 use super::storage::BackupDestination;
 use super::writer::BackupWriter;
 use super::{DirectoryBackup, check, restore};
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, TreeConfig};
+use crate::cluster::Cluster;
+
+
 
 fn directory(disk: Arc<dyn Disk>, path: &Path) -> DirectoryBackup {
     DirectoryBackup::new(disk, Tasks::new(Threads::Inline), path.to_owned())

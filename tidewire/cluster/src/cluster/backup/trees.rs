@@ -17,9 +17,9 @@ use tidewire_core::tree::{Tree, ValueFileCheck};
 use tidewire_core::wal::file::CopiedFile;
 use tokio::sync::OwnedMutexGuard;
 
+use super::Backups;
 use super::coverage::TreeCoverage;
 use super::writer::BackupWriter;
-use crate::cluster::handle::Cluster;
 
 /// How often a backup tries to capture the trees together. An attempt fails if the set of those trees changes during it.
 const ATTEMPTS: usize = 20;
@@ -40,11 +40,11 @@ struct CapturedTree {
     _no_trimming: OwnedMutexGuard<()>,
 }
 
-impl Cluster {
+impl Backups {
     /// Copies the files of all trees, and returns their metadata records.
     pub(super) async fn copy_trees(&self, writing: &mut BackupWriter) -> Result<TreeRecords, Error> {
         let mut records = TreeRecords::new();
-        for tree in self.trees().into_iter().filter(|tree| !tree.has_cross_tree_feature()) {
+        for tree in self.trees.all().into_iter().filter(|tree| !tree.has_cross_tree_feature()) {
             match self.capture_alone(&tree).await {
                 Ok(captured) => self.copy_tree(captured, writing, &mut records).await?,
                 Err(error) => self.skip_unless_served(&tree, error)?,
@@ -90,7 +90,7 @@ impl Cluster {
         for tree in trees {
             prepared.push((self.block_trimming(tree).await?, tree.begin_backup().await?));
         }
-        let paused = self.pause_batches("cannot back up the site").await?;
+        let paused = self.batches.pause_batches("cannot back up the site").await?;
         let identity = |tree: &Tree| (tree.identity().tree.clone(), tree.identity().incarnation);
         if !self.trees_with_batches().iter().map(identity).eq(trees.iter().map(identity)) {
             return Ok(None);
@@ -121,7 +121,7 @@ impl Cluster {
     }
 
     async fn partner_records(&self, trees: &[Tree]) -> Result<Vec<Option<Bytes>>, Error> {
-        let (meta, mut records) = (self.0.context.meta.clone(), Vec::new());
+        let (meta, mut records) = (self.context.meta.clone(), Vec::new());
         for tree in trees {
             records.push(meta.get(&keys::PARTNERS.of(tree.identity().tree.as_str())).await?);
         }
@@ -130,11 +130,11 @@ impl Cluster {
 
     /// Returns the open trees that may contain a part of a batch, sorted by name.
     fn trees_with_batches(&self) -> Vec<Tree> {
-        self.trees().into_iter().filter(Tree::has_cross_tree_feature).collect()
+        self.trees.all().into_iter().filter(Tree::has_cross_tree_feature).collect()
     }
 
     async fn block_trimming(&self, tree: &Tree) -> Result<OwnedMutexGuard<()>, Error> {
-        let consumers = self.0.trees.consumers_of(tree.identity().tree.as_str());
+        let consumers = self.trees.consumers_of(tree.identity().tree.as_str());
         Ok(consumers.ok_or_else(Error::shutting_down)?.collecting.lock_owned().await)
     }
 
@@ -149,7 +149,7 @@ impl Cluster {
         let key = keys::TREE.of(name);
         remove_files(writing, name);
         records.remove(&key);
-        let record = self.0.context.meta.get(&key).await?;
+        let record = self.context.meta.get(&key).await?;
         let mut copied = self.copy_files(tree, &captured.files, writing).await;
         if copied.is_ok() && !self.serves(tree) {
             copied = Err(Error::new(ErrorKind::NotFound, format!("tree {name} was deleted")));
@@ -197,8 +197,8 @@ impl Cluster {
     /// Whether this very tree is neither being created nor deleted. A cluster that stops serves its trees to the end.
     fn serves(&self, tree: &Tree) -> bool {
         let name = tree.identity().tree.as_str();
-        let is_stopping = self.0.context.is_stopping();
-        let found = self.find_tree(name).filter(|_| self.0.trees.consumers_of(name).is_some());
+        let is_stopping = self.context.is_stopping();
+        let found = self.trees.find(name).filter(|_| self.trees.consumers_of(name).is_some());
         is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
     }
 }

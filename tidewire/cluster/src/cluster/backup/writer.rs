@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use serde_json::Value;
 use tidewire_core::disk::read_whole;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
@@ -21,41 +21,23 @@ use xxhash_rust::xxh3::Xxh3;
 use super::directory_backup::io_error;
 use super::jobs::Assignment;
 use super::list::{BackupFile, BackupList};
+use super::ownership::check_nothing_is_lost;
 use super::reader::{check_file, unless_replaced};
 use super::storage::{BackupDestination, Piece, pieces};
-use super::{DirectoryBackup, StoreBackup};
+use super::{Backups, DirectoryBackup, StoreBackup};
 use crate::admin::maintenance::BackupProgress;
 use crate::cluster::directory::VERSION_WITH_FEATURES;
-use crate::cluster::handle::Cluster;
+use crate::cluster::findings::ProblemReader;
 
 /// How long a call waits for the result. The backup continues, and the next call waits for the same one.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
-impl Cluster {
-    /// Creates a backup called `name` under `backup.dir` or in `backup.store`. It contains every write that was
-    /// acknowledged before the call. If a backup of that name is in progress, this one starts after it.
-    ///
-    /// A later backup with the same name copies only new files, and replaces the earlier one once it is complete. If
-    /// the backup takes longer than 20 seconds, the result contains `"done": false`; call again to keep waiting.
-    /// The result of such a repeated call contains `"resumed": true`.
-    ///
-    /// # Errors
-    /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
-    /// of another site, by one with a tree that this site lacks, or by one with data that a restore or a rejoin has
-    /// not brought back,
-    /// `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
-    /// written, for example because the disk is full, or would replace one while this site knows that it has lost
-    /// data. Returns `Corrupt` if a value file is damaged. The previous backup stays intact.
-    #[doc(hidden)]
-    #[inline(never)]
-    pub fn backup<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Value, Error>> {
-        self.request_backup(Some(name)).map(|progress| Ok(serde_json::json!(progress?))).boxed()
-    }
-
+impl Backups {
     /// Like [`backup`](Self::backup). A backup without a name gets one with the date and time.
-    pub(crate) fn request_backup<'a>(
-        &'a self,
+    pub(in crate::cluster) fn request<'a>(
+        self: &'a Arc<Self>,
         name: Option<&'a str>,
+        problems: ProblemReader,
     ) -> BoxFuture<'a, Result<BackupProgress, Error>> {
         Box::pin(async move {
             // Requests without a name share one queue, so that a repeated one finds its backup.
@@ -69,19 +51,19 @@ impl Cluster {
                 Ok(destination) => destination,
                 Err(error) => return self.record_backup(&name, async { Err(error) }).await,
             };
-            let (job, assignment) = self.0.backups.assign(queue);
+            let (job, assignment) = self.jobs.assign(queue);
             let resumed = matches!(assignment, Assignment::Resume);
             if let Assignment::Run(earlier) = assignment {
-                let (cluster, job, name) = (self.clone(), job.clone(), name.clone());
-                self.0.context.tasks.spawn(format!("backup {name}"), async move {
+                let (backups, job, name) = (self.clone(), job.clone(), name.clone());
+                self.context.tasks.spawn(format!("backup {name}"), async move {
                     let path = destination.location();
                     let backup = async {
                         let written = if is_dated {
-                            cluster.write_dated_backup().boxed()
+                            backups.write_dated_backup(&problems).boxed()
                         } else {
-                            cluster.write_backup(&name, destination).boxed()
+                            backups.write_backup(&name, destination, &problems).boxed()
                         };
-                        cluster.record_backup(&name, written).await.inspect_err(|error| {
+                        backups.record_backup(&name, written).await.inspect_err(|error| {
                             tracing::error!(%path, %error, "backup failed; the previous backup is intact");
                         })
                     };
@@ -91,7 +73,7 @@ impl Cluster {
             let progress = match tokio::time::timeout(ANSWER_TIMEOUT, job.result()).await {
                 Ok(result) => result?,
                 Err(_) => {
-                    self.0.backups.expect_repeat(queue);
+                    self.jobs.expect_repeat(queue);
                     BackupProgress { name: queue.to_owned(), done: false, ..BackupProgress::default() }
                 }
             };
@@ -101,11 +83,11 @@ impl Cluster {
 
     /// Returns the place for the backup `name`. A store is reopened each time, so it uses the current credentials.
     pub(super) fn backup_destination(&self, name: &str) -> Result<Box<dyn BackupDestination>, Error> {
-        let config = self.0.context.config();
+        let config = self.context.config();
         if let Some(store) = &config.backup.store {
-            let store = self.0.context.types.open_store(&config, store)?.store;
-            let (random, stop) = (self.0.context.random.fork(), self.0.context.tasks.stop_token());
-            return Ok(Box::new(StoreBackup::new(store, self.id().as_str(), name, random, stop)));
+            let store = self.context.types.open_store(&config, store)?.store;
+            let (random, stop) = (self.context.random.fork(), self.context.tasks.stop_token());
+            return Ok(Box::new(StoreBackup::new(store, self.context.id().as_str(), name, random, stop)));
         }
         let Some(root) = &config.backup.dir else {
             let message =
@@ -113,50 +95,51 @@ impl Cluster {
             return Err(Error::new(ErrorKind::Invalid, message));
         };
         let backup =
-            DirectoryBackup::new(self.0.context.disk.clone(), self.0.context.tasks.clone(), root.join(name));
+            DirectoryBackup::new(self.context.disk.clone(), self.context.tasks.clone(), root.join(name));
         // The backup stops before the site is low on space, and so well before it refuses writes.
-        let space = &self.0.context.limits.disk;
-        Ok(Box::new(backup.sparing(self.0.context.directory.root.clone(), space.reserved() + space.margin())))
+        let space = &self.context.limits.disk;
+        Ok(Box::new(backup.sparing(self.context.directory.root.clone(), space.reserved() + space.margin())))
     }
 
     pub(super) async fn write_backup(
         &self,
         name: &str,
         mut destination: Box<dyn BackupDestination>,
+        problems: &ProblemReader,
     ) -> Result<BackupProgress, Error> {
         let (path, began) = (destination.location(), Instant::now());
-        if self.0.context.meta.get(keys::RESTORED.key()).await?.is_some() {
+        if self.context.meta.get(keys::RESTORED.key()).await?.is_some() {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
         // Without the tree, the backup could replace the last good copy of it, and would restore it as an empty tree.
-        self.0.trees.check_all_intact("back up the site")?;
-        for tree in self.trees() {
+        self.trees.check_all_intact("back up the site")?;
+        for tree in self.trees.all() {
             // On a site that has been ready, one tree that is catching up must not stop the backups of the others. The
             // backup records that the tree is incomplete.
-            if self.is_new() {
+            if self.first_catch_up.is_new() {
                 tree.admit(tidewire_core::tree::Access::Read).await?;
             }
-            if self.0.trees.provider_of(tree.identity().tree.as_str()).is_some() {
+            if self.trees.provider_of(tree.identity().tree.as_str()).is_some() {
                 tree.check_log_is_in_files().await?;
             }
         }
         let previous = destination.begin().await?;
         // A node that has lost the site may lack acknowledged writes. Checking after `begin` ensures that the list to
         // be replaced is not from a successor.
-        self.check_lease().await?;
+        self.context.check_lease().await?;
         let mark = self.backup_mark().await?;
         if let Some(text) = &previous {
             self.check_may_replace(destination.as_ref(), text, &mark).await?;
         }
         let is_replacing = previous.is_some();
-        let check_losses = || if is_replacing { self.check_nothing_is_lost(&path) } else { Ok(()) };
+        let check_losses = || if is_replacing { check_nothing_is_lost(&path, problems()) } else { Ok(()) };
         check_losses()?;
-        let mut writing = BackupWriter::new(destination, previous.as_deref(), self.0.context.tasks.clone());
-        writing.find_shareable_files(self.id().as_str()).await;
+        let mut writing = BackupWriter::new(destination, previous.as_deref(), self.context.tasks.clone());
+        writing.find_shareable_files(self.context.id().as_str()).await;
         // A peer may reveal a loss while the files are being copied.
         let finished = match self.copy_all(&mut writing).await.and_then(|()| check_losses()) {
-            Ok(()) => writing.finish(self.id().to_string(), self.0.context.clock.wall_millis()).await,
+            Ok(()) => writing.finish(self.context.id().to_string(), self.context.clock.wall_millis()).await,
             Err(error) => Err(error),
         };
         if finished.is_err() {
@@ -165,8 +148,8 @@ impl Cluster {
         let (list, copied) = (finished?, writing.copied);
         let bytes: u64 = list.files.iter().map(|file| file.bytes).sum();
         tracing::info!(%path, files = list.files.len(), bytes, copied, took = ?began.elapsed(), "backup written");
-        let mut omitted_trees = self.0.trees.stored_trees();
-        omitted_trees.retain(|tree| self.find_tree(tree).is_none());
+        let mut omitted_trees = self.trees.stored_trees();
+        omitted_trees.retain(|tree| self.trees.find(tree).is_none());
         if !omitted_trees.is_empty() {
             tracing::warn!(%path, trees = omitted_trees.join(", "), "the backup leaves out trees that are not open");
         }
@@ -184,14 +167,14 @@ impl Cluster {
     }
 
     async fn copy_all(&self, writing: &mut BackupWriter) -> Result<(), Error> {
-        let meta = self.0.context.meta.clone();
+        let meta = self.context.meta.clone();
         let mut entries = meta.list("").await?;
         entries.retain(|(key, _)| BackupRule::of(key) == BackupRule::BeforeLog);
         // Use each tree's records from the time of its copy, so that the backup never names a tree without its files.
         entries.extend(self.copy_trees(writing).await?);
         let later = meta.list("").await?.into_iter();
         entries.extend(later.filter(|(key, _)| BackupRule::of(key) == BackupRule::AfterLog));
-        entries.extend(self.descriptor_entries());
+        entries.extend(self.context.node.iter().flat_map(|node| node.descriptor_entries()));
         writing.write("META", encode_meta(&entries).into()).await?;
         writing.write("VERSION", self.restored_version()?.into()).await
     }
@@ -199,11 +182,11 @@ impl Cluster {
     /// Returns the `VERSION` file of a restored directory. Even a backup of a node with `[site]` restores to an
     /// ordinary one.
     fn restored_version(&self) -> Result<Vec<u8>, Error> {
-        if self.0.context.config().site.is_some() {
+        if self.context.config().site.is_some() {
             return Ok(format!("{VERSION_WITH_FEATURES}\n").into_bytes());
         }
-        let path = self.0.context.directory.root.join("VERSION");
-        read_whole(self.0.context.disk.as_ref(), &path)
+        let path = self.context.directory.root.join("VERSION");
+        read_whole(self.context.disk.as_ref(), &path)
             .map_err(|error| io_error("cannot be read", &path, error))
     }
 }

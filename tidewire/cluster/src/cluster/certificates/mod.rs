@@ -5,18 +5,16 @@
 //! certificate that its transport reports.
 
 #[cfg(any(feature = "grpc", feature = "server"))]
-mod sink_files;
-#[cfg(any(feature = "grpc", feature = "server"))]
 mod watch;
-#[cfg(not(any(feature = "grpc", feature = "server")))]
-mod without_tls;
 
 #[cfg(any(feature = "grpc", feature = "server"))]
 pub(super) use watch::CertificateWatch;
-#[cfg(feature = "server")]
+#[cfg(any(feature = "grpc", feature = "server"))]
 pub use watch::expiry_warning;
+
 #[cfg(not(any(feature = "grpc", feature = "server")))]
-pub(super) use without_tls::CertificateWatch;
+#[derive(Default)]
+pub(super) struct CertificateWatch {}
 
 const DAY: u64 = 24 * 3_600;
 /// How long before its expiry a certificate is reported as a health problem.

@@ -1,12 +1,25 @@
-//! Batches across trees on a site. The coordinator in `tidewire_core::cross_tree` commits them.
+//! [`Batches`]: batches across trees on a site. The coordinator in `tidewire_core::cross_tree` commits them.
 //!
-//! `batch` has the public method, `lifecycle` fits the coordinator into starts, backups and deletions, and `status`
-//! reports what batches wait for. `log_ends` finds those that a crash has split.
+//! `pauses` fits the coordinator into backups and deletions, and `status` reports what batches wait for.
 
-mod batch;
-
-mod lifecycle;
+mod pauses;
 mod status;
 
+use std::sync::Arc;
 
-pub(super) use status::{SplitBatches, long_partial_seed};
+use super::context::SiteContext;
+use super::site_tree::TreeTable;
+
+pub(super) use status::long_partial_seed;
+
+/// The part of a site that pauses batches, and reports those that are stuck or split.
+pub(crate) struct Batches {
+    context: Arc<SiteContext>,
+    trees: Arc<TreeTable>,
+}
+
+impl Batches {
+    pub(in crate::cluster) fn new(context: &Arc<SiteContext>, trees: &Arc<TreeTable>) -> Self {
+        Self { context: context.clone(), trees: trees.clone() }
+    }
+}

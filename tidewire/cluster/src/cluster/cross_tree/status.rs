@@ -1,6 +1,5 @@
 //! Describes what batches across trees are waiting for, for the status and for health.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tidewire_core::health::Facts;
@@ -8,8 +7,8 @@ use tidewire_core::id::{Hlc, OriginTag, TreeName};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
+use super::Batches;
 use crate::cluster::findings::{Accepting, FindingSource, revision_of};
-use crate::cluster::handle::Cluster;
 use crate::status::causes::losses;
 use crate::status::{HealthProblem, HeldPartStatus, ProblemSubject};
 
@@ -39,17 +38,14 @@ impl LonePart {
     }
 }
 
-/// The batches that will stay incomplete, unless their origin is admitted again.
-pub(in crate::cluster) struct SplitBatches;
-
-impl FindingSource for SplitBatches {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        cluster.lone_parts().iter().filter(|part| part.is_missing).map(LonePart::problem).collect()
+impl FindingSource for Batches {
+    fn list(&self) -> Vec<HealthProblem> {
+        self.lone_parts().iter().filter(|part| part.is_missing).map(LonePart::problem).collect()
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
-            let seen = cluster.lone_parts().into_iter().find(|part| part.problem().id == problem.id);
+            let seen = self.lone_parts().into_iter().find(|part| part.problem().id == problem.id);
             let Some(LonePart { tree, origin, partner, up_to, .. }) = seen else { return Ok(false) };
             tree.partners().forget_lone_part(origin, partner.tag(), up_to);
             tree.partners()
@@ -61,10 +57,10 @@ impl FindingSource for SplitBatches {
     }
 }
 
-impl Cluster {
+impl Batches {
     /// Describes a batch that cannot be finished, and keeps its trees from accepting writes.
     pub(in crate::cluster) fn stuck_batch(&self) -> Option<HealthProblem> {
-        let status = self.0.context.coordinator.status();
+        let status = self.context.coordinator.status();
         let (waited, error) = status.stuck?;
         let trees = status.closed_trees.iter().map(TreeName::as_str).collect::<Vec<_>>().join(", ");
         let cause = if trees.is_empty() { &losses::BATCHES_PAUSED } else { &losses::BATCH_STUCK };
@@ -74,29 +70,15 @@ impl Cluster {
 
     /// Returns the cause if `tree` is one of the trees of such a batch.
     pub(in crate::cluster) fn stuck_batch_of(&self, tree: &Tree) -> Option<String> {
-        let status = tree.has_cross_tree_feature().then(|| self.0.context.coordinator.status())?;
+        let status = tree.has_cross_tree_feature().then(|| self.context.coordinator.status())?;
         let (_, cause) = status.stuck?;
         status.closed_trees.contains(&tree.identity().tree).then(|| cause.to_string())
-    }
-
-    /// Tells each applier which peers do not have its tree. Such a peer never connects, so only the shippers find out.
-    pub(in crate::cluster) fn note_peers_without_trees(&self) {
-        let state = self.0.links.state.lock();
-        let mut peers = SmallMap::<&TreeName, BTreeSet<OriginTag>>::new();
-        for ((peer, tree), shipper) in &state.shippers {
-            if shipper.failure().is_some_and(|failure| failure.is_tree_missing()) {
-                peers.entry(tree).or_default().insert(peer.tag());
-            }
-        }
-        for (tree, enrolled) in &state.trees {
-            enrolled.applier.set_peers_without_tree(peers.remove(tree).unwrap_or_default());
-        }
     }
 
     /// Returns the trees that lack writes of `origin` which may complete batches that a seed has brought. Each has the HLC
     /// up to which it needs them.
     pub(in crate::cluster) fn trees_behind_seeds(&self, origin: OriginTag) -> SmallMap<TreeName, Hlc> {
-        let (trees, mut behind) = (self.trees(), SmallMap::<TreeName, Hlc>::new());
+        let (trees, mut behind) = (self.trees.all(), SmallMap::<TreeName, Hlc>::new());
         for seeded in &trees {
             let Some(needed) = seeded.partners().seeded_ahead().map(|ahead| ahead.get(origin)) else {
                 continue;
@@ -123,12 +105,12 @@ impl Cluster {
             let (name, origins) = (&tree.identity().tree, origins.join(", "));
             Some(losses::AWAITING_BATCHES.problem(ProblemSubject::of_tree(name), &[("origins", &origins)]))
         };
-        self.trees().iter().filter_map(describe).collect()
+        self.trees.all().iter().filter_map(describe).collect()
     }
 
     /// Returns the lone parts of all trees whose rest has arrived, or no longer can.
     pub(in crate::cluster) fn lone_parts(&self) -> Vec<LonePart> {
-        let (trees, mut parts) = (self.trees(), Vec::new());
+        let (trees, mut parts) = (self.trees.all(), Vec::new());
         for tree in &trees {
             for (origin, tag, up_to) in tree.partners().lone_parts() {
                 // The end of a restore settles these.
@@ -139,8 +121,7 @@ impl Cluster {
                 // While the site starts, some peers are not admitted yet.
                 let Some(partner) = partner.filter(|partner| partner.members().is_some()) else { continue };
                 let name = &partner.identity().tree;
-                let applier =
-                    self.0.trees.applier(name);
+                let applier = self.trees.applier(name);
                 let is_missing = partner.partners().applied_up_to(origin) < up_to;
                 // No write completes a batch that was cut on its own site.
                 if is_missing
@@ -160,15 +141,15 @@ impl Cluster {
         for part in parts.iter().filter(|part| !part.is_missing) {
             part.tree.partners().forget_lone_part(part.origin, part.partner.tag(), part.up_to);
         }
-        let trees = self.trees();
+        let trees = self.trees.all();
         let storing = futures::future::join_all(trees.iter().map(|tree| tree.partners().store_lone_parts()));
         // If this fails, the next shutdown forgets them.
-        let _stored = tokio::time::timeout(self.0.context.limits.commit_deadline(), storing).await;
+        let _stored = tokio::time::timeout(self.context.limits.commit_deadline(), storing).await;
     }
 
     /// Returns the received writes of `tree` that wait for another tree.
     pub(in crate::cluster) fn held_parts(&self, tree: &Tree) -> Vec<HeldPartStatus> {
-        let applier = self.0.trees.applier(&tree.identity().tree);
+        let applier = self.trees.applier(&tree.identity().tree);
         let statuses =
             applier.into_iter().flat_map(|applier| applier.held_parts()).map(|held| HeldPartStatus {
                 origin: tree.origin_name(held.origin),

@@ -1,36 +1,45 @@
 //! Lists the possible losses of all components, and ends the reports that an operator has accepted.
 
+use std::sync::Arc;
+
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::losses::{DroppedLetters, LostMetadata, NotedLosses};
-use crate::cluster::cross_tree::SplitBatches;
+use crate::cluster::Cluster;
 use crate::cluster::findings::FindingSource;
-use crate::cluster::handle::Cluster;
-use crate::cluster::log_ends::ShortenedLogs;
-use crate::cluster::peers::mailboxes::stranded::KeptBundles;
-use crate::cluster::recovery::old_seals::SealNotices;
-use crate::cluster::sinks::findings::SinkFindings;
-use crate::cluster::sources::SourceFindings;
-use crate::cluster::trees::rolled_back::RolledBackItems;
+use crate::cluster::site::parts::Inner;
 use crate::status::{HealthProblem, ProblemSeverity, problem_kinds};
 
 /// The sources of the losses that [`Cluster::accept_loss`] covers.
-const OF_TREES: &[&dyn FindingSource] =
-    &[&LostMetadata, &ShortenedLogs, &SplitBatches, &DroppedLetters, &NotedLosses];
-/// All other sources.
-const SOURCES: &[&dyn FindingSource] = &[
+fn of_trees(site: &Inner) -> [Arc<dyn FindingSource>; 5] {
+    [
+        Arc::new(LostMetadata(site.context.clone())),
+        site.log_ends.clone(),
+        site.batches.clone(),
+        Arc::new(DroppedLetters(site.trees.clone())),
+        Arc::new(NotedLosses(site.trees.clone())),
+    ]
+}
+
+/// Returns every component that records possible losses.
+fn all_sources(site: &Inner) -> Vec<Arc<dyn FindingSource>> {
+    let mut sources = Vec::from(of_trees(site));
     #[cfg(feature = "server")]
-    &crate::cluster::backup::FailingBackups,
-    &SealNotices,
-    &KeptBundles,
-    &RolledBackItems,
-    &SinkFindings,
-    &SourceFindings,
-];
+    sources.push(site.backups.clone());
+    let others: [Arc<dyn FindingSource>; 5] = [
+        site.recovery.clone(),
+        site.links.clone(),
+        site.rolled_back.clone(),
+        site.sinks.clone(),
+        site.sources.clone(),
+    ];
+    sources.extend(others);
+    sources
+}
 
 /// Returns the open findings of a site.
 pub(super) fn findings(cluster: &Cluster) -> Vec<HealthProblem> {
-    OF_TREES.iter().chain(SOURCES).flat_map(|source| source.list(cluster)).collect()
+    all_sources(&cluster.0).iter().flat_map(|source| source.list()).collect()
 }
 
 /// The description stays out of the log, because it may name keys.
@@ -58,9 +67,9 @@ impl Cluster {
             Error::new(ErrorKind::NotFound, message)
         };
         let problem = find(self.problems()).ok_or_else(missing)?;
-        for source in OF_TREES.iter().chain(SOURCES) {
-            if find(source.list(self)).is_some() {
-                return source.accept(self, &problem).await?.then(|| logged(problem)).ok_or_else(missing);
+        for source in all_sources(&self.0) {
+            if find(source.list()).is_some() {
+                return source.accept(&problem).await?.then(|| logged(problem)).ok_or_else(missing);
             }
         }
         // A finding that has changed just now must not pass for a standing notice.
@@ -92,15 +101,15 @@ impl Cluster {
             self.find_tree(name).ok_or_else(missing)?;
         }
         let mut accepted = Vec::new();
-        for source in OF_TREES {
+        for source in of_trees(&self.0) {
             let is_meant =
                 |problem: &HealthProblem| tree.is_none() || problem.subject.tree.as_deref() == tree;
-            for listed in source.list(self).into_iter().filter(is_meant) {
+            for listed in source.list().into_iter().filter(is_meant) {
                 // It may have occurred again, under another ID, while the previous decision was being stored.
                 let is_same =
                     |now: &HealthProblem| now.cause == listed.cause && now.subject == listed.subject;
-                if let Some(problem) = source.list(self).into_iter().find(is_same)
-                    && source.accept(self, &problem).await?
+                if let Some(problem) = source.list().into_iter().find(is_same)
+                    && source.accept(&problem).await?
                 {
                     accepted.push(logged(problem));
                 }

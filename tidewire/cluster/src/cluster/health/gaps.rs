@@ -2,7 +2,7 @@
 
 use tidewire_core::tree::{Access, GateReason, LogView, Tree};
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 
 impl Cluster {
     /// Returns the names of those reasons, as listed in `docs/reference/http.md`. Ordinary replication lag is not among them.
@@ -10,10 +10,11 @@ impl Cluster {
     #[doc(hidden)]
     pub fn gaps_of(&self, tree: &Tree) -> Vec<&'static str> {
         let (name, links) = (&tree.identity().tree, &self.0.links);
-        let (is_restoring, first_catch_up) = (LogView::is_catching_up(tree), self.first_catch_up_gap(tree));
+        let (is_restoring, first_catch_up) =
+            (LogView::is_catching_up(tree), self.0.first_catch_up.first_catch_up_gap(tree));
         let site_tree = self.0.trees.get(name.as_str());
-let refusal = site_tree.as_ref().and_then(|site_tree| site_tree.refusal());
-let is_log_behind = refusal.is_some_and(|it| it.gate_reason(tree).0 == GateReason::LogBehind);
+        let refusal = site_tree.as_ref().and_then(|site_tree| site_tree.refusal());
+        let is_log_behind = refusal.is_some_and(|it| it.gate_reason(tree).0 == GateReason::LogBehind);
         // A dump passes a closed gate, and relies on a reason from here.
         let is_closed = !tree.admits(Access::Read) && !is_restoring && !is_log_behind;
         let first_catch_up = if is_closed { Some("catching_up") } else { first_catch_up };

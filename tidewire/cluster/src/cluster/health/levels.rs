@@ -4,7 +4,7 @@ use tidewire_core::tree::ApplyTarget;
 use tokio::time::Instant;
 
 use super::stalls::STALLED_AFTER;
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::status::problem_kinds::{CATCHING_UP, DROPPING_KEYS, FINISHING_CATCH_UP, RESEEDING};
 use crate::status::{Cause, Direction, Ending, HealthProblem, PeerStatus, ProblemSeverity, causes};
 

@@ -1,18 +1,16 @@
 //! Reports the losses that trees have noted, the writes that they have dropped, and lost metadata.
 
-use futures::future::try_join3;
+use std::sync::Arc;
+
 use tidewire_core::dead_letters::DroppedWrites;
-use tidewire_core::error::Error;
 use tidewire_core::health::Finding;
 use tidewire_core::tree::{LossNotes, Tree};
 
-use crate::cluster::findings::{Accepting, FindingSource, revision_of, tree_of};
-use crate::cluster::handle::Cluster;
-use crate::cluster::log_ends::damaged_log_end;
-use crate::status::causes::{losses, self};
+use crate::cluster::context::SiteContext;
+use crate::cluster::findings::{Accepting, FindingSource, revision_of};
+use crate::cluster::site_tree::TreeTable;
+use crate::status::causes::{self, losses};
 use crate::status::{HealthProblem, ProblemSubject, problem_kinds};
-use crate::cluster::site_tree::refusal::RefusedLog;
-
 
 fn subject(tree: &Tree) -> ProblemSubject {
     ProblemSubject::of_tree(&tree.identity().tree)
@@ -28,18 +26,18 @@ fn describe(tree: &Tree, finding: &Finding) -> HealthProblem {
 }
 
 /// The findings in the registers of the trees.
-pub(super) struct NotedLosses;
+pub(super) struct NotedLosses(pub(super) Arc<TreeTable>);
 
 impl FindingSource for NotedLosses {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
+    fn list(&self) -> Vec<HealthProblem> {
         let of_tree =
             |tree: Tree| tree.loss_notes().list().into_iter().map(move |noted| describe(&tree, &noted));
-        cluster.trees().into_iter().flat_map(of_tree).collect()
+        self.0.all().into_iter().flat_map(of_tree).collect()
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
-            let Some(tree) = tree_of(cluster, problem) else { return Ok(false) };
+            let Some(tree) = self.0.tree_of(problem) else { return Ok(false) };
             let (notes, end) = (tree.loss_notes(), tree.size().log.next);
             let seen = notes.list().into_iter().find(|noted| describe(&tree, noted).id == problem.id);
             let Some(seen) = seen else { return Ok(false) };
@@ -57,20 +55,20 @@ fn describe_drops(tree: &Tree, drops: &DroppedWrites) -> Option<HealthProblem> {
 }
 
 /// The trees that lack the effect of dropped dead letters.
-pub(super) struct DroppedLetters;
+pub(super) struct DroppedLetters(pub(super) Arc<TreeTable>);
 
 impl FindingSource for DroppedLetters {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        cluster
-            .trees()
+    fn list(&self) -> Vec<HealthProblem> {
+        self.0
+            .all()
             .iter()
             .filter_map(|tree| describe_drops(tree, &tree.letters().unaccepted_drops()))
             .collect()
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
-            let Some(tree) = tree_of(cluster, problem) else { return Ok(false) };
+            let Some(tree) = self.0.tree_of(problem) else { return Ok(false) };
             let drops = tree.letters().unaccepted_drops();
             if describe_drops(&tree, &drops).is_none_or(|current| current.id != problem.id) {
                 return Ok(false);
@@ -81,40 +79,21 @@ impl FindingSource for DroppedLetters {
 }
 
 /// The adoption of trees without their metadata.
-pub(super) struct LostMetadata;
+pub(super) struct LostMetadata(pub(super) Arc<SiteContext>);
 
 impl FindingSource for LostMetadata {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        Vec::from_iter(cluster.0.context.directory.lost_metadata())
+    fn list(&self) -> Vec<HealthProblem> {
+        Vec::from_iter(self.0.directory.lost_metadata())
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, _: &'a HealthProblem) -> Accepting<'a> {
-        Box::pin(async move {
-            cluster.0.context.directory.accept_lost_metadata(cluster.0.context.meta.as_ref()).await
-        })
+    fn accept<'a>(&'a self, _: &'a HealthProblem) -> Accepting<'a> {
+        Box::pin(async move { self.0.directory.accept_lost_metadata(self.0.meta.as_ref()).await })
     }
 }
 
 /// Returns a problem while the program relies on an observer that is no longer called.
 pub(super) fn panicked_observer(tree: &Tree) -> Option<HealthProblem> {
     tree.has_panicked_observer().then(|| losses::OBSERVER_PANICKED.problem(subject(tree), &[]))
-}
-
-impl Cluster {
-    /// Reports and removes the site's unreadable entries about a tree that is being opened. The tree checks its own.
-    pub(in crate::cluster) async fn discard_damaged_records(&self, tree: &Tree) -> Result<(), Error> {
-        let (meta, name) = (self.0.context.meta.clone(), &tree.identity().tree);
-        let (mailboxes, end, refusal) = try_join3(
-            tidewire_mailbox::damaged_keys(meta.as_ref(), name),
-            damaged_log_end(meta.as_ref(), name),
-            RefusedLog::damaged_key(meta.as_ref(), name),
-        )
-        .await?;
-        for key in mailboxes.into_iter().chain(end).chain(refusal) {
-            tree.loss_notes().discard_damaged(&key).await;
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]
@@ -130,6 +109,7 @@ mod tests {
     use tidewire_core::transport::MemNetwork;
 
     use super::*;
+    use crate::cluster::Cluster;
     use crate::config::ClusterConfig;
     use crate::status::ProblemKind;
 

@@ -1,6 +1,6 @@
 //! Shows a site's health in its metrics, so that one alert covers every kind of problem.
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::metrics::SiteSeries;
 use crate::status::{Health, HealthState, problem_kinds};
 

@@ -2,6 +2,10 @@
 
 mod absences;
 mod acceptance;
+#[cfg(any(feature = "grpc", feature = "server"))]
+mod certificates;
+#[cfg(not(any(feature = "grpc", feature = "server")))]
+mod certificates_without_tls;
 #[cfg(feature = "server")]
 mod gaps;
 mod levels;
@@ -25,13 +29,13 @@ use tidewire_core::wal::LogState;
 use self::recreated_logs::RecreatedLogs;
 use self::stall_timers::StallTimers;
 use super::consumers::paused_consumers;
-use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
 use super::peers::link_status::link_subject;
 use super::peers::site_links::{LinksByTree, links_by_tree};
 use super::site::{Tenure, panicked_tasks};
-use super::trees::gauges::dead_letters_by_origin;
+use super::trees::gauges::{dead_letters_by_origin, tree_letters_problem};
 use super::trees::stability::{sites_without_report, stable_status};
+use crate::cluster::Cluster;
 use crate::status::problem_starts::ProblemStarts;
 use crate::status::{
     Cause, DeadStatus, Health, HealthProblem, ListenStatus, LogStatus, PeerState, PeerStatus,
@@ -46,8 +50,6 @@ pub(super) struct HealthMemory {
     reload_problems: Mutex<Vec<HealthProblem>>,
     problem_starts: ProblemStarts,
     pub(super) notices: notices::AcknowledgedNotices,
-    /// The reports of streams with rolled-back items.
-    pub(super) rolled_back: Mutex<Vec<HealthProblem>>,
     stall_timers: Mutex<StallTimers<stalls::Delivery>>,
     /// The progress of the work that notices describe, by their kind and subject.
     notice_timers: Mutex<StallTimers<(String, ProblemSubject)>>,
@@ -61,7 +63,7 @@ impl Cluster {
         let problems = RecreatedLogs::of(self, &peers).replace_consequences(problems);
         let redis = self.0.context.redis.lock().clone();
         #[cfg(feature = "server")]
-        let (backup, latency) = (self.backup_status(), self.0.latencies.status());
+        let (backup, latency) = (self.0.backups.backup_status(), self.0.latencies.status());
         #[cfg(not(feature = "server"))]
         let (backup, latency) = (None, BTreeMap::new());
         Status {
@@ -90,9 +92,9 @@ impl Cluster {
             clock_ms: Some(self.0.context.wall.now_millis()),
             joined_peers: self.0.links.joined_peers(),
             // An isolated site only stands in for the homes.
-            homes: if self.0.context.is_isolated { Default::default() } else { self.0.homes.statuses(self) },
-            evicting_sites: self.eviction().evicting_sites(),
-            sink_streams: self.sink_streams(),
+            homes: if self.0.context.is_isolated { Default::default() } else { self.0.homes.statuses() },
+            evicting_sites: self.0.eviction.evicting_sites(),
+            sink_streams: self.0.sinks.sink_streams(),
             values: self.value_statuses(),
             memory: crate::memory::status(&self.0.context.limits.memory),
             backup,
@@ -184,19 +186,19 @@ impl Cluster {
         let find_all = || {
             let of_node = self.0.tenure.iter().flat_map(Tenure::problems).collect();
             let mut problems = self.serving_problems(links, of_node);
-            problems.extend(self.retention().disk_problems(false));
-            problems.extend(self.retention().alarms());
+            problems.extend(self.0.retention.disk_problems(false));
+            problems.extend(self.0.retention.alarms());
             problems.extend(self.certificate_troubles());
-            problems.extend(self.damage().damage_problems());
-            problems.extend(self.catalog().unreadable_trees());
+            problems.extend(self.0.lifecycle.damage_problems());
+            problems.extend(self.0.lifecycle.unreadable_trees());
             problems.extend(self.trees().iter().filter_map(losses::panicked_observer));
             problems.extend(self.value_problems());
             problems.extend(acceptance::findings(self));
             problems.extend(unchecked_sites::unchecked_sites(&self.trees()));
-            problems.extend(self.interests().unapplied_interests());
+            problems.extend(self.0.interests.unapplied_interests());
             problems.extend(self.0.health.reload_problems.lock().clone());
             problems.extend(self.0.retirements.health_problems());
-            problems.extend(self.0.homes.problems(self));
+            problems.extend(self.0.homes.problems());
             problems.extend(self.0.links.transports.damage_problems());
             problems.extend(links.iter().filter_map(refused_link));
             problems.extend(self.0.links.refused_origins());
@@ -215,7 +217,7 @@ impl Cluster {
             problems.extend(sources.iter().filter_map(source_problem));
             problems.extend(self.0.sources.notices());
             problems.extend(self.trees().iter().flat_map(paused_consumers));
-            problems.extend(self.repairs().comparison_problems());
+            problems.extend(self.0.repairs.comparison_problems());
             let redis = self.0.context.redis.lock().clone();
             problems.extend(redis.iter().flat_map(|port| (port.notices)()));
             // These come from the background loops of the site and of all its trees.
@@ -240,11 +242,11 @@ impl Cluster {
         if !self.0.context.is_isolated {
             problems.extend(self.0.recovery_status.restore_problems());
         }
-        problems.extend(self.refused_log_problems());
-        problems.extend(self.repairs().seeding());
-        problems.extend(self.incomplete_batches());
-        problems.extend(self.first_catch_up_problems());
-        problems.extend(self.interests().dropping());
+        problems.extend(self.0.recovery.refused_log_problems());
+        problems.extend(self.0.repairs.seeding());
+        problems.extend(self.0.batches.incomplete_batches());
+        problems.extend(self.0.first_catch_up.first_catch_up_problems());
+        problems.extend(self.0.interests.dropping());
         levels::degrade_stuck_work(self, links, &mut problems);
         problems
     }
@@ -270,8 +272,8 @@ impl Cluster {
             tree.disk_space().is_full() && tree.failure().is_some_and(|error| error.is_disk_full())
         };
         problems.extend(self.trees().iter().filter(|tree| !is_explained(tree)).filter_map(failing_log));
-        problems.extend(self.retention().disk_problems(true));
-        problems.extend(self.stuck_batch());
+        problems.extend(self.0.retention.disk_problems(true));
+        problems.extend(self.0.batches.stuck_batch());
         problems.extend(memory.refuses(0).map(|error| self.full_memory_problem(&error)));
         problems.extend(self.0.recovery_status.own_retirement());
         problems.extend(panicked_tasks(&self.0.context.tasks, &ProblemSubject::site()));
@@ -301,9 +303,9 @@ impl Cluster {
                 physical_bytes: size.log.physical_bytes,
                 saturation: tree.saturation(),
                 provider: self.0.trees.provider_of(tree.identity().tree.as_str()),
-                pinned_by: self.retention().pinned_by(tree),
-                falls_off: self.retention().fall_offs(tree),
-                collector_off: self.retention().is_collector_off(tree),
+                pinned_by: self.0.retention.pinned_by(tree),
+                falls_off: self.0.retention.fall_offs(tree),
+                collector_off: self.0.retention.is_collector_off(tree),
             },
             dead: dead_status(tree, size.graves),
             snapshot: tree.last_snapshot().map(|last| SnapshotStatus {
@@ -313,17 +315,18 @@ impl Cluster {
                 age_seconds: self.0.context.clock.wall_millis().saturating_sub(last.written_ms) / 1_000,
             }),
             waiting: self.0.links.waiting(&tree.identity().tree),
-            held_parts: self.held_parts(tree),
+            held_parts: self.0.batches.held_parts(tree),
             partially_seeded: by_origin(tree, &tree.partially_seeded().unwrap_or_default()),
-            stuck_batch: self.stuck_batch_of(tree),
+            stuck_batch: self.0.batches.stuck_batch_of(tree),
             open_sagas: tree.open_saga_count(),
             sagas: SagaStatus::of_tree(tree),
-            readers: self.retention().reader_statuses(tree),
+            readers: self.0.retention.reader_statuses(tree),
             consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),
-            dead_letters_reason: self.tree_letters_problem(tree).map(|problem| problem.to_string()),
-            remote_links: self.remote_links(tree, links),
-            comparisons: self.0.comparisons.status(&tree.identity().tree),
+            dead_letters_reason: tree_letters_problem(&self.0.context, tree)
+                .map(|problem| problem.to_string()),
+            remote_links: self.0.links.remote_links(tree, links),
+            comparisons: self.0.repairs.comparisons.status(&tree.identity().tree),
         }
     }
 }

@@ -9,7 +9,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::refusal::RefusalCause;
 use tidewire_core::tree::LogView;
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::status::causes::links as causes;
 use crate::status::{
     Cause, Direction, HealthProblem, PeerStatus, ProblemSeverity, ProblemSubject, problem_kinds as kinds,
@@ -83,8 +83,12 @@ impl RecreatedLogs {
             *(if link.direction == Direction::Send { there } else { here }) = true;
         }
         let mut found = Self(Vec::new());
-        for problem in
-            cluster.refused_log_problems().iter().filter(|problem| problem.is(kinds::LOG_RECREATED))
+        for problem in cluster
+            .0
+            .recovery
+            .refused_log_problems()
+            .iter()
+            .filter(|problem| problem.is(kinds::LOG_RECREATED))
         {
             let ProblemSubject { tree: Some(tree), peer: Some(peer), .. } = &problem.subject else {
                 continue;

@@ -8,17 +8,18 @@ use std::time::Duration;
 
 use tidewire_applier::LongWait;
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
-use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
-use tokio::time::{Instant, sleep};
+use tidewire_core::tree::{ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
+use tokio::time::Instant;
 
 use super::absences::Absences;
 use super::outages::PeerOutages;
 use super::recreated_logs::RecreatedLogs;
+use crate::cluster::Cluster;
 use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
-use crate::cluster::handle::Cluster;
 use crate::cluster::peers::link_status::link_subject;
 use crate::cluster::sinks::status::sink_letters_problem;
+use crate::cluster::trees::gauges::tree_letters_problem;
 use crate::record_text::records;
 use crate::status::{
     Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject, REMOVED, SinkStatus, causes,
@@ -26,8 +27,6 @@ use crate::status::{
 
 /// The time between two samples.
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
-/// The time between two checks whether the clock is trusted.
-const CLOCK_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// How long work may make no progress before it is reported. This leaves time for sampling and for delayed
 /// acknowledgements, so that every stall is reported within a minute.
 pub(super) const STALLED_AFTER: Duration = Duration::from_secs(30);
@@ -57,68 +56,29 @@ pub(in crate::cluster) enum Delivery {
 impl Cluster {
     /// Starts the tasks that sample progress and that look after the clock.
     pub(in crate::cluster) fn watch_progress(&self) {
-        self.watch_rolled_back_items();
-        let (inner, clock) = (Arc::downgrade(&self.0), self.0.context.clock.clone());
-        let sampling = async move {
+        let (inner, mut rounds) =
+            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(SAMPLE_EVERY));
+        self.0.context.tasks.spawn_until_stopped("progress watch", async move {
             let mut outages = PeerOutages::default();
-            loop {
-                sleep(SAMPLE_EVERY).await;
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
                 let links = cluster.0.links.status();
                 outages.observe(
                     &links,
                     &Absences::among(&links, &cluster.0.links),
                     &RecreatedLogs::of(&cluster, &links),
                 );
-                cluster.0.links.retry_created_trees(&links);
-                cluster.report_links(&links);
-                cluster.0.links.report_mailbox_delays();
-                cluster.repairs().release_unneeded_seeds(&links);
-                cluster.note_peers_without_trees();
                 // This samples the positions, and notes when each problem begins and ends.
                 cluster.problems_by_tree();
             }
-        };
-        let site = Arc::downgrade(&self.0);
-        let remembering = async move {
-            loop {
-                sleep(SAMPLE_EVERY).await;
-                let Some(cluster) = site.upgrade().map(Cluster) else { return };
-                cluster.0.health.notices.forget_ended(cluster.0.context.meta.as_ref()).await;
-                let held = cluster.held_writes();
-                // The next round tries again. Until then, a restart only delays a warning.
-                let _best_effort = cluster.0.links.note_held_logs(&held).await;
-            }
-        };
-        let renewing = async move {
-            loop {
-                sleep(SAMPLE_EVERY).await;
-                clock.retry_renewal().await;
-            }
-        };
-        let confirming = self.confirm_clock();
-        self.0.context.tasks.spawn_until_stopped("progress watch", async move {
-            tokio::select! { biased;
-                () = sampling => {}
-                () = remembering => {}
-                () = renewing => {}
-                () = confirming => {}
+        });
+        // This loop writes to the metadata, which must not hold up the other.
+        let (inner, mut rounds) =
+            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(SAMPLE_EVERY));
+        self.0.context.tasks.spawn_until_stopped("ended notices", async move {
+            while let Some(site) = rounds.next_round_with(&inner).await {
+                site.health.notices.forget_ended(site.context.meta.as_ref()).await;
             }
         });
-    }
-
-    /// Asks the peers for their time while the clock is distrusted, because writes fail until one of them confirms it.
-    fn confirm_clock(&self) -> impl Future<Output = ()> + use<> {
-        let site = Arc::downgrade(&self.0);
-        async move {
-            loop {
-                sleep(CLOCK_CHECK_EVERY).await;
-                let Some(cluster) = site.upgrade().map(Cluster) else { return };
-                if cluster.0.context.clock.doubt().is_some() {
-                    cluster.trees().iter().for_each(|tree| tree.reports().freshness().request());
-                }
-            }
-        }
     }
 
     /// Takes a sample, and returns a health problem for everything that is stalled.
@@ -130,9 +90,9 @@ impl Cluster {
         let (mut problems, absences) = (Vec::new(), Absences::among(links, &self.0.links));
         for tree in self.trees() {
             problems.extend(failing_consumers(&tree));
-            problems.extend(self.stranded_consumers(&tree));
-            problems.extend(self.stranded_streams(&tree));
-            problems.extend(self.unrenewed_stream(&tree));
+            problems.extend(self.0.homes.stranded_consumers(&tree));
+            problems.extend(self.0.homes.stranded_streams(&tree));
+            problems.extend(self.0.homes.unrenewed_stream(&tree));
             problems.extend(stalled_writer(&tree));
             problems.extend(stalled_snapshot(&tree));
             problems.extend(stalled_load(&tree));
@@ -147,7 +107,7 @@ impl Cluster {
         }
         problems.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
         problems.extend(sinks.iter().filter_map(|sink| self.slowed_sink(sink)));
-        problems.extend(self.sinks_without_sites(links));
+        problems.extend(self.0.sinks.sinks_without_sites(links));
         problems.extend(self.0.links.silent_mailbox_peers(links));
         problems.extend(self.stalled_deliveries(links, sinks, &absences));
         problems
@@ -174,7 +134,7 @@ impl Cluster {
         let sink_positions = sinks
             .iter()
             .map(|sink| (Delivery::Sink(sink.tree.clone(), sink.name.clone()), self.sink_progress(sink)));
-        let held = self.held_writes();
+        let held = self.0.links.held_writes();
         let held_positions = held.iter().map(|(tree, writes)| {
             (
                 Delivery::Origin(tree.identity().tree.to_string(), writes.origin.clone()),
@@ -185,7 +145,7 @@ impl Cluster {
             self.trees().into_iter().filter(|tree| tree.partially_seeded().is_some()).collect();
         let ahead_positions =
             ahead.iter().map(|tree| (Delivery::PartialSeed(tree.identity().tree.to_string()), 0));
-        let gaps = self.retirement().sealed_gaps();
+        let gaps = self.0.retirements.sealed_gaps();
         let mut positions: Vec<_> =
             link_positions.chain(sink_positions).chain(held_positions).chain(ahead_positions).collect();
         positions.extend(
@@ -262,23 +222,6 @@ impl Cluster {
                 .problem(ProblemSubject::of_tree(name).stream(path), facts)
                 .since(since_ms),
         )
-    }
-
-    /// Returns the writes that logs without an age limit keep for other sites.
-    fn held_writes(&self) -> Vec<(Tree, UnstableWrites)> {
-        let mut held = Vec::new();
-        for tree in self.trees() {
-            let consumers = self.0.trees.consumers_of(tree.identity().tree.as_str());
-            if consumers.is_some_and(|consumers| consumers.bounds.age().is_none()) {
-                let kept = tree
-                    .stability()
-                    .unstable_writes()
-                    .into_iter()
-                    .filter(|writes| writes.from < tree.bounds().next);
-                held.extend(kept.map(|writes| (tree.clone(), writes)));
-            }
-        }
-        held
     }
 
     /// Returns whether a seed from the link's peer is arriving.
@@ -358,27 +301,12 @@ impl Cluster {
 
     /// Returns a health problem for each tree and sink with dead letters, which wait for an operator.
     pub(in crate::cluster) fn dead_letter_problems(&self, sinks: &[SinkStatus]) -> Vec<HealthProblem> {
-        let of_trees = self.trees().into_iter().filter_map(|tree| self.tree_letters_problem(&tree));
+        let of_trees =
+            self.trees().into_iter().filter_map(|tree| tree_letters_problem(&self.0.context, &tree));
         let of_sinks = sinks.iter().filter(|sink| sink.dead_letters > 0).filter_map(|sink| {
             sink_letters_problem(&sink.tree, &sink.name, sink.dead_letters, self.0.sinks.delivers_items(sink))
         });
         of_trees.chain(of_sinks).collect()
-    }
-
-    /// Describes the dead letters of a tree, if it has any.
-    pub(in crate::cluster) fn tree_letters_problem(&self, tree: &Tree) -> Option<HealthProblem> {
-        let (name, letters) = (&tree.identity().tree, tree.dead_letters());
-        let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
-        let (cause, stream) = match letters.iter().find_map(Tree::stream_of_letter) {
-            Some(path) => (&causes::links::STREAM_LETTERS, path),
-            None if oldest.hlc <= tree.progress().reaped => (&causes::links::STALE_LETTERS, ""),
-            None => (&causes::links::DEAD_LETTERS, ""),
-        };
-        let seconds = self.0.context.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000;
-        let (records, reason) = (records(letters.len() as u64), &oldest.reason);
-        let facts: Facts<'_> =
-            &[("records", &records), ("seconds", &seconds), ("reason", &reason), ("stream", &stream)];
-        Some(cause.problem(ProblemSubject::of_tree(name), facts).since(oldest.first_seen_ms))
     }
 }
 

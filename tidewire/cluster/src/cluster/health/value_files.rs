@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{Tree, ValueUsage};
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::config::ValueStorage;
 use crate::metrics::ValueSeries;
 use crate::status::{Facts, HealthProblem, ProblemSubject, ValueStatus, causes};

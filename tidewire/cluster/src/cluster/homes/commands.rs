@@ -10,66 +10,55 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Tree, TreeHome};
 
-use super::ConsumerHomes;
-use crate::cluster::site_tree::home::messages::{HomeRecord, StoredHome};
 use super::registry::TreeHomes;
 use super::survey::{HomeSurvey, no_answer};
-use crate::cluster::site_tree::home::wait::{OtherSite, SiteVoice};
-use crate::cluster::handle::Cluster;
+use crate::cluster::findings::ProblemReader;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
-use crate::status::{HomeMove, HomeStatus, ProblemSeverity, SourceStatus};
 use crate::cluster::site_tree::home::HomeKeeper;
-
-
-
-
+use crate::cluster::site_tree::home::messages::{HomeRecord, StoredHome};
+use crate::cluster::site_tree::home::wait::{OtherSite, SiteVoice};
+use crate::status::{HealthProblem, HomeMove, HomeStatus, ProblemSeverity, SourceStatus};
 
 /// How long a move waits for an earlier one.
 const TURN_TIME: Duration = Duration::from_secs(20);
 
-impl Cluster {
-    /// Makes site `to` the home of a tree. Call this on the current home. No acknowledged write is lost.
-    ///
-    /// Writes are refused until the new home has heard from all sites, which usually takes a few seconds. This method
-    /// waits up to 10 s for that, and otherwise reports what is missing. The move then completes by itself, even across
-    /// restarts. If `to` is the home already, nothing changes.
-    ///
-    /// # Errors
-    /// - `NotFound` if there is no such tree.
-    /// - `Conflict` if the tree has no home, or another site is its home.
-    /// - `Refused` if the settings, rights or version of `to` rule it out.
-    /// - `Unavailable` if a site does not answer or `to` is not ready. Nothing has changed in that case.
-    /// - `Unavailable` if the move cannot be stored. It may then still take effect at the next start.
-    /// - `Busy` if another move takes too long.
-    pub async fn move_tree(&self, tree: &str, to: &str) -> Result<HomeMove, Error> {
-        self.move_tree_boxed(tree, to).await
-    }
-
+impl TreeHomes {
     #[inline(never)]
-    fn move_tree_boxed<'a>(&'a self, name: &'a str, to: &'a str) -> BoxFuture<'a, Result<HomeMove, Error>> {
+    pub(in crate::cluster) fn move_tree<'a>(
+        self: &'a Arc<Self>,
+        name: &'a str,
+        to: &'a str,
+        problems: &'a ProblemReader,
+    ) -> BoxFuture<'a, Result<HomeMove, Error>> {
         Box::pin(async move {
             let to = ClusterId::new(to)?;
             let keeper = self
-                .find_tree(name)
-                .and_then(|tree| self.0.homes.of(&tree))
-                .ok_or_else(|| self.0.trees.no_tree(name))?;
-            let moved = keeper.move_to(self, &to).await;
+                .trees
+                .find(name)
+                .and_then(|tree| self.of(&tree))
+                .ok_or_else(|| self.trees.no_tree(name))?;
+            let moved = keeper.move_to(self, &to, problems).await;
             moved.map_err(|error| error.reworded(format!("cannot move tree {name} to {to}: {error}")))
         })
     }
 }
 
 impl HomeKeeper {
-    async fn move_to(self: &Arc<Self>, cluster: &Cluster, to: &ClusterId) -> Result<HomeMove, Error> {
+    async fn move_to(
+        self: &Arc<Self>,
+        homes: &Arc<TreeHomes>,
+        to: &ClusterId,
+        problems: &ProblemReader,
+    ) -> Result<HomeMove, Error> {
         let busy =
             |_| Error::new(ErrorKind::Busy, "another move is in progress; try again").caused_by_timeout();
         let _one = tokio::time::timeout(TURN_TIME, self.moving.lock()).await.map_err(busy)?;
-        let survey = self.survey(cluster);
+        let survey = self.survey(homes);
         let changed = survey.home(&self.stored()).as_ref() != Some(to);
         if changed {
-            self.own_record(cluster)?;
-            cluster.check_can_be_home(&self.tree, to)?;
-            let probed = self.probe(cluster, to).await;
+            self.own_record(homes)?;
+            homes.check_can_be_home(&self.tree, to)?;
+            let probed = self.probe(homes, to, problems).await;
             // The successor's own reason says more than the fact that it is behind.
             if let Some(reason) = check_successor(survey, to)? {
                 return Err(Error::new(
@@ -80,32 +69,32 @@ impl HomeKeeper {
             probed?;
             check_redis_port(survey, to)?;
             // If the caller could interrupt this, a stored move might take effect only at the next start.
-            let (keeper, cluster, to) = (self.clone(), cluster.clone(), to.clone());
-            let recording = async move { keeper.record_move(&cluster, &to).await };
+            let (keeper, homes, to) = (self.clone(), homes.clone(), to.clone());
+            let recording = async move { keeper.record_move(&homes, &to).await };
             self.tree.tasks().finish(format!("move of {}", self.tree.identity().tree), recording).await?;
         }
         let is_pending =
             |status: &Option<HomeStatus>| status.as_ref().is_some_and(|status| status.waiting.is_some());
         let status =
-            TakeoverDeadline::start().wait(|| self.status(cluster, &survey.other_sites()), is_pending).await;
+            TakeoverDeadline::start().wait(|| self.status(homes, &survey.other_sites()), is_pending).await;
         let HomeStatus { home, waiting, .. } = status.ok_or_else(no_home)?;
         if home != to.as_str() {
             return Err(outranked_by(home));
         }
-        Ok(HomeMove { home, changed, waiting, warnings: self.left_behind(cluster, to) })
+        Ok(HomeMove { home, changed, waiting, warnings: self.left_behind(homes, to) })
     }
 
-    async fn record_move(&self, cluster: &Cluster, to: &ClusterId) -> Result<(), Error> {
+    async fn record_move(&self, homes: &TreeHomes, to: &ClusterId) -> Result<(), Error> {
         let _turn = self.turn.lock().await;
-        let record = self.own_record(cluster)?.moved(cluster.id(), to, self.survey(cluster).now());
-        self.save(cluster, StoredHome { record: Some(record), ..self.stored() }).await?;
-        self.publish(cluster)
+        let record = self.own_record(homes)?.moved(homes.context.id(), to, self.survey(homes).now());
+        self.save(homes, StoredHome { record: Some(record), ..self.stored() }).await?;
+        self.publish(homes)
     }
 
     /// Returns the record that makes this site the home. A home that is still waiting may move too.
-    fn own_record(&self, cluster: &Cluster) -> Result<HomeRecord, Error> {
-        let record = self.stored().record.filter(|record| record.home == cluster.id().as_str());
-        record.filter(|_| self.survey(cluster).absence().is_none()).ok_or_else(|| match self.tree.home() {
+    fn own_record(&self, homes: &TreeHomes) -> Result<HomeRecord, Error> {
+        let record = self.stored().record.filter(|record| record.home == homes.context.id().as_str());
+        record.filter(|_| self.survey(homes).absence().is_none()).ok_or_else(|| match self.tree.home() {
             TreeHome::Elsewhere(home) => Error::new(ErrorKind::Conflict, format!(
                 "its home is {home}; run the command there, or run `tidewire peers retire {home}` if that site is lost"
             )),
@@ -115,14 +104,14 @@ impl HomeKeeper {
     }
 
     /// Checks that the successor will not have to wait long: all sites answer, and it has the writes made so far.
-    async fn probe(&self, cluster: &Cluster, to: &ClusterId) -> Result<(), Error> {
-        let survey = self.survey(cluster);
+    async fn probe(&self, homes: &TreeHomes, to: &ClusterId, problems: &ProblemReader) -> Result<(), Error> {
+        let survey = self.survey(homes);
         let (wait, written) =
             (survey.begin_wait(&survey.other_sites()), self.tree.stability().last_local_version());
         self.state.lock().probe = Some(wait.inquiry);
         self.tree.reports().freshness().request();
-        self.publish(cluster)?;
-        let by_mail = self.working_mailbox_peers(cluster);
+        self.publish(homes)?;
+        let by_mail = self.working_mailbox_peers(homes, problems());
         let obstacle = || {
             let needs = wait.needs(self.stored().record.as_ref(), &survey.applied(), &survey.other_sites());
             // The answer of a mailbox peer can take hours.
@@ -138,11 +127,10 @@ impl HomeKeeper {
     }
 
     /// Returns the mailbox peers that get this site's mail, know the current home, and cause no health problem.
-    fn working_mailbox_peers(&self, cluster: &Cluster) -> Vec<ClusterId> {
-        let (record, mut problems, mut sites) =
-            (self.stored().record, cluster.problems(), self.survey(cluster).other_sites());
+    fn working_mailbox_peers(&self, homes: &TreeHomes, mut problems: Vec<HealthProblem>) -> Vec<ClusterId> {
+        let (record, mut sites) = (self.stored().record, self.survey(homes).other_sites());
         problems.retain(|problem| problem.severity > ProblemSeverity::Notice);
-        let links = cluster.0.links.state.lock();
+        let links = homes.links.state.lock();
         sites.retain(|site| {
             links.roll.peer(&site.name).is_ok_and(|peer| peer.mailbox.is_some() && peer.sends())
                 && site.bulletin().is_some_and(|theirs| theirs.record == record)
@@ -152,19 +140,19 @@ impl HomeKeeper {
     }
 
     /// Warns of the work on this site that cannot write keys while `home` is the home.
-    fn left_behind(&self, cluster: &Cluster, home: &ClusterId) -> Vec<String> {
-        let (me, tree, mut warnings) = (cluster.id(), &self.tree.identity().tree, Vec::new());
+    fn left_behind(&self, homes: &TreeHomes, home: &ClusterId) -> Vec<String> {
+        let (me, tree, mut warnings) = (homes.context.id(), &self.tree.identity().tree, Vec::new());
         if home == me {
             return warnings;
         }
         let runs_here = |source: &&SourceStatus| source.tree == tree.as_str() && source.state != "standby";
-        for SourceStatus { name, .. } in cluster.sources().iter().filter(runs_here) {
+        for SourceStatus { name, .. } in homes.sources.status().iter().filter(runs_here) {
             warnings.push(format!(
                 "source {name} cannot write on {me}; give it an `owner` if it has none, and run `tidewire sources \
                  takeover {name} --tree {tree}` on {home}"
             ));
         }
-        let consumers = ConsumerHomes.owned_by(cluster, &self.tree, me).unwrap_or_default();
+        let consumers = self.tree.consumers_with_home(me.as_str()).unwrap_or_default();
         if !consumers.is_empty() {
             warnings.push(format!(
                 "the consumers on {me} cannot write keys as their effects; move those that do with `tidewire consumers move`"
@@ -237,32 +225,32 @@ impl TreeHomes {
 }
 
 #[async_trait]
-impl OwnedWork for TreeHomes {
+impl OwnedWork for Arc<TreeHomes> {
     fn kind(&self) -> WorkKind {
         WorkKind::Home
     }
 
-    fn owned_by(&self, _cluster: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+    fn owned_by(&self, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
         let record = self.of(tree).and_then(|keeper| keeper.stored().record);
         let owned = record.filter(|record| record.home == owner.as_str());
         Ok(Vec::from_iter(owned.map(|_| OwnedItem::without_standbys(tree.identity().tree.to_string()))))
     }
 
-    fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
-        cluster.check_can_be_home(tree, heir)?;
-        if heir != cluster.id() {
+    fn check_heir(&self, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
+        self.check_can_be_home(tree, heir)?;
+        if heir != self.context.id() {
             // An heir that is not ready waits, and health says why.
-            check_successor(HomeSurvey { cluster, tree }, heir)?;
+            check_successor(HomeSurvey { homes: self, tree }, heir)?;
         }
         Ok(())
     }
 
-    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+    async fn inherit(&self, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
         let Some(keeper) = self.of(tree) else { return Ok(0) };
         let _turn = keeper.turn.lock().await;
         // The lost site may have moved the tree just before it was lost.
-        keeper.adopt_greatest(cluster, &keeper.survey(cluster).other_sites()).await?;
-        let has_taken_over = keeper.take_over(cluster, lost).await?;
+        keeper.adopt_greatest(self, &keeper.survey(self).other_sites()).await?;
+        let has_taken_over = keeper.take_over(self, lost).await?;
         self.wake();
         Ok(usize::from(has_taken_over))
     }

@@ -1,5 +1,7 @@
 //! Moves consumers to another home site, and takes them over from a site that is lost.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
@@ -7,15 +9,15 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{Consumer, ConsumerState, Source, Tree};
 
+use super::registry::TreeHomes;
 #[cfg(feature = "server")]
 use crate::admin::streams::{ConsumerHome, MovedStreams};
-use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
 use crate::status::causes::streams as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
 /// Consumers as owned work. The owner of a consumer is its home.
-pub(in crate::cluster) struct ConsumerHomes;
+pub(in crate::cluster) struct ConsumerHomes(pub(in crate::cluster) Arc<TreeHomes>);
 
 #[async_trait]
 impl OwnedWork for ConsumerHomes {
@@ -23,48 +25,39 @@ impl OwnedWork for ConsumerHomes {
         WorkKind::Consumer
     }
 
-    fn owned_by(&self, _: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+    fn owned_by(&self, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
         Ok(tree.consumers_with_home(owner.as_str())?.into_iter().map(OwnedItem::without_standbys).collect())
     }
 
-    fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
-        cluster.check_can_be_home(tree, heir)
+    fn check_heir(&self, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
+        self.0.check_can_be_home(tree, heir)
     }
 
-    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+    async fn inherit(&self, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
         let names = tree.consumers_with_home(lost.as_str())?;
         if !names.is_empty() {
-            self.check_heir(cluster, tree, cluster.id())?;
-            cluster.0.homes.record_takeover(cluster, (tree, lost), &[], &names).await?;
+            self.check_heir(tree, self.0.context.id())?;
+            self.0.record_takeover((tree, lost), &[], &names).await?;
         }
         Ok(tree.take_over_consumers(lost.as_str()).await?.len())
     }
 }
 
-impl Cluster {
-    /// Makes site `to` the home of a consumer whose home is this site. Returns false if `to` is its home already.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such tree or consumer, `Conflict` if a third site is its home, `Refused` if
-    /// `to` cannot be a home, and `Unavailable` if `to` has not been reached yet.
-    pub async fn move_consumer(&self, tree: &str, name: &str, to: &str) -> Result<bool, Error> {
-        self.move_consumer_boxed(tree, name, to).await
-    }
-
+impl TreeHomes {
     #[inline(never)]
-    fn move_consumer_boxed<'a>(
+    pub(in crate::cluster) fn move_consumer<'a>(
         &'a self,
         tree: &'a str,
         name: &'a str,
         to: &'a str,
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
-            let (tree, to) = (self.tree_of_consumers(tree)?, ClusterId::new(to)?);
+            let (tree, to) = (self.trees.require_open(tree)?, ClusterId::new(to)?);
             let home = home_of(&tree, name)?;
             if home == to.as_str() {
                 return Ok(false);
             }
-            if home != self.id().as_str() {
+            if home != self.context.id().as_str() {
                 let message = format!("site {home} is the home of consumer {name:?}; run the command there");
                 return Err(Error::new(ErrorKind::Conflict, message));
             }
@@ -73,29 +66,19 @@ impl Cluster {
         })
     }
 
-    /// Makes this site the home of a consumer whose home is [sealed](Self::seal_peer). Returns false if this site is
-    /// its home already.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such tree or consumer, `Conflict` if its home is not sealed, and `Refused` if
-    /// this site cannot be a home. See also [`Consumer::take_over`](tidewire_core::tree::Consumer::take_over).
-    pub async fn take_consumer_over(&self, tree: &str, name: &str) -> Result<bool, Error> {
-        self.take_consumer_over_boxed(tree, name).await
-    }
-
     #[inline(never)]
-    fn take_consumer_over_boxed<'a>(
+    pub(in crate::cluster) fn take_consumer_over<'a>(
         &'a self,
         tree: &'a str,
         name: &'a str,
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
-            let tree = self.tree_of_consumers(tree)?;
+            let tree = self.trees.require_open(tree)?;
             let home = home_of(&tree, name)?;
-            if home == self.id().as_str() {
+            if home == self.context.id().as_str() {
                 return Ok(false);
             }
-            if !self.0.links.is_sealed(&home) {
+            if !self.links.is_sealed(&home) {
                 let message = format!(
                     "{home} may still grant the leases of consumer {name:?}; run `tidewire consumers move` on that site, \
                  or seal it if it is permanently lost (tidewire peers seal {home})"
@@ -107,13 +90,14 @@ impl Cluster {
         })
     }
 
-    /// Moves this site's consumers to site `to` if they read only streams whose paths start with `prefix`. Returns their
-    /// names. `tidewire streams move` calls this after [`move_streams`](Self::move_streams).
-    ///
-    /// # Errors
-    /// Fails like [`move_consumer`](Self::move_consumer). Call it again to move the remaining consumers.
-    pub async fn move_consumers(&self, tree: &str, prefix: &str, to: &str) -> Result<Vec<String>, Error> {
-        let (tree, to, own) = (self.tree_of_consumers(tree)?, ClusterId::new(to)?, self.id().as_str());
+    pub(in crate::cluster) async fn move_consumers(
+        &self,
+        tree: &str,
+        prefix: &str,
+        to: &str,
+    ) -> Result<Vec<String>, Error> {
+        let (tree, to, own) =
+            (self.trees.require_open(tree)?, ClusterId::new(to)?, self.context.id().as_str());
         let names = tree
             .consumer_admin()
             .select_consumers(|home, source| home == own && own != to.as_str() && source.is_within(prefix))?;
@@ -123,16 +107,15 @@ impl Cluster {
         Ok(names)
     }
 
-    /// Takes over the consumers whose home is sealed, if they can read a stream whose path starts with `prefix`. Returns
-    /// their names. `tidewire streams failover` calls this after [`take_streams_over`](Self::take_streams_over).
-    ///
-    /// # Errors
-    /// Fails like [`take_consumer_over`](Self::take_consumer_over). Call it again to take over the remaining consumers.
-    pub async fn take_consumers_over(&self, tree: &str, prefix: &str) -> Result<Vec<String>, Error> {
-        let tree = self.tree_of_consumers(tree)?;
+    pub(in crate::cluster) async fn take_consumers_over(
+        &self,
+        tree: &str,
+        prefix: &str,
+    ) -> Result<Vec<String>, Error> {
+        let tree = self.trees.require_open(tree)?;
         let names = tree
             .consumer_admin()
-            .select_consumers(|home, source| source.overlaps(prefix) && self.0.links.is_sealed(home))?;
+            .select_consumers(|home, source| source.overlaps(prefix) && self.links.is_sealed(home))?;
         if !names.is_empty() {
             self.inherit_consumers(&tree, &names).await?;
         }
@@ -149,13 +132,13 @@ impl Cluster {
     }
 
     async fn inherit_consumers(&self, tree: &Tree, names: &[String]) -> Result<(), Error> {
-        self.check_can_be_home(tree, self.id())?;
+        self.check_can_be_home(tree, self.context.id())?;
         let mut by_home = SmallMap::<ClusterId, Vec<String>>::new();
         for name in names {
             by_home.entry(ClusterId::new(home_of(tree, name)?)?).or_default().push(name.clone());
         }
         for (former, names) in by_home {
-            self.0.homes.record_takeover(self, (tree, &former), &[], &names).await?;
+            self.record_takeover((tree, &former), &[], &names).await?;
         }
         for name in names {
             tree.consumer(name.as_str()).take_over().await?;
@@ -171,17 +154,17 @@ impl Cluster {
         (tree, prefix, to): (&str, &str, Option<&str>),
         streams: Vec<String>,
     ) -> Result<MovedStreams, Error> {
-        let (found, mut names, mut warning) = (self.tree_of_consumers(tree)?, Vec::new(), None);
+        let (found, mut names, mut warning) = (self.trees.require_open(tree)?, Vec::new(), None);
         for prefix in super::stream_homes::prefixes_to_change(&found, prefix)? {
             // Streams can move to a site without a live link. Their consumers then stay here, and keep working.
             let follows =
-                |home: &str, source: &Source| home == self.id().as_str() && source.is_within(prefix);
+                |home: &str, source: &Source| home == self.context.id().as_str() && source.is_within(prefix);
             let check = |to| found.consumer_admin().check_consumer_support(to);
             match (to, to.and_then(|to| check(to).err())) {
                 (None, _) => names.extend(self.take_consumers_over(tree, prefix).await?),
                 (Some(to), None) => names.extend(self.move_consumers(tree, prefix, to).await?),
                 (Some(to), Some(obstacle)) => {
-                    let own = self.id().as_str();
+                    let own = self.context.id().as_str();
                     let left = found.consumer_admin().select_consumers(follows)?;
                     if to != own && !left.is_empty() {
                         warning = Some(format!("the consumers of these streams stay on {own}: {obstacle}"));
@@ -204,30 +187,25 @@ impl Cluster {
             Some(to) => self.move_consumer(tree, name, to).await?,
             None => self.take_consumer_over(tree, name).await?,
         };
-        let home = to.unwrap_or(self.id().as_str());
+        let home = to.unwrap_or(self.context.id().as_str());
         Ok(ConsumerHome { tree: tree.to_owned(), consumer: name.to_owned(), home: home.to_owned(), changed })
     }
 
     /// Returns a health problem for each consumer that has work, but whose home is sealed.
     pub(in crate::cluster) fn stranded_consumers(&self, tree: &Tree) -> Vec<HealthProblem> {
-        if !self.peers().iter().any(|member| member.sealed) {
+        if !self.links.members().iter().any(|member| member.sealed) {
             return Vec::new();
         }
         let tree_name = &tree.identity().tree;
         let describe = |consumer: Consumer| {
             let (name, info) = (consumer.name(), consumer.local_info().ok()??);
             let has_work = info.state != ConsumerState::Idle || !info.stuck_streams.is_empty();
-            (has_work && self.0.links.is_sealed(&info.home)).then_some(())?;
+            (has_work && self.links.is_sealed(&info.home)).then_some(())?;
             let subject = ProblemSubject::of_tree(tree_name).consumer(name);
             Some(causes::CONSUMER_HOME_SEALED.problem(subject, &[("home", &info.home)]))
         };
         // A consumer that cannot be read has a health reason of its own.
         tree.consumer_admin().active_consumers().into_iter().filter_map(describe).collect()
-    }
-
-    fn tree_of_consumers(&self, name: &str) -> Result<Tree, Error> {
-        let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
-        self.find_tree(name).ok_or_else(missing)
     }
 }
 

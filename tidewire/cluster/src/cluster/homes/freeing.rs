@@ -10,8 +10,8 @@ use tidewire_core::id::{Hlc, OriginTag};
 use tidewire_core::reports::{SiteReport, attachments};
 use tidewire_core::tree::{HomeHorizon, TreeHome};
 
-use crate::cluster::site_tree::home::messages::{SiteTime, StoredHome};
 use super::survey::HomeSurvey;
+use crate::cluster::site_tree::home::messages::{SiteTime, StoredHome};
 use crate::cluster::site_tree::home::wait::{OtherSite, SiteVoice};
 
 impl HomeSurvey<'_> {
@@ -53,7 +53,7 @@ impl HomeSurvey<'_> {
         };
         let passive = passive.unwrap_or_default();
         let reporting = others.iter().filter(|site| site.bulletin().is_some_and(|it| it.record.is_some()));
-        aware.extend(reporting.map(|site| site.name.tag()).chain([self.cluster.id().tag()]));
+        aware.extend(reporting.map(|site| site.name.tag()).chain([self.homes.context.id().tag()]));
         aware.extend(&passive);
         let has_owned_work = self.tree.reports().own_report().is_some_and(|own| has_owned_work(&own, stored))
             || others.iter().any(|site| stored.with_owned_work.contains(&site.name.tag().get()));
@@ -78,7 +78,7 @@ impl HomeSurvey<'_> {
 
     /// Moves the clock of a starting home past the horizons in the answers, so that none of its writes is stale.
     pub(super) async fn pass_horizons(self, others: &[OtherSite]) -> Result<(), Error> {
-        let clock = &self.cluster.0.context.clock;
+        let clock = &self.homes.context.clock;
         for site in others {
             let reaped = Hlc::new(site.bulletin().map_or(0, |theirs| theirs.reaped));
             if reaped > clock.last() && clock.excess_skew(reaped).is_some() {

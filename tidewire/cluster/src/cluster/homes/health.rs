@@ -6,27 +6,22 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::tree::TreeHome;
 
 use super::registry::TreeHomes;
+use crate::cluster::site_tree::home::HomeKeeper;
 use crate::cluster::site_tree::home::wait::{OtherSite, SiteVoice};
-use crate::cluster::handle::Cluster;
 use crate::status::causes::trees as causes;
 use crate::status::{Cause, Facts, HealthProblem, HomeStatus, ProblemSubject};
-use crate::cluster::site_tree::home::HomeKeeper;
-
-
-
-
 
 /// How long the sites may take to agree on a home before health reports it.
 const REPORT_AFTER: Duration = Duration::from_secs(10);
 
 impl HomeKeeper {
     /// Returns `None` if the tree has no home.
-    pub(super) fn status(&self, cluster: &Cluster, others: &[OtherSite]) -> Option<HomeStatus> {
-        self.survey(cluster).home(&self.stored())?;
+    pub(super) fn status(&self, homes: &TreeHomes, others: &[OtherSite]) -> Option<HomeStatus> {
+        self.survey(homes).home(&self.stored())?;
         let (home, waiting) = match self.tree.home() {
             TreeHome::None => return None,
-            TreeHome::Here => (cluster.id().clone(), None),
-            TreeHome::Waiting(reason) => (cluster.id().clone(), Some(reason)),
+            TreeHome::Here => (homes.context.id().clone(), None),
+            TreeHome::Waiting(reason) => (homes.context.id().clone(), Some(reason)),
             TreeHome::Elsewhere(home) => {
                 let record = self.stored().record;
                 let waiting = match others.iter().find(|site| site.name == home).map(OtherSite::bulletin) {
@@ -36,7 +31,7 @@ impl HomeKeeper {
                         "it has never started: check that {home} is reachable and has the same `home` setting"
                     )),
                     Some(Some(_)) => Some("it has not confirmed that it is the home".to_owned()),
-                    _ if cluster.0.links.state.lock().roll.sealed().any(|sealed| *sealed == home) => {
+                    _ if homes.links.state.lock().roll.sealed().any(|sealed| *sealed == home) => {
                         Some(format!(
                             "it is sealed: run `tidewire peers retire {home}`, so that an heir takes over"
                         ))
@@ -51,31 +46,31 @@ impl HomeKeeper {
     }
 
     /// Returns whether the link to the home is down. That link has nothing to send, so it never counts as stalled.
-    fn is_home_unreachable(&self, cluster: &Cluster) -> bool {
+    fn is_home_unreachable(&self, homes: &TreeHomes) -> bool {
         let TreeHome::Elsewhere(home) = self.tree.home() else { return false };
         let is_down = self.tree.reports().site(&home).is_some_and(|view| !view.linked);
-        let (name, links) = (&self.tree.identity().tree, cluster.0.links.state.lock());
+        let (name, links) = (&self.tree.identity().tree, homes.links.state.lock());
         is_down && links.roll.peer(&home).is_ok_and(|peer| peer.mailbox.is_none() && peer.gets(name))
     }
 
     /// Returns the problems that count only if they last, because every change of the home causes them briefly.
-    pub(super) fn findings(&self, cluster: &Cluster, others: &[OtherSite]) -> Vec<HealthProblem> {
-        let Some(HomeStatus { tree, home, waiting }) = self.status(cluster, others) else {
+    pub(super) fn findings(&self, homes: &TreeHomes, others: &[OtherSite]) -> Vec<HealthProblem> {
+        let Some(HomeStatus { tree, home, waiting }) = self.status(homes, others) else {
             return Vec::new();
         };
         let subject = ProblemSubject::of_tree(&tree);
         let mut problems = Vec::from_iter(waiting.map(|reason| {
             causes::HOME_WAITING.problem(subject.clone(), &[("home", &home), ("reason", &reason)])
         }));
-        if self.is_home_unreachable(cluster) {
+        if self.is_home_unreachable(homes) {
             problems.push(causes::HOME_UNREACHABLE.problem(subject.clone(), &[("home", &home)]));
         }
         let mut report = |cause: &Cause, site: &ClusterId, fault: &str| {
             problems.push(cause.problem(subject.clone().peer(site), &[("home", &home), ("fault", &fault)]));
         };
         let unset = "has no `home` setting, so it would accept writes after losing its files";
-        if self.survey(cluster).setting().is_none() {
-            report(&causes::HOME_NOT_SET, cluster.id(), unset);
+        if self.survey(homes).setting().is_none() {
+            report(&causes::HOME_NOT_SET, homes.context.id(), unset);
         }
         for OtherSite { name, voice, .. } in others.iter().filter(|site| site.is_writer) {
             match voice {
@@ -101,8 +96,8 @@ impl HomeKeeper {
         problems
     }
 
-    fn problems(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        let (tree, survey, state) = (&self.tree.identity().tree, self.survey(cluster), self.state.lock());
+    fn problems(&self, homes: &TreeHomes) -> Vec<HealthProblem> {
+        let (tree, survey, state) = (&self.tree.identity().tree, self.survey(homes), self.state.lock());
         let (unsettled_since, rivalry) = (state.unsettled_since, state.stored.rivalry.clone());
         let unstored =
             |error| causes::HOME_NOT_STORED.problem(ProblemSubject::of_tree(tree), &[("error", &error)]);
@@ -115,8 +110,7 @@ impl HomeKeeper {
         if let Some(lasted) =
             unsettled_since.map(|since| since.elapsed()).filter(|lasted| *lasted >= REPORT_AFTER)
         {
-            problems
-                .extend(self.findings(cluster, &others).into_iter().map(|problem| problem.lasting(lasted)));
+            problems.extend(self.findings(homes, &others).into_iter().map(|problem| problem.lasting(lasted)));
         }
         let heard =
             others.iter().filter(|site| site.is_writer).filter_map(|site| site.bulletin()?.rivalry.as_ref());
@@ -137,12 +131,12 @@ impl HomeKeeper {
 
 impl TreeHomes {
     /// Returns the trees that have a home, sorted by name.
-    pub(in crate::cluster) fn statuses(&self, cluster: &Cluster) -> Vec<HomeStatus> {
+    pub(in crate::cluster) fn statuses(&self) -> Vec<HomeStatus> {
         let keepers = self.all().into_iter().filter(|keeper| keeper.tree.home() != TreeHome::None);
-        keepers.filter_map(|keeper| keeper.status(cluster, &keeper.survey(cluster).other_sites())).collect()
+        keepers.filter_map(|keeper| keeper.status(self, &keeper.survey(self).other_sites())).collect()
     }
 
-    pub(in crate::cluster) fn problems(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        self.all().iter().flat_map(|keeper| keeper.problems(cluster)).collect()
+    pub(in crate::cluster) fn problems(&self) -> Vec<HealthProblem> {
+        self.all().iter().flat_map(|keeper| keeper.problems(self)).collect()
     }
 }

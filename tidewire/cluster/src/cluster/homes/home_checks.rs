@@ -9,7 +9,7 @@ use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::tree::{LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperHandle};
 
-use crate::cluster::handle::Cluster;
+use super::registry::TreeHomes;
 use crate::cluster::peers::links::LinksState;
 
 /// The refusal by which a peer bars a site's writes on every link.
@@ -18,7 +18,7 @@ const BARRED: RefusalKind = RefusalKind::NotPermitted;
 const LASTING: [RefusalKind; 4] =
     [BARRED, RefusalKind::UnknownPeer, RefusalKind::UnknownTree, RefusalKind::Sealed];
 
-impl Cluster {
+impl TreeHomes {
     /// Checks that `site`, which is this site or a peer, can be a home in `tree`. Changes nothing.
     ///
     /// # Errors
@@ -26,13 +26,13 @@ impl Cluster {
     /// or it is too early to tell.
     pub(crate) fn check_can_be_home(&self, tree: &Tree, site: &ClusterId) -> Result<(), Error> {
         let name = &tree.identity().tree;
-        let checked = if site == self.id() {
+        let checked = if site == self.context.id() {
             let is_complete = LogView::whole(tree).is_some_and(|whole| whole.is_all());
             check_keys(&tree.interest(), is_complete)
-                .and_then(|()| check_own_links(&self.0.links.state.lock(), name))
+                .and_then(|()| check_own_links(&self.links.state.lock(), name))
         } else {
-            let is_paused = self.peers().iter().any(|peer| peer.paused && peer.id == site.as_str());
-            let links = self.0.links.state.lock();
+            let is_paused = self.links.members().iter().any(|peer| peer.paused && peer.id == site.as_str());
+            let links = self.links.state.lock();
             let link = check_peer_settings(&links, name, site)
                 .and_then(|()| check_pauses(&links, tree, site, is_paused));
             drop(links);

@@ -14,13 +14,13 @@ use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::{ApplyTarget, TreeHome};
 use tokio::time::{Instant, timeout};
 
-use crate::cluster::site_tree::home::messages::{ATTACHMENT, HomeBulletin, HomeRecord, HomeRivalry, HomeTerm, SiteTime, StoredHome};
+use super::registry::TreeHomes;
 use super::survey::HomeSurvey;
-use crate::cluster::site_tree::home::wait::OtherSite;
-use crate::cluster::handle::Cluster;
 use crate::cluster::site_tree::home::HomeKeeper;
-
-
+use crate::cluster::site_tree::home::messages::{
+    ATTACHMENT, HomeBulletin, HomeRecord, HomeRivalry, HomeTerm, SiteTime, StoredHome,
+};
+use crate::cluster::site_tree::home::wait::OtherSite;
 
 /// How long a round waits for the writes in flight. If they take longer, a later round answers.
 pub(super) const SETTLING_TIME: Duration = Duration::from_secs(1);
@@ -31,19 +31,14 @@ const EAGER_TIME: Duration = Duration::from_secs(5);
 /// The longest reason that a bulletin carries.
 const MAX_REASON_CHARS: usize = 1_000;
 
-
-
-
 impl HomeKeeper {
-
-    pub(super) fn survey<'a>(&'a self, cluster: &'a Cluster) -> HomeSurvey<'a> {
-        HomeSurvey { cluster, tree: &self.tree }
+    pub(super) fn survey<'a>(&'a self, homes: &'a TreeHomes) -> HomeSurvey<'a> {
+        HomeSurvey { homes, tree: &self.tree }
     }
 
-
     /// Tells the tree whether to accept writes. The lock keeps an outdated decision from replacing a newer one.
-    pub(in crate::cluster) fn enforce(&self, cluster: &Cluster) {
-        let (survey, state) = (self.survey(cluster), self.state.lock());
+    pub(in crate::cluster) fn enforce(&self, homes: &TreeHomes) {
+        let (survey, state) = (self.survey(homes), self.state.lock());
         let home = survey.home(&state.stored);
         let StoredHome { starts, takeovers, is_late, awaited_heirs, .. } = &state.stored;
         if home.is_some() || starts.record.is_some() || !takeovers.is_empty() || *is_late {
@@ -53,7 +48,7 @@ impl HomeKeeper {
         self.tree.set_home(match home {
             // A late copy would lose further writes when it rejoins.
             None => survey.lateness(&state.stored).map_or(TreeHome::None, TreeHome::Waiting),
-            Some(home) if home != *cluster.id() => TreeHome::Elsewhere(home),
+            Some(home) if home != *homes.context.id() => TreeHome::Elsewhere(home),
             Some(_) => match survey
                 .lateness(&state.stored)
                 .or_else(|| survey.absence())
@@ -70,9 +65,9 @@ impl HomeKeeper {
     }
 
     /// Enforces the home, and then tells the other sites about it.
-    pub(super) fn publish(&self, cluster: &Cluster) -> Result<(), Error> {
-        self.enforce(cluster);
-        let (survey, home) = (self.survey(cluster), self.tree.home());
+    pub(super) fn publish(&self, homes: &TreeHomes) -> Result<(), Error> {
+        self.enforce(homes);
+        let (survey, home) = (self.survey(homes), self.tree.home());
         let is_involved = home != TreeHome::None || !self.state.lock().answers.0.is_empty();
         let (unfit, readers) =
             if is_involved { (survey.unfitness(), survey.readers()) } else { (None, Vec::new()) };
@@ -107,10 +102,10 @@ impl HomeKeeper {
     }
 
     /// Stores and enforces a change. The caller must hold the turn.
-    pub(super) async fn save(&self, cluster: &Cluster, stored: StoredHome) -> Result<(), Error> {
+    pub(super) async fn save(&self, homes: &TreeHomes, stored: StoredHome) -> Result<(), Error> {
         let tree = &self.tree.identity().tree;
         let change = MetaChange::put(keys::HOME.of(tree), stored.encode_to_vec());
-        cluster.0.context.meta.commit(vec![change]).await?;
+        homes.context.meta.commit(vec![change]).await?;
         let mut state = self.state.lock();
         if let Some(record) = stored.record.as_ref().filter(|_| stored.record != state.stored.record) {
             tracing::info!(%tree, home = record.home, "the tree has a new home");
@@ -119,25 +114,25 @@ impl HomeKeeper {
         }
         state.stored = stored;
         drop(state);
-        self.enforce(cluster);
+        self.enforce(homes);
         Ok(())
     }
 
     /// Runs one round. Returns whether the next one is needed soon, even if no report arrives.
     #[inline(never)]
-    pub(super) fn run_round<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, bool> {
+    pub(super) fn run_round<'a>(&'a self, homes: &'a TreeHomes) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let _turn = self.turn.lock().await;
-            if cluster.0.context.is_draining() || self.is_idle(cluster) {
+            if homes.context.is_draining() || self.is_idle(homes) {
                 return false;
             }
-            let others = self.survey(cluster).other_sites();
-            let advanced = self.advance(cluster, &others).await;
+            let others = self.survey(homes).other_sites();
+            let advanced = self.advance(homes, &others).await;
             // An answer promises that this site has stopped following the horizon of the previous home.
-            self.tree.set_home_horizon(self.survey(cluster).horizon(&self.stored(), &others));
-            let has_answered = self.answer(cluster, &others).await;
-            let failure = advanced.and(self.publish(cluster)).err();
-            let is_settled = self.findings(cluster, &others).is_empty();
+            self.tree.set_home_horizon(self.survey(homes).horizon(&self.stored(), &others));
+            let has_answered = self.answer(homes, &others).await;
+            let failure = advanced.and(self.publish(homes)).err();
+            let is_settled = self.findings(homes, &others).is_empty();
             let mut state = self.state.lock();
             if let Some(error) = &failure {
                 log_at!(
@@ -155,56 +150,53 @@ impl HomeKeeper {
     }
 
     /// Returns whether no site has mentioned a home, which is the case for most trees.
-    fn is_idle(&self, cluster: &Cluster) -> bool {
+    fn is_idle(&self, homes: &TreeHomes) -> bool {
         let received = self.tree.reports().received();
         let mut bulletins = received.iter().filter_map(|received| HomeBulletin::of(&received.report));
         let is_quiet = !self.state.lock().has_named_home;
-        is_quiet
-            && self.survey(cluster).setting().is_none()
-            && bulletins.all(|theirs| theirs.home().is_empty())
+        is_quiet && self.survey(homes).setting().is_none() && bulletins.all(|theirs| theirs.home().is_empty())
     }
 
-    async fn advance(&self, cluster: &Cluster, others: &[OtherSite]) -> Result<(), Error> {
-        let survey = self.survey(cluster);
-        self.adopt_greatest(cluster, others).await?;
+    async fn advance(&self, homes: &TreeHomes, others: &[OtherSite]) -> Result<(), Error> {
+        let survey = self.survey(homes);
+        self.adopt_greatest(homes, others).await?;
         // A record that names a retired site can arrive after the handover.
         if let Some(home) = survey.home(&self.stored())
-            && cluster
-                .0
+            && homes
                 .recovery_status
                 .succession(&home)
-                .is_some_and(|it| it.heir == *cluster.id() && it.has_handed_over)
+                .is_some_and(|it| it.heir == *homes.context.id() && it.has_handed_over)
         {
-            self.take_over(cluster, &home).await?;
+            self.take_over(homes, &home).await?;
         }
         let informed = survey.with_site_facts(self.stored(), others);
         if informed.record.is_some() && informed != self.stored() {
-            self.save(cluster, informed).await?;
+            self.save(homes, informed).await?;
         }
         // The first home waits twice: to learn that there is no record, and then for the others to have its own.
-        while let Some((term, skipped)) = self.finish_wait(cluster, others) {
+        while let Some((term, skipped)) = self.finish_wait(homes, others) {
             survey.pass_horizons(others).await?;
             let mut stored = self.stored();
             if stored.record.is_some() {
-                self.start(cluster, term, others, skipped).await?;
+                self.start(homes, term, others, skipped).await?;
             } else {
-                stored.record = Some(HomeRecord::first(cluster.id(), survey.now()));
-                self.save(cluster, stored).await?;
+                stored.record = Some(HomeRecord::first(homes.context.id(), survey.now()));
+                self.save(homes, stored).await?;
             }
         }
         Ok(())
     }
 
     /// Takes the greatest record that a writing site reports. The caller must hold the turn.
-    pub(super) async fn adopt_greatest(&self, cluster: &Cluster, others: &[OtherSite]) -> Result<(), Error> {
+    pub(super) async fn adopt_greatest(&self, homes: &TreeHomes, others: &[OtherSite]) -> Result<(), Error> {
         let heard =
             others.iter().filter(|site| site.is_writer).filter_map(|site| site.bulletin()?.record.as_ref());
-        self.adopt(cluster, heard.max()).await
+        self.adopt(homes, heard.max()).await
     }
 
     /// Takes a record if it is greater than the stored one. The caller must hold the turn.
-    pub(super) async fn adopt(&self, cluster: &Cluster, heard: Option<&HomeRecord>) -> Result<(), Error> {
-        let (survey, mut stored) = (self.survey(cluster), self.stored());
+    pub(super) async fn adopt(&self, homes: &TreeHomes, heard: Option<&HomeRecord>) -> Result<(), Error> {
+        let (survey, mut stored) = (self.survey(homes), self.stored());
         let Some(winner) = heard.filter(|heard| Some(*heard) > stored.record.as_ref()) else {
             return Ok(());
         };
@@ -219,27 +211,27 @@ impl HomeKeeper {
             }
         }
         stored.record = Some(winner.clone());
-        self.save(cluster, stored).await
+        self.save(homes, stored).await
     }
 
     /// Makes this site the home if the record names `lost`, and returns whether it did. The caller must hold the turn.
-    pub(super) async fn take_over(&self, cluster: &Cluster, lost: &ClusterId) -> Result<bool, Error> {
-        let (survey, mut stored) = (self.survey(cluster), self.stored());
+    pub(super) async fn take_over(&self, homes: &TreeHomes, lost: &ClusterId) -> Result<bool, Error> {
+        let (survey, mut stored) = (self.survey(homes), self.stored());
         let is_due = |record: &HomeRecord| record.home == lost.as_str() && survey.absence().is_none();
         let Some(record) = stored.record.take().filter(is_due) else { return Ok(false) };
-        stored.record = Some(record.inherited(cluster.id(), survey.now()));
+        stored.record = Some(record.inherited(homes.context.id(), survey.now()));
         // An operator who accepts a loss has not accepted that of a later takeover.
-        if cluster.0.recovery_status.succession(lost).is_some_and(|it| !it.has_handed_over) {
+        if homes.recovery_status.succession(lost).is_some_and(|it| !it.has_handed_over) {
             (stored.inherited, stored.inherited_from) = (Some(survey.term(&stored)), lost.to_string());
         }
-        self.save(cluster, stored).await.map(|()| true)
+        self.save(homes, stored).await.map(|()| true)
     }
 
     /// Begins or continues the wait of a home that has not started. If nothing is missing, returns its term and the
     /// sites that it skips.
-    fn finish_wait(&self, cluster: &Cluster, others: &[OtherSite]) -> Option<(HomeTerm, Vec<ClusterId>)> {
-        let (survey, stored, retirements) = (self.survey(cluster), self.stored(), &cluster.0.recovery_status);
-        let is_named = survey.home(&stored).as_ref() == Some(cluster.id());
+    fn finish_wait(&self, homes: &TreeHomes, others: &[OtherSite]) -> Option<(HomeTerm, Vec<ClusterId>)> {
+        let (survey, stored, retirements) = (self.survey(homes), self.stored(), &homes.recovery_status);
+        let is_named = survey.home(&stored).as_ref() == Some(homes.context.id());
         if !is_named || stored.is_late || survey.absence().is_some() || survey.has_started(&stored) {
             let mut state = self.state.lock();
             (state.wait, state.obstacles) = Default::default();
@@ -255,7 +247,7 @@ impl HomeKeeper {
         let lost = ClusterId::new(&stored.inherited_from).ok().filter(|_| stored.inherited == Some(term));
         let accepts_loss =
             lost.and_then(|lost| retirements.succession(&lost)).is_some_and(|it| it.accepts_loss);
-        let skips = accepts_loss && wait.began.elapsed() >= cluster.0.links.timeout_for_all(SKIP_AFTER);
+        let skips = accepts_loss && wait.began.elapsed() >= homes.links.timeout_for_all(SKIP_AFTER);
         let skipped = if skips { std::mem::take(&mut needs.silent) } else { Vec::new() };
         needs.origins.retain(|origin| skipped.iter().all(|site| site.tag() != *origin));
         let obstacles = survey.obstacles(&needs, others);
@@ -268,7 +260,7 @@ impl HomeKeeper {
     }
 
     /// Answers the inquiries of the other sites, and returns whether that was possible.
-    async fn answer(&self, cluster: &Cluster, others: &[OtherSite]) -> bool {
+    async fn answer(&self, homes: &TreeHomes, others: &[OtherSite]) -> bool {
         let inquiries: Vec<u64> = others
             .iter()
             .filter_map(OtherSite::bulletin)
@@ -280,7 +272,7 @@ impl HomeKeeper {
             return true;
         }
         // A restored site does not know yet which writes it has made.
-        if cluster.0.recovery_status.catching_up_of(&self.tree).is_some()
+        if homes.recovery_status.catching_up_of(&self.tree).is_some()
             || timeout(SETTLING_TIME, self.tree.stability().settle_writes()).await.is_err()
         {
             return false;

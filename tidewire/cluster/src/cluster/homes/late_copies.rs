@@ -8,54 +8,47 @@ use std::sync::Weak;
 use async_trait::async_trait;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, Version};
-use tidewire_core::opaque::Opaque;
 use tidewire_core::reports::HomeJudge;
 use tidewire_core::tree::{ApplyTarget, Tree, TreeHome};
 use tokio::time::timeout;
 
 use super::keeper::SETTLING_TIME;
-use crate::cluster::site_tree::home::messages::{HomeTerm, SiteTime, StoredHome};
 use super::registry::TreeHomes;
-use crate::cluster::site_tree::home::starts::{CopyFacts, HomeStart, HomeStarts};
 use super::survey::HomeSurvey;
-use crate::cluster::site_tree::home::wait::OtherSite;
-use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::site_tree::home::HomeKeeper;
+use crate::cluster::site_tree::home::messages::{HomeTerm, SiteTime, StoredHome};
+use crate::cluster::site_tree::home::starts::{CopyFacts, HomeStart, HomeStarts};
 use crate::cluster::site_tree::home::takeovers::Takeovers;
-
-
-
-
+use crate::cluster::site_tree::home::wait::OtherSite;
 
 /// The judge of one tree. Its references are weak, because the tree owns it.
 #[derive(Debug)]
-pub(super) struct StartJudge(pub(super) Weak<Opaque<Inner>>, pub(super) Weak<HomeKeeper>);
+pub(super) struct StartJudge(pub(super) Weak<TreeHomes>, pub(super) Weak<HomeKeeper>);
 
 #[async_trait]
 impl HomeJudge for StartJudge {
     async fn meet(&self, peer: &ClusterId, offer: Option<&str>) -> Result<Vec<Version>, Error> {
-        let (cluster, keeper) =
-            self.0.upgrade().map(Cluster).zip(self.1.upgrade()).ok_or_else(Error::shutting_down)?;
+        let (homes, keeper) = self.0.upgrade().zip(self.1.upgrade()).ok_or_else(Error::shutting_down)?;
         let invalid = || Error::new(ErrorKind::Invalid, format!("{peer} has sent an invalid list of homes"));
         let theirs = offer.map(|offer| HomeStarts::from_offer(offer).ok_or_else(invalid)).transpose()?;
         if matches!(keeper.tree.home(), TreeHome::Waiting(_)) {
             // This site may be storing its start, and must not send later heartbeats with the earlier list.
             drop(keeper.turn.lock().await);
         }
-        let survey = keeper.survey(&cluster);
+        let survey = keeper.survey(&homes);
         if let Some(theirs) = theirs.clone().filter(|theirs| theirs.outranks(&keeper.stored().starts))
             && survey.writers().contains_key(&peer.tag())
         {
-            let (keeper, cluster) = (keeper.clone(), cluster.clone());
-            let checking = async move { keeper.check_starts(&cluster, theirs).await };
+            let (keeper, homes) = (keeper.clone(), homes.clone());
+            let checking = async move { keeper.check_starts(&homes, theirs).await };
             survey.tree.tasks().finish("checking the starts of homes", checking).await?;
         }
         if let Some(theirs) =
             offer.and_then(Takeovers::from_offer).filter(|theirs| keeper.lacks_any_of(theirs))
             && survey.writers().contains_key(&peer.tag())
         {
-            let (keeper, cluster) = (keeper.clone(), cluster.clone());
-            let checking = async move { keeper.check_takeovers(&cluster, theirs).await };
+            let (keeper, homes) = (keeper.clone(), homes.clone());
+            let checking = async move { keeper.check_takeovers(&homes, theirs).await };
             survey.tree.tasks().finish("checking the takeovers of heirs", checking).await?;
         }
         let stored = keeper.stored();
@@ -69,8 +62,8 @@ impl HomeJudge for StartJudge {
 
 impl HomeKeeper {
     /// Keeps the applier from changing the tree until the result is dropped.
-    pub(super) async fn pause_applier(&self, cluster: &Cluster) -> Option<impl Sized + use<>> {
-        let applier = cluster.0.trees.applier(&self.tree.identity().tree)?;
+    pub(super) async fn pause_applier(&self, homes: &TreeHomes) -> Option<impl Sized + use<>> {
+        let applier = homes.trees.applier(&self.tree.identity().tree)?;
         applier.pause().await
     }
 
@@ -80,18 +73,18 @@ impl HomeKeeper {
     }
 
     /// Adopts a greater list, or stores that this copy is late.
-    async fn check_starts(&self, cluster: &Cluster, theirs: HomeStarts) -> Result<(), Error> {
+    async fn check_starts(&self, homes: &TreeHomes, theirs: HomeStarts) -> Result<(), Error> {
         let (_turn, tree) = (self.turn.lock().await, &self.tree);
         // A former home stops before its copy is checked. A site that is unaware of homes stays so.
         if tree.home() != TreeHome::None {
-            self.adopt(cluster, theirs.record.as_ref()).await?;
+            self.adopt(homes, theirs.record.as_ref()).await?;
         }
         let mut stored = self.stored();
         if stored.is_late || !theirs.outranks(&stored.starts) {
             return Ok(());
         }
         self.settle_writes().await?;
-        let _paused = self.pause_applier(cluster).await;
+        let _paused = self.pause_applier(homes).await;
         if self.is_late(&stored.starts, &theirs) {
             tracing::warn!(tree = %tree.identity().tree, "this copy has diverged from the tree's home; see `tidewire status`");
             (stored.is_late, stored.started) = (true, None);
@@ -99,9 +92,9 @@ impl HomeKeeper {
         } else {
             stored.starts = theirs;
         }
-        self.save(cluster, stored).await?;
+        self.save(homes, stored).await?;
         tree.reports().home_check().end_sessions();
-        self.publish(cluster)
+        self.publish(homes)
     }
 
     fn is_late(&self, own: &HomeStarts, theirs: &HomeStarts) -> bool {
@@ -116,16 +109,18 @@ impl HomeKeeper {
     /// Starts as the home without the answers of the `skipped` sites. The caller must hold the turn.
     pub(super) async fn start(
         &self,
-        cluster: &Cluster,
+        homes: &TreeHomes,
         term: HomeTerm,
         others: &[OtherSite],
         skipped: Vec<ClusterId>,
     ) -> Result<(), Error> {
-        let (survey, mut stored) = (self.survey(cluster), self.stored());
-        let (record, me) = (stored.record.clone().unwrap_or_default(), cluster.id().tag());
+        let (survey, mut stored) = (self.survey(homes), self.stored());
+        let (record, me) = (stored.record.clone().unwrap_or_default(), homes.context.id().tag());
         let mut absent = survey.sealed();
         absent.extend(skipped);
-        absent.extend(cluster.retirements().iter().filter_map(|retired| ClusterId::new(&retired.id).ok()));
+        absent.extend(
+            homes.recovery_status.retirements().iter().filter_map(|retired| ClusterId::new(&retired.id).ok()),
+        );
         // A restored home may have lost writes that an absent site has, and may have moved without starting again.
         let mover = others.iter().find(|site| site.name.tag().get() == record.epoch.origin);
         let mover = mover.filter(|site| site.bulletin().is_some_and(|theirs| theirs.was_restored));
@@ -139,32 +134,31 @@ impl HomeKeeper {
         };
         stored.started = Some(term);
         if restored == [None; 2] && stored.starts.covers(&record, &last_writes()) {
-            return self.save(cluster, stored).await;
+            return self.save(homes, stored).await;
         }
         if self.state.lock().failure.is_some() {
             // While the metadata cannot be written, each attempt would restart the links in vain.
-            self.save(cluster, self.stored()).await?;
+            self.save(homes, self.stored()).await?;
         }
-        let _paused = self.pause_applier(cluster).await;
+        let _paused = self.pause_applier(homes).await;
         self.tree.reports().home_check().end_sessions();
         let at = SiteTime { hlc: survey.now().get(), origin: me.get() };
         stored.starts.push(record, HomeStart { at, last_writes: last_writes() });
-        self.save(cluster, stored).await
+        self.save(homes, stored).await
     }
 }
 
 impl HomeSurvey<'_> {
     /// Returns whether this site was restored since it last started as the home.
     pub(super) fn was_restored(self, stored: &StoredHome) -> bool {
-        self.cluster.0.recovery_status.restore_end()
-            != Hlc::new(stored.started.unwrap_or_default().restore_end)
+        self.homes.recovery_status.restore_end() != Hlc::new(stored.started.unwrap_or_default().restore_end)
     }
 
     /// Returns the reason and the remedy if this site's copy is late.
     pub(super) fn lateness(self, stored: &StoredHome) -> Option<String> {
-        let (me, tree) = (self.cluster.id(), &self.tree.identity().tree);
+        let (me, tree) = (self.homes.context.id(), &self.tree.identity().tree);
         stored.is_late.then(|| {
-            let remedy = if self.cluster.0.context.node.is_some() {
+            let remedy = if self.homes.context.node.is_some() {
                 format!("stop all nodes of {me}, run `tidewire peers retire {me}` on another site, and add a new site, \
                      because one with several nodes cannot rejoin")
             } else {
@@ -184,10 +178,10 @@ impl HomeSurvey<'_> {
 
 impl TreeHomes {
     /// Returns the sites whose copies of a tree are known to be late, each with its remedy.
-    pub(in crate::cluster) fn late_copies(&self, cluster: &Cluster, tree: &Tree) -> Vec<(ClusterId, String)> {
-        match self.of(tree).and_then(|keeper| keeper.survey(cluster).lateness(&keeper.stored())) {
-            Some(reason) => vec![(cluster.id().clone(), reason)],
-            None => cluster.0.links.late_peers(&tree.identity().tree),
+    pub(in crate::cluster) fn late_copies(&self, tree: &Tree) -> Vec<(ClusterId, String)> {
+        match self.of(tree).and_then(|keeper| keeper.survey(self).lateness(&keeper.stored())) {
+            Some(reason) => vec![(self.context.id().clone(), reason)],
+            None => self.links.late_peers(&tree.identity().tree),
         }
     }
 }

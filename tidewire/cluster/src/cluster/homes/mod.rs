@@ -32,7 +32,6 @@ mod stream_homes;
 mod survey;
 mod takeovers;
 
-
 pub(super) use consumer_homes::ConsumerHomes;
 pub(super) use registry::TreeHomes;
 pub(super) use stream_homes::StreamHomes;

@@ -1,16 +1,17 @@
 //! Moves streams to another home site, and shows the items that were left out when a former home came back.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
-use futures::future::BoxFuture;
-use futures::future::try_join_all;
+use futures::future::{BoxFuture, try_join_all};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{StreamInfo, Tree};
 
+use super::registry::TreeHomes;
 #[cfg(feature = "server")]
 use crate::admin::streams::{RolledBackItem, RolledBackItems};
-use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
 use crate::status::causes::streams as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject};
@@ -21,19 +22,14 @@ const STEP: usize = 100;
 #[cfg(feature = "server")]
 const SHOWN: usize = 1_000;
 
-impl Cluster {
-    /// Makes site `to` the home of the streams whose path starts with `prefix` and whose home is this site. Returns
-    /// their paths.
-    ///
-    /// If this fails partway, the streams that were already moved stay moved. Call it again to move the rest.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such tree. Nothing is moved if `to` cannot be a home: the error is `Refused` if
-    /// it holds only some keys or does not exchange the tree with this site in both directions, and `Unavailable` if it
-    /// has not been heard from or one of the two has paused the other. See also
-    /// [`Stream::move_to`](tidewire_core::tree::Stream::move_to).
-    pub async fn move_streams(&self, tree: &str, prefix: &str, to: &str) -> Result<Vec<String>, Error> {
-        self.move_matching(&self.tree_of_streams(tree)?, &[prefix], to).await
+impl TreeHomes {
+    pub(in crate::cluster) async fn move_streams(
+        &self,
+        tree: &str,
+        prefix: &str,
+        to: &str,
+    ) -> Result<Vec<String>, Error> {
+        self.move_matching(&self.trees.require_open(tree)?, &[prefix], to).await
     }
 
     #[inline(never)]
@@ -45,11 +41,11 @@ impl Cluster {
     ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
             let to = ClusterId::new(to)?;
-            if to == *self.id() {
+            if to == *self.context.id() {
                 return Ok(Vec::new());
             }
             self.check_can_be_home(tree, &to)?;
-            let streams = streams_of(tree, prefixes, |home| Ok(home == self.id().as_str()))?;
+            let streams = streams_of(tree, prefixes, |home| Ok(home == self.context.id().as_str()))?;
             for stream in &streams {
                 tree.stream(stream.path.as_str()).move_to(&to).await?;
             }
@@ -57,15 +53,12 @@ impl Cluster {
         })
     }
 
-    /// Makes this site the home of the streams whose path starts with `prefix` and whose home is
-    /// [sealed](Self::seal_peer). Returns their paths.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such tree. Nothing is taken over if a stream's home may still accept appends
-    /// (`Conflict`), or if this site holds only some keys or its writes do not reach its peers (`Refused`). See also
-    /// [`Stream::take_over`](tidewire_core::tree::Stream::take_over).
-    pub async fn take_streams_over(&self, tree: &str, prefix: &str) -> Result<Vec<String>, Error> {
-        self.take_matching_over(&self.tree_of_streams(tree)?, &[prefix]).await
+    pub(in crate::cluster) async fn take_streams_over(
+        &self,
+        tree: &str,
+        prefix: &str,
+    ) -> Result<Vec<String>, Error> {
+        self.take_matching_over(&self.trees.require_open(tree)?, &[prefix]).await
     }
 
     #[inline(never)]
@@ -76,10 +69,10 @@ impl Cluster {
     ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
         Box::pin(async move {
             // Check this first. A site with an interest has no streams, and would otherwise report success.
-            self.check_can_be_home(tree, self.id())?;
-            let own = self.id().as_str();
+            self.check_can_be_home(tree, self.context.id())?;
+            let own = self.context.id().as_str();
             let is_wanted = |home: &str| {
-                if home == own || self.0.links.is_sealed(home) {
+                if home == own || self.links.is_sealed(home) {
                     return Ok(home != own);
                 }
                 let said = format!(
@@ -102,7 +95,7 @@ impl Cluster {
         prefix: &str,
         to: Option<&str>,
     ) -> Result<Vec<String>, Error> {
-        let tree = self.tree_of_streams(tree)?;
+        let tree = self.trees.require_open(tree)?;
         let prefixes = prefixes_to_change(&tree, prefix)?;
         match to {
             Some(to) => self.move_matching(&tree, &prefixes, to).await,
@@ -119,7 +112,7 @@ impl Cluster {
         path: &str,
         append: bool,
     ) -> Result<RolledBackItems, Error> {
-        let tree = self.tree_of_streams(tree)?;
+        let tree = self.trees.require_open(tree)?;
         let stream = tree.stream(tree.stream_admin().stream_path(path));
         let (items, total) = stream.left_out_with_total(SHOWN)?;
         let appended = if append { stream.append_left_out().await? } else { Vec::new() };
@@ -140,24 +133,20 @@ impl Cluster {
             causes::HOME_SEALED.problem(ProblemSubject::of_tree(name).stream(path), facts)
         };
         let unforwarded = tree.stream_admin().unforwarded_streams().into_iter();
-        unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()
+        unforwarded.filter(|(_, home)| self.links.is_sealed(home)).map(describe).collect()
     }
 
     /// Returns a health problem if a reader or consumer on this site has failed to renew the time to live of a stream.
     pub(in crate::cluster) fn unrenewed_stream(&self, tree: &Tree) -> Option<HealthProblem> {
-        let (path, name, site) = (tree.stream_admin().unrenewed_stream()?, &tree.identity().tree, self.id());
+        let (path, name, site) =
+            (tree.stream_admin().unrenewed_stream()?, &tree.identity().tree, self.context.id());
         let facts: Facts<'_> = &[("path", &format!("{path:?}")), ("site", &site)];
         Some(causes::NOT_RENEWED.problem(ProblemSubject::of_tree(name).stream(path), facts))
-    }
-
-    pub(in crate::cluster) fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
-        let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
-        self.find_tree(name).ok_or_else(missing)
     }
 }
 
 /// Streams as owned work. The owner of a stream is its home.
-pub(in crate::cluster) struct StreamHomes;
+pub(in crate::cluster) struct StreamHomes(pub(in crate::cluster) Arc<TreeHomes>);
 
 #[async_trait]
 impl OwnedWork for StreamHomes {
@@ -165,21 +154,21 @@ impl OwnedWork for StreamHomes {
         WorkKind::Stream
     }
 
-    fn owned_by(&self, _: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+    fn owned_by(&self, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
         let streams = streams_of(tree, &[""], |home| Ok(home == owner.as_str()))?;
         Ok(streams.into_iter().map(|stream| OwnedItem::without_standbys(stream.path)).collect())
     }
 
-    fn check_heir(&self, cluster: &Cluster, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
-        cluster.check_can_be_home(tree, heir)
+    fn check_heir(&self, tree: &Tree, heir: &ClusterId) -> Result<(), Error> {
+        self.0.check_can_be_home(tree, heir)
     }
 
-    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+    async fn inherit(&self, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
         let streams = streams_of(tree, &[""], |home| Ok(home == lost.as_str()))?;
         if !streams.is_empty() {
-            self.check_heir(cluster, tree, cluster.id())?;
+            self.check_heir(tree, self.0.context.id())?;
         }
-        Ok(take_over(cluster, tree, streams).await?.len())
+        Ok(take_over(&self.0, tree, streams).await?.len())
     }
 }
 
@@ -204,13 +193,13 @@ pub(in crate::cluster) fn prefixes_to_change<'p>(
 }
 
 /// Takes over those of `streams` that still have the listed home, and returns their paths.
-async fn take_over(cluster: &Cluster, tree: &Tree, streams: Vec<StreamInfo>) -> Result<Vec<String>, Error> {
+async fn take_over(homes: &TreeHomes, tree: &Tree, streams: Vec<StreamInfo>) -> Result<Vec<String>, Error> {
     let mut by_home = SmallMap::<ClusterId, Vec<String>>::new();
     for stream in &streams {
         by_home.entry(ClusterId::new(&stream.home)?).or_default().push(stream.path.clone());
     }
     for (former, paths) in by_home {
-        cluster.0.homes.record_takeover(cluster, (tree, &former), &paths, &[]).await?;
+        homes.record_takeover((tree, &former), &paths, &[]).await?;
     }
     let mut taken = Vec::new();
     for some in streams.chunks(STEP) {

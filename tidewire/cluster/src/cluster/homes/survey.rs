@@ -6,32 +6,32 @@ use tidewire_core::causal::VersionVector;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag};
 use tidewire_core::tree::{Consistency, LogView, Tree};
 
+use super::registry::TreeHomes;
+use crate::cluster::peers::links::PEER;
 use crate::cluster::site_tree::home::messages::{HomeBulletin, HomeTerm, StoredHome};
 use crate::cluster::site_tree::home::wait::{HomeWait, OtherSite, SiteVoice, WaitNeeds};
-use crate::cluster::handle::Cluster;
-use crate::cluster::peers::links::PEER;
 use crate::config::{OnStall, Peer, TreeConfig};
 use crate::retirement::RetirementStage;
 
 #[derive(Clone, Copy)]
 pub(super) struct HomeSurvey<'a> {
-    pub(super) cluster: &'a Cluster,
+    pub(super) homes: &'a TreeHomes,
     pub(super) tree: &'a Tree,
 }
 
 impl HomeSurvey<'_> {
     pub(super) fn serves_redis(self) -> bool {
-        let port = self.cluster.0.context.redis.lock().clone();
+        let port = self.homes.context.redis.lock().clone();
         port.is_some_and(|port| (port.has_database)(&self.tree.identity().tree))
     }
 
     pub(super) fn now(self) -> Hlc {
-        let clock = &self.cluster.0.context.clock;
+        let clock = &self.homes.context.clock;
         clock.last().max(Hlc::from_millis(clock.wall_millis()))
     }
 
     fn read_settings<T>(self, read: impl FnOnce(&TreeConfig) -> T) -> Option<T> {
-        let (config, name) = (self.cluster.0.context.config(), self.tree.identity().tree.as_str());
+        let (config, name) = (self.homes.context.config(), self.tree.identity().tree.as_str());
         config.trees.iter().find(|settings| settings.name == name).map(read)
     }
 
@@ -45,14 +45,14 @@ impl HomeSurvey<'_> {
             return ClusterId::new(&record.home).ok();
         }
         let first = ClusterId::new(self.setting()?).ok()?;
-        Some(self.cluster.0.recovery_status.succession(&first).map_or(first, |succession| succession.heir))
+        Some(self.homes.recovery_status.succession(&first).map_or(first, |succession| succession.heir))
     }
 
     pub(super) fn term(self, stored: &StoredHome) -> HomeTerm {
         HomeTerm {
             epoch: stored.record.as_ref().map(|record| record.epoch),
-            own_notice: self.cluster.0.recovery_status.notice_number(self.cluster.id()),
-            restore_end: self.cluster.0.recovery_status.restore_end().get(),
+            own_notice: self.homes.recovery_status.notice_number(self.homes.context.id()),
+            restore_end: self.homes.recovery_status.restore_end().get(),
             incarnation: self.tree.identity().incarnation.get(),
         }
     }
@@ -64,12 +64,11 @@ impl HomeSurvey<'_> {
 
     /// Returns why this site cannot act as a home at all: it is retired, or is catching up after a restore.
     pub(super) fn absence(self) -> Option<String> {
-        self.cluster
-            .0
+        self.homes
             .recovery_status
             .own_retirement()
             .map(|problem| problem.to_string())
-            .or_else(|| self.cluster.0.recovery_status.catching_up_of(self.tree))
+            .or_else(|| self.homes.recovery_status.catching_up_of(self.tree))
     }
 
     /// Returns a reason if this site lacks some of the tree's keys.
@@ -81,7 +80,7 @@ impl HomeSurvey<'_> {
 
     /// Returns why this site could not start as a home, whatever the others answer.
     pub(super) fn unfitness(self) -> Option<String> {
-        let (me, name) = (self.cluster.id(), &self.tree.identity().tree);
+        let (me, name) = (self.homes.context.id(), &self.tree.identity().tree);
         let skips_causes =
             self.read_settings(|settings| settings.on_stall == OnStall::ApplyAfter) == Some(true);
         if skips_causes || self.tree.identity().consistency != Consistency::Causal {
@@ -96,8 +95,7 @@ impl HomeSurvey<'_> {
         } else if self.tree.seed_wish().is_some() {
             Some("it is waiting for a seed".to_owned())
         } else {
-            let refusal =
-                || self.cluster.check_can_be_home(self.tree, me).err().map(|error| error.to_string());
+            let refusal = || self.homes.check_can_be_home(self.tree, me).err().map(|error| error.to_string());
             self.partial_copy().or_else(refusal)
         }
     }
@@ -110,16 +108,16 @@ impl HomeSurvey<'_> {
     }
 
     pub(super) fn begin_wait(self, others: &[OtherSite]) -> HomeWait {
-        HomeWait::begin(self.cluster.0.context.random.next_u64(), self.now(), others)
+        HomeWait::begin(self.homes.context.random.next_u64(), self.now(), others)
     }
 
     pub(super) fn sealed(self) -> BTreeSet<ClusterId> {
-        self.cluster.0.links.state.lock().roll.sealed().cloned().collect()
+        self.homes.links.state.lock().roll.sealed().cloned().collect()
     }
 
     /// Returns the peers of earlier runs that an embedding program has not added again yet. The log is kept for them.
     fn expected_peers(self) -> Vec<ClusterId> {
-        let links = self.cluster.0.links.state.lock();
+        let links = self.homes.links.state.lock();
         let readers =
             links.trees.get(&self.tree.identity().tree).map(|enrolled| enrolled.cursors.consumers());
         let peers = readers
@@ -131,16 +129,16 @@ impl HomeSurvey<'_> {
 
     /// Returns the other sites that are neither retired nor sealed, sorted by name.
     pub(super) fn other_sites(self) -> Vec<OtherSite> {
-        let Self { cluster, tree } = self;
+        let Self { homes, tree } = self;
         let (views, members, sealed) = (tree.reports().sites(), self.writers(), self.sealed());
-        let roles = cluster.0.links.peer_roles(&tree.identity().tree);
+        let roles = homes.links.peer_roles(&tree.identity().tree);
         let mut names: BTreeSet<ClusterId> =
             views.iter().map(|view| &view.site).chain(members.values()).cloned().collect();
         names.extend(self.expected_peers());
         names.retain(|name| {
-            name != cluster.id()
+            name != homes.context.id()
                 && !sealed.contains(name)
-                && cluster.0.recovery_status.succession(name).is_none()
+                && homes.recovery_status.succession(name).is_none()
         });
         let describe = |name: ClusterId| {
             let report = views.iter().find(|view| view.site == name).and_then(|view| view.report.as_deref());
@@ -161,7 +159,7 @@ impl HomeSurvey<'_> {
     /// Returns the sites whose writes this site accepts, directly or through a relay.
     pub(super) fn writers(self) -> BTreeMap<OriginTag, ClusterId> {
         let (mut members, name) = (self.tree.members().unwrap_or_default(), &self.tree.identity().tree);
-        let links = self.cluster.0.links.state.lock();
+        let links = self.homes.links.state.lock();
         let is_barred = |peer: &Peer| peer.grants().writes.is_some_and(|trees| !trees.contains(name));
         members.retain(|_, site| !links.roll.peer(site).is_ok_and(is_barred));
         members
@@ -169,7 +167,7 @@ impl HomeSurvey<'_> {
 
     /// Returns the peers whose writes this site does not accept.
     pub(super) fn readers(self) -> Vec<OriginTag> {
-        let (writers, peers) = (self.writers(), self.cluster.0.links.peer_roles(&self.tree.identity().tree));
+        let (writers, peers) = (self.writers(), self.homes.links.peer_roles(&self.tree.identity().tree));
         peers.keys().map(ClusterId::tag).filter(|peer| !writers.contains_key(peer)).collect()
     }
 
@@ -183,7 +181,7 @@ impl HomeSurvey<'_> {
 
     /// Returns everything that keeps this site from starting as the home, each with its remedy.
     pub(super) fn obstacles(self, needs: &WaitNeeds, others: &[OtherSite]) -> Vec<String> {
-        let Self { cluster, tree } = self;
+        let Self { homes, tree } = self;
         let mut obstacles = Vec::from_iter(self.unfitness());
         obstacles.extend(needs.silent.iter().map(no_answer));
         for origin in needs.origins.difference(&self.refused_origins(others)) {
@@ -194,8 +192,11 @@ impl HomeSurvey<'_> {
             ));
         }
         // Once a retired site is sealed here, this site has all of its writes that the others had.
-        for retired in
-            cluster.retirements().iter().filter(|retired| retired.stage == RetirementStage::Announced)
+        for retired in homes
+            .recovery_status
+            .retirements()
+            .iter()
+            .filter(|retired| retired.stage == RetirementStage::Announced)
         {
             obstacles.push(format!(
                 "the retirement of {0} is unfinished: run `tidewire peers retire {0}` again",

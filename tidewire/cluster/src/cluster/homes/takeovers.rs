@@ -5,26 +5,17 @@ use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::Tree;
 
-use crate::cluster::site_tree::home::messages::SiteTime;
 use super::registry::TreeHomes;
-use crate::cluster::site_tree::home::starts::version;
-use crate::cluster::handle::Cluster;
-use crate::cluster::site_tree::home::takeovers::{Takeover, Takeovers, filter_of};
 use crate::cluster::site_tree::home::HomeKeeper;
-
-
-
-
-
-
-
-
+use crate::cluster::site_tree::home::messages::SiteTime;
+use crate::cluster::site_tree::home::starts::version;
+use crate::cluster::site_tree::home::takeovers::{Takeover, Takeovers, filter_of};
 
 impl HomeKeeper {
     /// Adopts the takeovers that a peer knows, or stores that this copy is late.
-    pub(super) async fn check_takeovers(&self, cluster: &Cluster, theirs: Takeovers) -> Result<(), Error> {
+    pub(super) async fn check_takeovers(&self, homes: &TreeHomes, theirs: Takeovers) -> Result<(), Error> {
         let _turn = self.turn.lock().await;
-        let (tree, mut stored, me) = (&self.tree, self.stored(), cluster.id().tag().get());
+        let (tree, mut stored, me) = (&self.tree, self.stored(), homes.context.id().tag().get());
         let merged = stored.takeovers.merged(&theirs.list);
         if stored.is_late || merged == stored.takeovers {
             return Ok(());
@@ -33,7 +24,7 @@ impl HomeKeeper {
         from_here.retain(|it| it.last_write.origin == me && !stored.takeovers.list.contains(it));
         if !from_here.is_empty() {
             // The heir had sealed this site while it took over, so its writes up to now include the takeover.
-            let now = self.survey(cluster).now().get();
+            let now = self.survey(homes).now().get();
             stored.awaited_heirs.retain(|heir| from_here.iter().all(|it| it.at.origin != heir.origin));
             stored
                 .awaited_heirs
@@ -49,8 +40,8 @@ impl HomeKeeper {
             stored.takeovers = merged;
         }
         // Each incoming session has to pass the check again.
-        let _paused = if from_here.is_empty() { None } else { self.pause_applier(cluster).await };
-        self.save(cluster, stored).await?;
+        let _paused = if from_here.is_empty() { None } else { self.pause_applier(homes).await };
+        self.save(homes, stored).await?;
         tree.reports().home_check().end_sessions();
         Ok(())
     }
@@ -72,16 +63,15 @@ impl TreeHomes {
     /// Records that this site is about to take over some streams and consumers of `former`.
     pub(super) async fn record_takeover(
         &self,
-        cluster: &Cluster,
         (tree, former): (&Tree, &ClusterId),
         streams: &[String],
         consumers: &[String],
     ) -> Result<(), Error> {
         let keeper = self.of(tree).ok_or_else(Error::shutting_down)?;
         let _turn = keeper.turn.lock().await;
-        let (survey, mut stored) = (keeper.survey(cluster), keeper.stored());
+        let (survey, mut stored) = (keeper.survey(self), keeper.stored());
         let takeover = Takeover {
-            at: SiteTime { hlc: survey.now().get(), origin: cluster.id().tag().get() },
+            at: SiteTime { hlc: survey.now().get(), origin: self.context.id().tag().get() },
             last_write: SiteTime {
                 hlc: survey.applied().get(former.tag()).get(),
                 origin: former.tag().get(),
@@ -93,6 +83,6 @@ impl TreeHomes {
             return Ok(());
         }
         stored.takeovers = stored.takeovers.merged(&[takeover]);
-        keeper.save(cluster, stored).await
+        keeper.save(self, stored).await
     }
 }

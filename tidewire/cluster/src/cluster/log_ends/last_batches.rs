@@ -10,12 +10,9 @@ use tidewire_core::id::{Hlc, Lsn, TreeName, TreeTag};
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 
-use crate::cluster::site_tree::log_end::parse_pair;
-use crate::cluster::handle::Cluster;
+use super::LogEnds;
 use crate::cluster::site_tree::SiteTree;
-use crate::cluster::site_tree::log_end::LogEndState;
-
-
+use crate::cluster::site_tree::log_end::{LogEndState, parse_pair};
 
 /// The local batches across trees after the stored ends. They are whole unless `INTENTS` was lost in a crash.
 #[derive(Default)]
@@ -69,13 +66,17 @@ async fn note_split_batch(tree: &Tree) {
     let _stored = tree.partners().store_lone_parts().await;
 }
 
-impl Cluster {
+impl LogEnds {
     /// Finds the batches across trees after the stored end of a tree that is being opened for the first time in this run.
-    pub(in crate::cluster) async fn read_last_batches(&self, tree: &Tree, end: &LogEndState) -> Result<(), Error> {
-        let (name, ends) = (&tree.identity().tree, &self.0.log_ends);
-        let is_searched = ends.last_batches.lock().searched.contains(&name.tag());
+    pub(in crate::cluster) async fn read_last_batches(
+        &self,
+        tree: &Tree,
+        end: &LogEndState,
+    ) -> Result<(), Error> {
+        let name = &tree.identity().tree;
+        let is_searched = self.last_batches.lock().searched.contains(&name.tag());
         if !is_searched
-            && self.0.context.node.is_none()
+            && self.context.node.is_none()
             && tree.has_cross_tree_feature()
             && end.shortened.is_none()
         {
@@ -85,7 +86,7 @@ impl Cluster {
             {
                 Ok(batches) => {
                     for (partner, hlc) in batches {
-                        ends.last_batches.lock().expected.entry(partner).or_default().push((name.tag(), hlc));
+                        self.last_batches.lock().expected.entry(partner).or_default().push((name.tag(), hlc));
                     }
                 }
                 // The tree has opened without these records, and another start could not read them either.
@@ -93,29 +94,30 @@ impl Cluster {
                 Err(error) => return Err(error),
             }
         }
-        ends.last_batches.lock().searched.insert(name.tag());
+        self.last_batches.lock().searched.insert(name.tag());
         Ok(())
     }
 
     /// Reports the open trees that lack their parts of those batches.
     pub(in crate::cluster) async fn check_last_batches(&self) {
-        let ends = &self.0.log_ends;
-        if ends.last_batches.lock().expected.is_empty() {
+        if self.last_batches.lock().expected.is_empty() {
             return;
         }
-        for site_tree in self.0.trees.open() {
-let tree = &site_tree.tree;
+        for site_tree in self.trees.open() {
+            let tree = &site_tree.tree;
             let tag = tree.identity().tree.tag();
-            let Some(checked) = ends.last_batches.lock().expected.get(&tag).cloned() else { continue };
-            let lacks_part = ends.last_batches.lock().lacks_part(tree);
+            let Some(checked) = self.last_batches.lock().expected.get(&tag).cloned() else { continue };
+            let lacks_part = self.last_batches.lock().lacks_part(tree);
             if lacks_part && !site_tree.is_log_shortened() {
                 note_split_batch(tree).await;
             }
             // The next round stores these ends again, without the checked batches.
-            let _one = ends.storing.lock().await;
-let is_checked = |partner: &SiteTree| checked.iter().any(|(other, _)| *other == partner.name().tag());
-for partner in self.0.trees.open_where(is_checked) { partner.log_end.lock().stored = None; }
+            let _one = self.storing.lock().await;
+            let is_checked =
+                |partner: &SiteTree| checked.iter().any(|(other, _)| *other == partner.name().tag());
+            for partner in self.trees.open_where(is_checked) {
+                partner.log_end.lock().stored = None;
+            }
         }
     }
 }
-

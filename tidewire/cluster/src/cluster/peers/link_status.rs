@@ -7,10 +7,11 @@ use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_shipper::{ShipError, ShipperStatus};
 
 use super::links::{Links, consumer};
-use crate::status::{ComesFrom, Direction, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, RefusedStatus, WaitingPins, WaitingStatus, WaitsFor, causes};
 use crate::cluster::site_tree::replicated::ReplicatedTree;
-
-
+use crate::status::{
+    ComesFrom, Direction, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, RefusedStatus,
+    WaitingPins, WaitingStatus, WaitsFor, causes,
+};
 
 impl Links {
     /// The last callers whose certificate did not prove their name.
@@ -184,6 +185,24 @@ impl Links {
             }
         };
         held.into_iter().map(waits).collect()
+    }
+
+    /// Returns a health problem for each site behind a relay whose log the other end of a link refuses. That site
+    /// cannot tell, because its own peer accepts the log.
+    pub(in crate::cluster) fn refused_origins(&self) -> Vec<HealthProblem> {
+        let mut links = self.mailboxes.conflicting_origins();
+        links.extend(
+            self.state
+                .lock()
+                .shippers
+                .iter()
+                .map(|(link, shipper)| (link.clone(), shipper.conflicting_origins())),
+        );
+        let describe = |((peer, tree), conflicts): ((ClusterId, TreeName), Vec<String>)| {
+            crate::status::causes::links::ORIGIN_REFUSED
+                .problem(ProblemSubject::of_tree(tree).peer(peer), &[("reason", &conflicts.join("; "))])
+        };
+        links.into_iter().filter(|(_, conflicts)| !conflicts.is_empty()).map(describe).collect()
     }
 }
 

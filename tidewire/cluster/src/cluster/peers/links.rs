@@ -18,7 +18,6 @@ use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Trans
 use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
-use super::first_catch_up::NewTrees;
 use super::flow_control::FlowControl;
 use super::mailboxes::Mailboxes;
 use super::offers::Offers;
@@ -28,14 +27,10 @@ use super::rights::read_only_refusal;
 use super::transports::Transports;
 use crate::cluster::context::SiteContext;
 use crate::cluster::log_maintenance::{hold, keep_collected, keep_cursors, window};
+use crate::cluster::site_tree::replicated::ReplicatedTree;
+use crate::cluster::site_tree::{SiteTree, TreeTable};
 use crate::config::{Dial, OnStall, Peer};
 use crate::metrics::SiteSeries;
-use crate::cluster::site_tree::SiteTree;
-use crate::cluster::site_tree::replicated::ReplicatedTree;
-
-
-
-
 
 /// A shipper that is to be started.
 struct PendingShipper {
@@ -57,7 +52,7 @@ pub(in crate::cluster) struct LinksState {
     /// The names that prove each peer, as they are now.
     pub(super) proofs: SmallMap<ClusterId, Arc<Latest<CertificateNames>>>,
     /// Whether the registry contains every peer from before this start.
-    pub(super) complete: bool,
+    pub(in crate::cluster) complete: bool,
     /// The names of all peers, for the answers to a Hello.
     names: Arc<Mutex<Vec<ClusterId>>>,
     /// The clock that learns who the peers are.
@@ -104,12 +99,12 @@ impl LinksState {
 /// The links of a cluster.
 pub(in crate::cluster) struct Links {
     pub(in crate::cluster) context: Arc<SiteContext>,
+    pub(in crate::cluster) trees: Arc<TreeTable>,
     /// The boot id that peers see.
     pub(in crate::cluster) boot: BootId,
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) mailboxes: Mailboxes,
     pub(super) offers: Offers,
-    pub(super) new_trees: NewTrees,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
     pub(in crate::cluster) flows: FlowControl,
@@ -128,18 +123,19 @@ pub(in crate::cluster) struct Links {
 impl Links {
     pub(in crate::cluster) fn new(
         context: &Arc<SiteContext>,
+        trees: &Arc<TreeTable>,
         boot: BootId,
         transports: Transports,
         dials_urls: bool,
     ) -> Self {
         Self {
             context: context.clone(),
+            trees: trees.clone(),
             boot,
             transports,
             mailboxes: Mailboxes::new(&context.types, &context.config()),
             offers: Offers::default(),
-            
-            new_trees: NewTrees::default(),
+
             shipper_metrics: ShipperMetrics::new(&context.metrics),
             applier_metrics: ApplierMetrics::new(&context.metrics),
             flows: FlowControl::default(),
@@ -194,7 +190,7 @@ impl Links {
 
     /// Starts the applier of a tree, once.
     pub(in crate::cluster) async fn enroll_tree(&self, site_tree: &SiteTree) -> Result<(), Error> {
-let (tree, bounds) = (&site_tree.tree, site_tree.log_bounds());
+        let (tree, bounds) = (&site_tree.tree, site_tree.log_bounds());
         let SiteContext { limits, partners, .. } = &*self.context;
         let tasks = tree.tasks();
         let name = tree.identity().tree.clone();
@@ -256,11 +252,10 @@ let (tree, bounds) = (&site_tree.tree, site_tree.log_bounds());
         };
         keep_collected(tasks, keeper);
         site_tree.replication.get_or_init(|| enrolled.clone());
-state.trees.insert(name, enrolled);
+        state.trees.insert(name, enrolled);
         state.declare();
         Ok(())
     }
-
 
     /// Starts the shippers that are missing: one for each peer that is sent to, and tree; at rest where the peer is paused.
     /// Each is registered as a consumer of the log, durably, before it reads.
@@ -381,7 +376,6 @@ state.trees.insert(name, enrolled);
     pub(in crate::cluster) fn unfit_givers(&self, tree: &TreeName) -> (Vec<String>, usize) {
         self.server().map_or_else(Default::default, |server| server.unfit_givers(tree))
     }
-
 
     /// Updates the metrics of the appliers' buffers.
     pub(in crate::cluster) fn show_buffers(&self, buffers: &BufferMetrics) {

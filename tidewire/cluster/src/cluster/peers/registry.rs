@@ -24,7 +24,7 @@ pub(in crate::cluster) struct StoredPeer {
     /// Whether its links are paused.
     pub(in crate::cluster) paused: bool,
     /// Whether it is sealed, so that it is not waited for and its writes are refused.
-    pub(super) sealed: bool,
+    pub(in crate::cluster) sealed: bool,
     /// Added at run time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(in crate::cluster) kept: Option<Peer>,

@@ -18,15 +18,12 @@ use tidewire_core::tree::{LogView, Tree};
 
 use super::links::Links;
 use super::registry::PeerRegistry;
+use crate::cluster::site_tree::replicated::StoreFailure;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
-use crate::cluster::site_tree::replicated::StoreFailure;
-
-
 
 /// The delay before storing the names again after a failure.
 const RETRY: Duration = Duration::from_secs(5);
-
 
 impl Links {
     /// Returns the role of each peer that is not sealed.
@@ -66,6 +63,11 @@ impl Links {
             Some(causes::NAMES_NOT_STORED.problem(ProblemSubject::of_tree(name), &[("error", &error)]))
         });
         problems.collect()
+    }
+
+    /// Whether a cluster was sealed out.
+    pub(in crate::cluster) fn is_sealed(&self, cluster: &str) -> bool {
+        self.state.lock().roll.sealed().any(|sealed| sealed.as_str() == cluster)
     }
 }
 

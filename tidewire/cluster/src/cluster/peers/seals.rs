@@ -8,8 +8,6 @@ use super::links::Links;
 use super::registry::StoredPeer;
 use crate::cluster::site_tree::replicated::ReplicatedTree;
 
-
-
 impl Links {
     /// Checks that an operator may seal a site.
     ///

@@ -81,4 +81,11 @@ impl Links {
         self.end_shippers_of(&name).await;
         self.start_missing().await
     }
+
+    /// Makes every shipper of a tree repeat its handshake.
+    pub(in crate::cluster) fn greet_again(&self, tree: &TreeName) {
+        let state = self.state.lock();
+        let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
+        of_tree.for_each(|(_, shipper)| shipper.restart());
+    }
 }

@@ -12,7 +12,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::transport::wire::{LinkReport, LinkReports};
 use tidewire_core::tree::Tree;
 
-use crate::cluster::handle::Cluster;
+use super::links::Links;
 use crate::status::{Direction, PeerState, PeerStatus, SiteLink};
 use crate::trace::{SiteTrace, SiteTraceState};
 
@@ -43,12 +43,12 @@ pub(in crate::cluster) fn links_by_tree(links: &[PeerStatus]) -> LinksByTree<'_>
     by_tree
 }
 
-impl Cluster {
+impl Links {
     /// Attaches the states of this site's links to the reports of each tree.
     pub(in crate::cluster) fn report_links(&self, links: &[PeerStatus]) {
-        let (now, by_tree) = (self.0.context.clock.wall_millis(), links_by_tree(links));
-        let (before, mut reported) = (self.0.links.state.lock().reported_links.clone(), LinkLists::new());
-        for tree in self.trees() {
+        let (now, by_tree) = (self.context.clock.wall_millis(), links_by_tree(links));
+        let (before, mut reported) = (self.state.lock().reported_links.clone(), LinkLists::new());
+        for tree in self.trees.all() {
             let name = tree.identity().tree.as_str();
             let earlier = before.get(name).map_or(&[][..], Vec::as_slice);
             let described = by_tree.get(name).into_iter().flatten().map(|link| describe(link, earlier, now));
@@ -61,13 +61,13 @@ impl Cluster {
             }
             reported.insert(name.to_owned(), message.links);
         }
-        self.0.links.state.lock().reported_links = reported;
+        self.state.lock().reported_links = reported;
     }
 
     /// Returns the links of a tree between other sites. `links` are this site's own.
     pub(in crate::cluster) fn remote_links(&self, tree: &Tree, links: &LinksByTree<'_>) -> Vec<SiteLink> {
         let mut all = self.site_links(tree, links);
-        all.retain(|link| link.from != self.id().as_str() && link.to != self.id().as_str());
+        all.retain(|link| link.from != self.context.id().as_str() && link.to != self.context.id().as_str());
         all
     }
 
@@ -76,12 +76,12 @@ impl Cluster {
         let (name, received) = (tree.identity().tree.as_str(), tree.reports().received());
         let mut lists: LinkLists =
             received.iter().filter_map(|received| links_in(&received.report)).collect();
-        let state = self.0.links.state.lock();
+        let state = self.state.lock();
         let earlier = state.reported_links.get(name).map_or(&[][..], Vec::as_slice);
         let own = links.get(name).into_iter().flatten();
         let own = own.map(|link| LinkReport { reason: reason_of(link), ..describe(link, earlier, 0) });
-        lists.insert(self.id().to_string(), own.collect());
-        let mut all = combine(self.id().as_str(), &lists);
+        lists.insert(self.context.id().to_string(), own.collect());
+        let mut all = combine(self.context.id().as_str(), &lists);
         all.retain(|link| {
             !state.roll.sealed().any(|site| link.from == site.as_str() || link.to == site.as_str())
         });
@@ -95,17 +95,21 @@ impl Cluster {
         key: &[u8],
         version: Version,
     ) -> Vec<SiteTrace> {
-        let own = self.0.links.status();
+        let own = self.status();
         let (links, origin) = (self.site_links(tree, &links_by_tree(&own)), tree.origin_name(version.origin));
         let links_to = |site: &str| {
             let incoming = links.iter().filter(|link| link.to == site);
-            let (direct, others): (Vec<SiteLink>, Vec<SiteLink>) =
-                incoming.cloned().partition(|link| link.from == self.id().as_str() || link.from == origin);
+            let (direct, others): (Vec<SiteLink>, Vec<SiteLink>) = incoming
+                .cloned()
+                .partition(|link| link.from == self.context.id().as_str() || link.from == origin);
             // A site behind a relay has no direct link.
             if direct.is_empty() { others } else { direct }
         };
-        let mut sites =
-            vec![SiteTrace { site: self.id().to_string(), state: SiteTraceState::Has, links: Vec::new() }];
+        let mut sites = vec![SiteTrace {
+            site: self.context.id().to_string(),
+            state: SiteTraceState::Has,
+            links: Vec::new(),
+        }];
         for view in tree.reports().sites() {
             let (state, links) = match view.presence(key, version) {
                 Presence::Has => (SiteTraceState::Has, Vec::new()),
@@ -115,7 +119,7 @@ impl Cluster {
             };
             sites.push(SiteTrace { site: view.site.to_string(), state, links });
         }
-        if self.0.links.state.lock().roll.sealed().any(|site| site.tag() == version.origin) {
+        if self.state.lock().roll.sealed().any(|site| site.tag() == version.origin) {
             sites.push(SiteTrace { site: origin, state: SiteTraceState::Sealed, links: Vec::new() });
         }
         sites

@@ -13,14 +13,10 @@ use tidewire_shipper::ShipperHandle;
 use super::links::{Links, PEER, consumer};
 use super::registry::{PeerEntry, PeerRegistry, StoredPeer, store};
 use crate::cluster::log_maintenance::release;
+use crate::cluster::site_tree::replicated::ReplicatedTree;
 use crate::config::Peer;
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, Member, ProblemSubject};
-use crate::cluster::site_tree::replicated::ReplicatedTree;
-
-
-
-
 
 impl Links {
     /// Loads the stored peers. The peers in `listed` replace stored peers with the same id.
@@ -135,7 +131,7 @@ impl Links {
     ///
     /// # Errors
     /// `Conflict` when there is one of that name.
-    pub(super) async fn keep(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
+    pub(in crate::cluster) async fn keep(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         self.check_room(id)?;
         self.check_peer(&peer)?;
@@ -301,7 +297,7 @@ impl Links {
     }
 
     /// All clusters on the roll.
-    pub(super) fn members(&self) -> Vec<Member> {
+    pub(in crate::cluster) fn members(&self) -> Vec<Member> {
         self.state.lock().roll.show()
     }
 
@@ -314,7 +310,7 @@ impl Links {
         self.state.lock().roll.get(id).cloned()
     }
 
-    pub(super) fn note(&self, id: &ClusterId) -> StoredPeer {
+    pub(in crate::cluster) fn note(&self, id: &ClusterId) -> StoredPeer {
         self.state.lock().roll.note(id)
     }
 

@@ -6,6 +6,7 @@
 //! seed. Until then, it closes no new timestamps, so that no peer takes the missing writes for deleted or impossible.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::error::Error;
@@ -14,12 +15,10 @@ use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::Tree;
 
+use super::Recovery;
 use super::later_writes::WriteRequests;
 use super::old_seals::OldSeals;
-use crate::cluster::handle::Cluster;
-use crate::cluster::meta_store::Meta;
-use crate::cluster::peers::links::Links;
-use crate::cluster::recovery_status::{LostTrees, RecoveryStatus};
+use crate::cluster::recovery_status::LostTrees;
 use crate::status::HealthProblem;
 
 /// The first word of [`keys::RESTORED`] once the site has started. Every restore writes another one.
@@ -27,87 +26,66 @@ const STARTED: &str = "started";
 /// The interval between checks of which peers have responded.
 pub(super) const LOOK: Duration = Duration::from_millis(500);
 
-/// The part of a site that recovers its own writes from its peers after a restore or a rejoin.
-#[derive(Clone, Copy)]
-pub(crate) struct Restoration<'a> {
-    pub(super) cluster: &'a Cluster,
-    pub(super) state: &'a RecoveryStatus,
-    pub(super) meta: &'a Meta,
-    pub(super) links: &'a Links,
-}
-
-impl Cluster {
-    pub(crate) fn restoration(&self) -> Restoration<'_> {
-        Restoration {
-            cluster: self,
-            state: &self.0.recovery_status,
-            meta: &self.0.meta,
-            links: &self.0.links,
-        }
-    }
-}
-
-impl<'a> Restoration<'a> {
+impl Recovery {
     /// Checks whether this site was restored and has not caught up. Must run before any tree opens, because a tree may
     /// write on its own.
-    pub(in crate::cluster) async fn look_if_restored(self) -> Result<(), Error> {
-        self.state.unchecked_seals.load(self.meta.store().as_ref()).await?;
-        let meta = self.meta.store();
+    pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
+        self.recovery_status.unchecked_seals.load(self.context.meta.as_ref()).await?;
+        let meta = self.context.meta.clone();
         if let Some(stored) = meta.get(keys::RESTORE_END.key()).await? {
             match <[u8; 8]>::try_from(&stored[..]) {
-                Ok(bytes) => *self.state.end.lock() = Hlc::new(u64::from_le_bytes(bytes)),
+                Ok(bytes) => *self.recovery_status.end.lock() = Hlc::new(u64::from_le_bytes(bytes)),
                 Err(_) => self.record_restore_end().await?,
             }
         }
         let Some(mark) = meta.get(keys::RESTORED.key()).await? else { return Ok(()) };
-        let (mark, config) = (String::from_utf8_lossy(&mark), self.cluster.0.context.config());
-        self.state.lost.lock().recall(&mark, &config.trees);
+        let (mark, config) = (String::from_utf8_lossy(&mark), self.context.config());
+        self.recovery_status.lost.lock().recall(&mark, &config.trees);
         if !mark.starts_with(STARTED) {
-            let started = self.state.lost.lock().mark(STARTED);
+            let started = self.recovery_status.lost.lock().mark(STARTED);
             tidewire_mailbox::begin_restore(meta.as_ref()).await?;
             meta.commit(vec![MetaChange::put(keys::RESTORED.key(), started)]).await?;
         }
-        *self.state.reason.lock() = Some("contacting its peers".to_owned());
+        *self.recovery_status.reason.lock() = Some("contacting its peers".to_owned());
         Ok(())
     }
 
     /// Stores that the restore ends now. Streams then continue in new epochs, also after a restart.
-    async fn record_restore_end(self) -> Result<(), Error> {
-        let end = self.cluster.0.context.clock.last();
+    async fn record_restore_end(&self) -> Result<(), Error> {
+        let end = self.context.clock.last();
         let change = MetaChange::put(keys::RESTORE_END.key(), end.get().to_le_bytes().to_vec());
-        self.meta.store().commit(vec![change]).await?;
-        *self.state.end.lock() = end;
+        self.context.meta.commit(vec![change]).await?;
+        *self.recovery_status.end.lock() = end;
         Ok(())
     }
 
     /// Returns the open trees that have to hear from their peers.
-    fn recovering_trees(self) -> Vec<Tree> {
-        self.cluster.trees().into_iter().filter(|tree| self.state.may_lack_writes(tree)).collect()
+    fn recovering_trees(&self) -> Vec<Tree> {
+        self.trees.all().into_iter().filter(|tree| self.recovery_status.may_lack_writes(tree)).collect()
     }
 
     /// Blocks writes to the recovering trees, or updates the reason for that.
-    pub(super) fn block_writes(self, reason: String, dead_ends: Vec<HealthProblem>) {
-        *self.state.reason.lock() = Some(reason);
-        *self.state.dead_ends.lock() = dead_ends;
-        self.cluster.trees().iter().for_each(|tree| self.state.hold_writes(tree));
+    pub(super) fn block_writes(&self, reason: String, dead_ends: Vec<HealthProblem>) {
+        *self.recovery_status.reason.lock() = Some(reason);
+        *self.recovery_status.dead_ends.lock() = dead_ends;
+        self.trees.all().iter().for_each(|tree| self.recovery_status.hold_writes(tree));
     }
 
     /// Starts a task that unblocks writes once the missing ones have been recovered from peers.
-    pub(in crate::cluster) fn catch_up(self) {
-        if self.state.reason.lock().is_none() {
+    pub(in crate::cluster) fn catch_up(self: &Arc<Self>) {
+        if self.recovery_status.reason.lock().is_none() {
             return;
         }
         tracing::info!(
             "this site was restored from a backup or is rejoining, and accepts no writes until it has heard from its peers"
         );
-        let (inner, mut rounds) =
-            (std::sync::Arc::downgrade(&self.cluster.0), self.cluster.0.context.tasks.background_loop(LOOK));
-        let mut seals = OldSeals::of(self.cluster);
-        self.cluster.0.context.tasks.spawn("catch up after a restore", async move {
+        let (weak, mut rounds) = (std::sync::Arc::downgrade(self), self.context.tasks.background_loop(LOOK));
+        let mut seals = OldSeals::of(self);
+        self.context.tasks.spawn("catch up after a restore", async move {
             let mut requests = WriteRequests::default();
             loop {
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                match cluster.restoration().look_who_is_missing(&mut requests, &mut seals).await {
+                let Some(recovery) = weak.upgrade() else { return };
+                match recovery.look_who_is_missing(&mut requests, &mut seals).await {
                     Ok(true) => return,
                     Ok(false) => rounds.succeeded(),
                     Err(error) => {
@@ -116,8 +94,8 @@ impl<'a> Restoration<'a> {
                 }
                 // A peer that is ahead closes the gate at once. The changes that this round has made itself must not
                 // start the next, or a tree that fails to open would be retried without a pause.
-                let answers = cluster.0.links.changes.follow();
-                drop(cluster);
+                let answers = recovery.links.changes.follow();
+                drop(recovery);
                 tokio::select! { biased;
                     goes_on = rounds.next_round() => if !goes_on { return },
                     () = answers.changed() => {}
@@ -126,33 +104,25 @@ impl<'a> Restoration<'a> {
         });
     }
 
-    /// Stores that the site has caught up, unless a tree is damaged. That tree catches up at the start after its repair.
-    pub(in crate::cluster) async fn clear_restore_mark(self) -> Result<(), Error> {
-        if self.cluster.0.trees.damaged_trees().is_empty() {
-            self.meta.store().commit(vec![MetaChange::delete(keys::RESTORED.key())]).await?;
-        }
-        Ok(())
-    }
-
     /// Requests missing writes from peers, and opens the trees that lack none. Returns `true` once all are open.
     async fn look_who_is_missing(
-        self,
+        &self,
         requests: &mut WriteRequests,
         seals: &mut OldSeals,
     ) -> Result<bool, Error> {
         // The seals are read first. A site that is resumed in between is then awaited twice, instead of not at all.
-        let (mut waits, mut dead_ends) = (seals.waits(self.cluster), Vec::new());
-        let (has_doubts, additions) = (!waits.is_empty(), self.state.lost.lock().additions);
+        let (mut waits, mut dead_ends) = (seals.waits(self), Vec::new());
+        let (has_doubts, additions) = (!waits.is_empty(), self.recovery_status.lost.lock().additions);
         waits.extend(self.open_lost_trees().await?);
         let (mut complete, mut behind) = (Vec::new(), BTreeSet::new());
         for tree in self.recovering_trees() {
-            let recovery = requests.request(self.cluster, &tree).await?;
+            let recovery = requests.request(self, &tree).await?;
             behind.extend(recovery.is_behind.then(|| tree.identity().tree.clone()));
             complete.extend(recovery.waits.is_empty().then_some(tree));
             waits.extend(recovery.waits);
             dead_ends.extend(recovery.dead_end);
         }
-        self.state.lost.lock().behind = behind;
+        self.recovery_status.lost.lock().behind = behind;
         // Only its partners can tell a tree whether they have the rest of its batches.
         complete.retain(|tree| !has_doubts && (waits.is_empty() || tree.partners().trees().is_empty()));
         let checks_seals = seals.is_check_due(!waits.is_empty() && complete.is_empty());
@@ -164,7 +134,7 @@ impl<'a> Restoration<'a> {
         }
         self.block_writes(waits.join("; "), dead_ends);
         if checks_seals {
-            self.cluster.stop_token().run_until_cancelled(seals.check(self.cluster)).await;
+            self.context.tasks.stop_token().run_until_cancelled(seals.check(self)).await;
         } else if !complete.is_empty() {
             self.open_complete_trees(&complete, seals).await?;
         }
@@ -172,38 +142,38 @@ impl<'a> Restoration<'a> {
     }
 
     /// Lets trees accept writes while others still wait. After a restart, they ask their peers again.
-    async fn open_complete_trees(self, trees: &[Tree], seals: &OldSeals) -> Result<(), Error> {
-        let _closed = self.cluster.0.trees.opening.lock().await;
-        seals.store_unasked(self.cluster).await?;
+    async fn open_complete_trees(&self, trees: &[Tree], seals: &OldSeals) -> Result<(), Error> {
+        let _closed = self.trees.opening.lock().await;
+        seals.store_unasked(self).await?;
         self.record_restore_end().await?;
         for tree in trees {
-            self.state.lost.lock().recovered.insert(tree.identity().tree.clone());
-            self.state.hold_writes(tree);
+            self.recovery_status.lost.lock().recovered.insert(tree.identity().tree.clone());
+            self.recovery_status.hold_writes(tree);
             tracing::info!(tree = %tree.identity().tree, "a restored tree has caught up and accepts writes");
         }
         Ok(())
     }
 
     /// Accepts writes again and returns `true`, unless another tree has begun to rejoin since `additions` was read.
-    async fn end_catching_up(self, seals: &OldSeals, additions: u64) -> Result<bool, Error> {
-        let _closed = self.cluster.0.trees.opening.lock().await;
-        let lost = self.state.lost.lock().clone();
+    async fn end_catching_up(&self, seals: &OldSeals, additions: u64) -> Result<bool, Error> {
+        let _closed = self.trees.opening.lock().await;
+        let lost = self.recovery_status.lost.lock().clone();
         if lost.additions != additions {
             return Ok(false);
         }
-        seals.store_unasked(self.cluster).await?;
-        let mut trees = self.cluster.trees();
+        seals.store_unasked(self).await?;
+        let mut trees = self.trees.all();
         trees.retain(|tree| {
-            self.state.may_lack_writes(tree) || lost.recovered.contains(&tree.identity().tree)
+            self.recovery_status.may_lack_writes(tree) || lost.recovered.contains(&tree.identity().tree)
         });
         for tree in self.recovering_trees() {
             tree.partners().settle_own_parts(&trees).await?;
         }
         self.record_restore_end().await?;
-        self.clear_restore_mark().await?;
-        *self.state.reason.lock() = None;
-        *self.state.lost.lock() = LostTrees::default();
-        self.cluster.trees().iter().for_each(|tree| self.state.hold_writes(tree));
+        self.lifecycle.clear_restore_mark().await?;
+        *self.recovery_status.reason.lock() = None;
+        *self.recovery_status.lost.lock() = LostTrees::default();
+        self.trees.all().iter().for_each(|tree| self.recovery_status.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
         Ok(true)
     }

@@ -13,9 +13,9 @@ use tidewire_core::tree::{LogView, SeedWish, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::{Instant, sleep};
 
-use super::catch_up::{LOOK, Restoration};
+use super::Recovery;
+use super::catch_up::LOOK;
 use super::seed_retries::SeedRetries;
-use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::cluster::recovery::refused_logs::has_another_tree;
 use crate::status::causes::site as causes;
@@ -43,8 +43,8 @@ pub(super) struct TreeRecovery {
 
 impl WriteRequests {
     /// Takes the next step for one tree.
-    pub(super) async fn request(&mut self, cluster: &Cluster, tree: &Tree) -> Result<TreeRecovery, Error> {
-        let (Self { seeded, retries }, links) = (self, &cluster.0.links);
+    pub(super) async fn request(&mut self, recovery: &Recovery, tree: &Tree) -> Result<TreeRecovery, Error> {
+        let (Self { seeded, retries }, links) = (self, &recovery.links);
         let (name, mut waits) = (&tree.identity().tree, Vec::new());
         let (missing, writes, wish) = (links.missing_of(name), tree.tails().covered(), tree.seed_wish());
         let is_behind = !missing.ahead.is_empty() || wish.as_ref().is_some_and(|wish| wish.from.is_some());
@@ -82,34 +82,34 @@ impl WriteRequests {
             dead_end = None;
         } else {
             let obstacle = dead_end.as_ref().map(ToString::to_string);
-            waits.extend(missing.describe(name, cluster.id(), giver, obstacle));
+            waits.extend(missing.describe(name, recovery.context.id(), giver, obstacle));
         }
         Ok(TreeRecovery { waits, dead_end, is_behind })
     }
 }
 
-impl Restoration<'_> {
+impl Recovery {
     /// Starts the task that fetches the later writes of the trees whose logs went back without a restore.
-    pub(in crate::cluster) fn recover_older_logs(self) {
-        let inner = Arc::downgrade(&self.cluster.0);
+    pub(in crate::cluster) fn recover_older_logs(self: &Arc<Self>) {
+        let weak = Arc::downgrade(self);
         let rounds = async move {
             let mut requests = WriteRequests::default();
-            while let Some(cluster) = inner.upgrade().map(Cluster) {
-                let (changes, trees) = (cluster.0.links.changes.follow(), cluster.older_logs());
+            while let Some(recovery) = weak.upgrade() {
+                let (changes, trees) = (recovery.links.changes.follow(), recovery.older_logs());
                 for tree in trees.iter().filter(|tree| !LogView::is_catching_up(*tree)) {
                     // Writes that were made on the older copy are repeated, so a comparison checks the result.
                     let recovery = async {
                         if !requests.seeded.contains_key(&tree.identity().tree) {
-                            cluster.repairs().request_comparisons(std::slice::from_ref(tree)).await?;
+                            recovery.repairs.request_comparisons(std::slice::from_ref(tree)).await?;
                         }
-                        requests.request(&cluster, tree).await
+                        requests.request(&recovery, tree).await
                     };
                     if let Err(error) = recovery.await {
                         tracing::debug!(tree = %tree.identity().tree, %error, "cannot request later writes; retrying");
                     }
                 }
                 let is_recovering = !trees.is_empty();
-                drop((cluster, trees));
+                drop((recovery, trees));
                 if is_recovering {
                     sleep(LOOK).await;
                 } else {
@@ -118,7 +118,7 @@ impl Restoration<'_> {
                 }
             }
         };
-        self.cluster.0.context.tasks.spawn_until_stopped("older logs", rounds);
+        self.context.tasks.spawn_until_stopped("older logs", rounds);
     }
 }
 
@@ -169,13 +169,6 @@ impl AwaitedPeers {
 }
 
 impl Links {
-    /// Makes every shipper of a tree repeat its handshake.
-    pub(in crate::cluster) fn greet_again(&self, tree: &TreeName) {
-        let state = self.state.lock();
-        let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
-        of_tree.for_each(|(_, shipper)| shipper.restart());
-    }
-
     fn is_edge_reader(&self, tree: &TreeName, peer: &ClusterId) -> bool {
         self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.is_edge_reader(tree))
     }

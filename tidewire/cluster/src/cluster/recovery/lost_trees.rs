@@ -5,20 +5,20 @@
 //! start therefore finds either nothing or enough to continue without asking again. `catch_up` does the rest.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{Hlc, Incarnation, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
-use tidewire_core::random::Random;
 use tidewire_core::transport::refusal::{RefusalCause, RefusalKind};
 use tidewire_core::transport::wire;
 use tidewire_core::transport::wire::frame::Body;
 use tidewire_core::tree::MergeMode;
 use tokio::time::timeout;
 
-use super::catch_up::Restoration;
+use super::Recovery;
 use crate::cluster::trees::registry::{StoredTree, change_to};
 use crate::config::{Merge, Peer, TreeConfig};
 use crate::status::Member;
@@ -27,17 +27,17 @@ use crate::status::Member;
 /// that is down should not hold up its creation.
 const BRIEF_WAIT: Duration = Duration::from_secs(2);
 
-impl Restoration<'_> {
+impl Recovery {
     /// Prepares the configured trees that a restored backup lacks. Must run before the trees open.
-    pub(in crate::cluster) async fn find_lost_trees(self) -> Result<(), Error> {
-        if self.state.catching_up().is_none() {
+    pub(in crate::cluster) async fn find_lost_trees(self: &Arc<Self>) -> Result<(), Error> {
+        if self.recovery_status.catching_up().is_none() {
             return Ok(());
         }
-        let (config, peers) = (self.cluster.0.context.config(), self.read_peers(&[]).await?.show());
-        let stored = self.cluster.0.trees.stored_trees();
+        let (config, peers) = (self.context.config(), self.read_peers(&[]).await?.show());
+        let stored = self.trees.stored_trees();
         if config.trees.iter().any(|tree| !stored.contains(&tree.name)) {
             let peers: Vec<Peer> = peers.iter().filter_map(|member| member.peer.clone()).collect();
-            self.links.accept_early_offers(&self.cluster.0.context.tasks, &peers).await?;
+            self.links.accept_early_offers(&self.context.tasks, &peers).await?;
         }
         let calls: Vec<_> = config.trees.iter().map(|tree| self.prepare_opening(tree, &peers)).collect();
         join_all(calls).await.into_iter().collect()
@@ -45,12 +45,12 @@ impl Restoration<'_> {
 
     /// Prepares a tree that a restored site opens without a command. If the peers name no single log, it gets a new one.
     pub(in crate::cluster) async fn prepare_opening(
-        self,
+        self: &Arc<Self>,
         settings: &TreeConfig,
         peers: &[Member],
     ) -> Result<(), Error> {
         if self.needs_log(&settings.name).await?
-            && self.cluster.0.trees.deleted_at(&settings.name).is_none()
+            && self.trees.deleted_at(&settings.name).is_none()
             && let Ok(Some(incarnation)) = self.ask_once(settings, peers, false).await
         {
             self.begin_rejoin(settings, incarnation, false).await?;
@@ -62,44 +62,45 @@ impl Restoration<'_> {
     ///
     /// Unless the rejoin `is_requested`, only a restored site asks, and not about a tree that it has deleted.
     pub(in crate::cluster) async fn prepare_creation(
-        self,
+        self: &Arc<Self>,
         settings: &TreeConfig,
         is_requested: bool,
     ) -> Result<bool, Error> {
-        let may_be_lost = self.was_restored() && self.cluster.0.trees.deleted_at(&settings.name).is_none();
+        let may_be_lost = self.was_restored() && self.trees.deleted_at(&settings.name).is_none();
         if !(is_requested || may_be_lost) || !self.needs_log(&settings.name).await? {
             return Ok(false);
         }
-        let peers = self.cluster.peers();
+        let peers = self.links.members();
         let known = self.ask_once(settings, &peers, is_requested).await?;
         let Some(incarnation) = known else { return Ok(false) };
         // A restored site is waiting for all of its peers anyway.
-        if self.state.catching_up().is_none() || self.state.lost.lock().are_others_intact {
+        if self.recovery_status.catching_up().is_none() || self.recovery_status.lost.lock().are_others_intact
+        {
             self.check_peers_accept(settings, incarnation, &peers).await?;
         }
         self.begin_rejoin(settings, incarnation, true).await
     }
 
-    fn was_restored(self) -> bool {
-        self.state.catching_up().is_some() || self.state.restore_end() != Hlc::ZERO
+    fn was_restored(&self) -> bool {
+        self.recovery_status.catching_up().is_some() || self.recovery_status.restore_end() != Hlc::ZERO
     }
 
     /// Returns whether opening a tree would create a log with a new incarnation.
-    async fn needs_log(self, tree: &String) -> Result<bool, Error> {
-        let _closed = self.cluster.0.trees.opening.lock().await;
-        self.cluster.catalog().finish_removal(tree).await?;
+    async fn needs_log(&self, tree: &String) -> Result<bool, Error> {
+        let _closed = self.trees.opening.lock().await;
+        self.lifecycle.finish_removal(tree).await?;
         Ok(!self.has_log(tree))
     }
 
-    fn has_log(self, tree: &String) -> bool {
-        self.cluster.0.trees.stored_trees().contains(tree)
-            || self.cluster.0.trees.is_damaged(tree)
-            || self.state.lost.lock().incarnations.contains_key(tree)
+    fn has_log(&self, tree: &String) -> bool {
+        self.trees.stored_trees().contains(tree)
+            || self.trees.is_damaged(tree)
+            || self.recovery_status.lost.lock().incarnations.contains_key(tree)
     }
 
     /// Returns the incarnation that the peers know. With `needs_answer`, fails if none of them can say so right now.
     async fn ask_once(
-        self,
+        &self,
         settings: &TreeConfig,
         peers: &[Member],
         needs_answer: bool,
@@ -134,7 +135,7 @@ impl Restoration<'_> {
     /// Fails unless each peer would accept the tree's link, or lacks the tree. The site would otherwise be unready
     /// until that is fixed.
     async fn check_peers_accept(
-        self,
+        &self,
         settings: &TreeConfig,
         incarnation: Incarnation,
         peers: &[Member],
@@ -157,12 +158,12 @@ impl Restoration<'_> {
         check_no_obstacle(&tree, &obstacles)
     }
 
-    async fn find_obstacle(self, peer: &Peer, is_paused: bool, hello: &wire::Hello) -> Option<String> {
+    async fn find_obstacle(&self, peer: &Peer, is_paused: bool, hello: &wire::Hello) -> Option<String> {
         let id = &peer.id;
         if is_paused {
             return Some(format!("{id} is paused; run `tidewire peers resume {id}`"));
         }
-        match self.cluster.retirement().probe_with(peer, hello.clone())?.greet().await {
+        match self.retirements.probe_with(peer, hello.clone())?.greet().await {
             Some(Body::Welcome(_)) => None,
             Some(Body::Refusal(refusal)) => {
                 let is_busy = RefusalKind::from_name(&refusal.kind) == Some(RefusalKind::Busy);
@@ -177,33 +178,33 @@ impl Restoration<'_> {
     /// Stores that a tree rejoins, with its settings if it `is_kept`, and blocks writes. The caller then opens the tree.
     /// Returns `false` if it has got a log in the meantime.
     async fn begin_rejoin(
-        self,
+        self: &Arc<Self>,
         settings: &TreeConfig,
         incarnation: Incarnation,
         is_kept: bool,
     ) -> Result<bool, Error> {
         // This lock also keeps an earlier catch-up from ending and removing the mark.
-        let (name, _closed) = (&settings.name, self.cluster.0.trees.opening.lock().await);
+        let (name, _closed) = (&settings.name, self.trees.opening.lock().await);
         if self.has_log(name) {
             return Ok(false);
         }
-        let mut stored = self.state.lost.lock().clone();
+        let mut stored = self.recovery_status.lost.lock().clone();
         stored.incarnations.insert(name.clone(), incarnation);
         let mut changes = vec![MetaChange::put(keys::RESTORED.key(), stored.mark("1"))];
         changes.push(MetaChange::delete(keys::DELETED.of(name)));
         if is_kept {
             changes.push(change_to(name, &StoredTree { deleting: false, kept: Some(settings.clone()) })?);
         } else {
-            self.cluster.catalog().remember_tree(name).await?;
+            self.lifecycle.remember_tree(name).await?;
         }
-        self.meta.store().commit(changes).await?;
+        self.context.meta.commit(changes).await?;
         tracing::info!(tree = name, %incarnation, "rejoining; writes that no peer has received are lost");
         if is_kept {
-            self.cluster.catalog().configure(settings);
+            self.lifecycle.configure(settings);
         }
-        let was_caught_up = self.state.catching_up().is_none();
+        let was_caught_up = self.recovery_status.catching_up().is_none();
         {
-            let mut lost = self.state.lost.lock();
+            let mut lost = self.recovery_status.lost.lock();
             lost.incarnations.insert(name.clone(), incarnation);
             lost.are_others_intact |= was_caught_up;
             lost.additions += 1;
@@ -215,31 +216,24 @@ impl Restoration<'_> {
         Ok(true)
     }
 
-    /// Returns the generator from which a tree takes the incarnation of a new log.
-    pub(in crate::cluster) fn random_for_log(self, tree: &str) -> Random {
-        let random = self.cluster.0.context.random.fork();
-        match self.state.lost.lock().incarnations.get(tree) {
-            Some(incarnation) => random.with_id(incarnation.get()),
-            None => random,
-        }
-    }
-
     /// Retries the trees that have failed to open, and describes those that cannot hear from their peers yet.
-    pub(super) async fn open_lost_trees(self) -> Result<Vec<String>, Error> {
-        let (lost, mut waits) = (self.state.lost.lock().clone(), Vec::new());
-        for name in lost.incarnations.keys().filter(|name| !self.cluster.0.trees.is_damaged(name)) {
+    pub(super) async fn open_lost_trees(&self) -> Result<Vec<String>, Error> {
+        let (lost, mut waits) = (self.recovery_status.lost.lock().clone(), Vec::new());
+        for name in lost.incarnations.keys().filter(|name| !self.trees.is_damaged(name)) {
             if lost.failed.contains_key(name) {
                 // The tree may be deleted until this lock is held.
-                let _one = self.cluster.0.context.lock_settings().await?;
-                let Some(settings) = self.state.lost.lock().failed.get(name).cloned() else { continue };
-                if let Err(error) = self.cluster.start_tree(settings).await {
+                let _one = self.context.lock_settings().await?;
+                let Some(settings) = self.recovery_status.lost.lock().failed.get(name).cloned() else {
+                    continue;
+                };
+                if let Err(error) = self.lifecycle.start_tree(settings).await {
                     waits.push(format!(
                         "tree {name} cannot be opened: {error}; fix that, or run `tidewire trees delete {name} --force`"
                     ));
                 }
-            } else if self.cluster.find_tree(name).is_none() {
+            } else if self.trees.find(name).is_none() {
                 waits.push(format!("tree {name} is being created"));
-            } else if self.cluster.peers().is_empty() {
+            } else if self.links.members().is_empty() {
                 // An embedding program may add its peers after the start, and a new log has no consumers to name them.
                 waits.push(format!("tree {name} has no peer to ask: add one, or delete the tree"));
             }

@@ -11,7 +11,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::keys;
 
-use super::catch_up::Restoration;
+use super::Recovery;
 use crate::cluster::peers::registry::{self, PeerRegistry, StoredPeer};
 use crate::config::members::{Members, UnlistedTrees};
 use crate::config::{ClusterConfig, Peer};
@@ -36,22 +36,21 @@ impl MembersFile {
     }
 }
 
-impl Restoration<'_> {
+impl Recovery {
     /// Returns whether no earlier start got as far as creating a tree.
-    pub(super) async fn is_directory_new(self) -> Result<bool, Error> {
-        Ok(self.meta.store().get(keys::CATCHING_UP.key()).await?.is_some()
-            && self.cluster.0.trees.stored_trees().is_empty())
+    pub(super) async fn is_directory_new(&self) -> Result<bool, Error> {
+        Ok(self.context.meta.get(keys::CATCHING_UP.key()).await?.is_some()
+            && self.trees.stored_trees().is_empty())
     }
 
     /// Returns those entries of the file about which this site knows nothing, and all that it says about sinks.
-    pub(super) async fn missing_members(self) -> Result<Members, Error> {
-        let Some(MembersFile { path, .. }) = &self.cluster.0.rejoin.file else {
+    pub(super) async fn missing_members(&self) -> Result<Members, Error> {
+        let Some(MembersFile { path, .. }) = &self.rejoin.file else {
             return Ok(Members::default());
         };
         let invalid = |error: Error| Error::new(ErrorKind::Invalid, format!("{}: {error}", path.display()));
         let (file, mut missing) = (Members::read(path)?, Members::default());
-        let (config, meta, catalog) =
-            (self.cluster.0.context.config(), self.meta.store(), self.cluster.catalog());
+        let (config, meta, lifecycle) = (self.context.config(), self.context.meta.clone(), &self.lifecycle);
         for site in &file.retired {
             let id = ClusterId::new(site).map_err(invalid)?;
             // A stored notice may be a later readmission.
@@ -70,9 +69,9 @@ impl Restoration<'_> {
             let is_listed = config.trees.iter().chain(&missing.trees).any(|listed| listed.name == tree.name);
             if !is_listed
                 && meta.get(&keys::TREE.of(&tree.name)).await?.is_none()
-                && self.cluster.0.trees.deleted_at(&tree.name).is_none()
+                && self.trees.deleted_at(&tree.name).is_none()
             {
-                catalog.check_tree(&tree).map_err(invalid)?;
+                lifecycle.check_tree(&tree).map_err(invalid)?;
                 missing.trees.push(tree);
             }
         }
@@ -80,61 +79,60 @@ impl Restoration<'_> {
     }
 
     /// Returns whether `tidewire invite` has written the site's folder. A file that cannot be read is reported elsewhere.
-    pub(in crate::cluster) fn is_invited(self) -> bool {
-        let file = self.cluster.0.rejoin.file.as_ref();
+    pub(in crate::cluster) fn is_invited(&self) -> bool {
+        let file = self.rejoin.file.as_ref();
         file.is_some_and(|file| Members::read(&file.path).is_ok_and(|members| members.invited))
     }
 
     /// Returns whether the site runs from a folder that has the file.
     #[cfg(feature = "server")]
-    pub(crate) fn has_members_file(self) -> bool {
-        self.cluster.0.rejoin.file.as_ref().is_some_and(|file| file.path.exists())
+    pub(crate) fn has_members_file(&self) -> bool {
+        self.rejoin.file.as_ref().is_some_and(|file| file.path.exists())
     }
 
     /// Adds the trees that the configuration names and the site still lacks, as if they were listed. The running
     /// configuration is then valid without the file.
-    pub(in crate::cluster) async fn adopt_named_trees(self) -> Result<(), Error> {
-        let (inner, config) = (&self.cluster.0, self.cluster.0.context.config());
-        *inner.named_trees.lock() = config.named_trees();
+    pub(in crate::cluster) async fn adopt_named_trees(&self) -> Result<(), Error> {
+        let config = self.context.config();
+        *self.lifecycle.named_trees.lock() = config.named_trees();
         if config.unlisted == UnlistedTrees::default() {
             return Ok(());
         }
         let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
         let trees = config.lacking_trees();
         for tree in &trees {
-            self.cluster
-                .catalog()
+            self.lifecycle
                 .check_tree(tree)
                 .map_err(|error| invalid(format!("{}: {error}", Members::FILE)))?;
         }
         self.adopt_members(Members { trees, ..Members::default() }).await?;
-        inner.context.change_config(|config| config.unlisted = UnlistedTrees::default());
-        let config = ClusterConfig::clone(&inner.context.config());
-        config.validate_with(&inner.context.types).map(drop).map_err(|error| invalid(error.to_string()))
+        self.context.change_config(|config| config.unlisted = UnlistedTrees::default());
+        let config = ClusterConfig::clone(&self.context.config());
+        config.validate_with(&self.context.types).map(drop).map_err(|error| invalid(error.to_string()))
     }
 
     /// Returns the stored, configured and `added` peers. This works before the links have loaded theirs.
-    pub(super) async fn read_peers(self, added: &[Peer]) -> Result<PeerRegistry, Error> {
-        let mut roll = PeerRegistry::read(self.meta.store().as_ref()).await?;
-        for peer in self.cluster.0.context.config().peers.iter().chain(added) {
+    pub(super) async fn read_peers(&self, added: &[Peer]) -> Result<PeerRegistry, Error> {
+        let mut roll = PeerRegistry::read(self.context.meta.as_ref()).await?;
+        for peer in self.context.config().peers.iter().chain(added) {
             roll.list(&ClusterId::new(&peer.id)?, Some(peer.clone()));
         }
         Ok(roll)
     }
 
     /// Returns the peers that this site has together with the `missing` ones, except those that are sealed or retired.
-    pub(in crate::cluster) async fn active_peers(self, missing: &Members) -> Result<Vec<Peer>, Error> {
+    pub(in crate::cluster) async fn active_peers(&self, missing: &Members) -> Result<Vec<Peer>, Error> {
         let roll = self.read_peers(&missing.peers).await?;
         let peers = roll.active().map(|(_, peer, _)| peer);
         Ok(peers.filter(|peer| !missing.retired.contains(&peer.id)).cloned().collect())
     }
 
     /// Stores the missing peers and trees. A retirement is not stored, because only its notice names the heir.
-    pub(super) async fn adopt_members(self, missing: Members) -> Result<(), Error> {
+    pub(super) async fn adopt_members(&self, missing: Members) -> Result<(), Error> {
         for peer in missing.peers {
             let (id, mut note) = (ClusterId::new(&peer.id)?, StoredPeer::default());
             note.kept = Some(peer);
-            registry::store(&self.meta.store(), &id, &note).await?;
+            registry::store(&self.context.meta, &id, &note).await?;
             tracing::info!(peer = %id, "added a peer from {}", Members::FILE);
         }
         // Retired peers stay on the list, so that the site waits for one that turns out to have been readmitted.
@@ -145,7 +143,7 @@ impl Restoration<'_> {
             }
         }
         for tree in missing.trees {
-            self.cluster.catalog().keep_closed(&tree).await?;
+            self.lifecycle.keep_closed(&tree).await?;
             tracing::info!(tree = tree.name, "added a tree from {}", Members::FILE);
         }
         Ok(())

@@ -15,3 +15,46 @@ pub(super) mod old_seals;
 pub(super) mod refused_logs;
 pub(super) mod rejoin;
 mod seed_retries;
+
+use std::sync::Arc;
+
+use self::rejoin::Rejoin;
+use super::context::SiteContext;
+use super::peers::links::Links;
+use super::recovery_status::RecoveryStatus;
+use super::retirement::Retirements;
+use super::site_tree::TreeTable;
+use super::trees::lifecycle::TreeLifecycle;
+use super::trees::verification::Repairs;
+
+/// The part of a site that restores its writes from its peers.
+pub(crate) struct Recovery {
+    context: Arc<SiteContext>,
+    recovery_status: Arc<RecoveryStatus>,
+    trees: Arc<TreeTable>,
+    links: Arc<Links>,
+    repairs: Arc<Repairs>,
+    lifecycle: Arc<TreeLifecycle>,
+    retirements: Arc<Retirements>,
+    rejoin: Rejoin,
+}
+
+impl Recovery {
+    pub(in crate::cluster) fn new(
+        lifecycle: &Arc<TreeLifecycle>,
+        retirements: &Arc<Retirements>,
+        rejoin: Rejoin,
+    ) -> Self {
+        let TreeLifecycle { context, recovery_status, trees, links, repairs, .. } = &**lifecycle;
+        Self {
+            context: context.clone(),
+            recovery_status: recovery_status.clone(),
+            trees: trees.clone(),
+            links: links.clone(),
+            repairs: repairs.clone(),
+            lifecycle: lifecycle.clone(),
+            retirements: retirements.clone(),
+            rejoin,
+        }
+    }
+}

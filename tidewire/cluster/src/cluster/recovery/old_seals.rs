@@ -23,8 +23,8 @@ use tidewire_core::transport::wire::frame::Body;
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
 
+use super::Recovery;
 use crate::cluster::findings::{Accepting, FindingSource};
-use crate::cluster::handle::Cluster;
 use crate::status::causes::losses;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -50,12 +50,12 @@ pub(super) struct OldSeals {
 
 impl OldSeals {
     /// Notes the seals and the extent of the backup. Call this before a seed can have been imported.
-    pub(super) fn of(cluster: &Cluster) -> Self {
+    pub(super) fn of(recovery: &Recovery) -> Self {
         let records = |tree: &Tree| (tree.identity().tree.clone(), tree.tails().covered());
         Self {
-            records: cluster.trees().iter().map(records).collect(),
-            sites: excluded_sites(cluster),
-            readmissions: cluster.retirement().last_readmissions(),
+            records: recovery.trees.all().iter().map(records).collect(),
+            sites: excluded_sites(recovery),
+            readmissions: recovery.retirements.last_readmissions(),
             doubts: SmallMap::new(),
             unasked: BTreeSet::new(),
             is_checked: false,
@@ -63,8 +63,8 @@ impl OldSeals {
     }
 
     /// Describes the doubtful seals that an operator has neither lifted nor repeated.
-    pub(super) fn waits(&mut self, cluster: &Cluster) -> Vec<String> {
-        let (excluded, confirmed) = (excluded_sites(cluster), cluster.0.recovery_status.confirmed_seals());
+    pub(super) fn waits(&mut self, recovery: &Recovery) -> Vec<String> {
+        let (excluded, confirmed) = (excluded_sites(recovery), recovery.recovery_status.confirmed_seals());
         self.sites.retain(|site| excluded.contains(site) && !confirmed.contains(site));
         self.doubts.retain(|site, _| self.sites.contains(site));
         let describe = |(site, doubt): (&ClusterId, &String)| {
@@ -84,9 +84,9 @@ impl OldSeals {
     }
 
     /// Asks the sealed sites which writes of this site they have.
-    pub(super) async fn check(&mut self, cluster: &Cluster) {
+    pub(super) async fn check(&mut self, recovery: &Recovery) {
         sleep(CHECK_DELAY).await;
-        let calls: Vec<_> = self.sites.iter().map(|site| ask(cluster, site, &self.records)).collect();
+        let calls: Vec<_> = self.sites.iter().map(|site| ask(recovery, site, &self.records)).collect();
         let answers = join_all(calls).await;
         self.unasked.clear();
         for (site, answer) in self.sites.iter().zip(answers) {
@@ -94,8 +94,8 @@ impl OldSeals {
             match answer {
                 SealAnswer::NoLaterWrites => {}
                 // Only a tree is rejoining, so the seal does not come from a backup.
-                SealAnswer::Unknown if cluster.0.recovery_status.lost.lock().are_others_intact => {}
-                SealAnswer::Unknown if cluster.retirement().is_confirmed_by_all(site, after) => {}
+                SealAnswer::Unknown if recovery.recovery_status.lost.lock().are_others_intact => {}
+                SealAnswer::Unknown if recovery.retirements.is_confirmed_by_all(site, after) => {}
                 SealAnswer::Unknown => {
                     tracing::warn!(
                         %site,
@@ -114,14 +114,13 @@ impl OldSeals {
     }
 
     /// Stores the sites that could not be asked. Call this before the restore ends, so that a crash cannot lose them.
-    pub(super) async fn store_unasked(&self, cluster: &Cluster) -> Result<(), Error> {
-        let unchecked = &cluster.0.recovery_status.unchecked_seals;
+    pub(super) async fn store_unasked(&self, recovery: &Recovery) -> Result<(), Error> {
+        let unchecked = &recovery.recovery_status.unchecked_seals;
         let _turn = unchecked.turn.lock().await;
-        let (excluded, confirmed) = (excluded_sites(cluster), cluster.0.recovery_status.confirmed_seals());
+        let (excluded, confirmed) = (excluded_sites(recovery), recovery.recovery_status.confirmed_seals());
         for site in &self.unasked {
             if excluded.contains(site) && !confirmed.contains(site) {
-                cluster
-                    .0
+                recovery
                     .context
                     .meta
                     .commit(vec![MetaChange::put(keys::UNCHECKED_SEAL.of(site), "1")])
@@ -133,25 +132,20 @@ impl OldSeals {
     }
 }
 
-/// The notices about [`UncheckedSeals`].
-pub(in crate::cluster) struct SealNotices;
-
-impl FindingSource for SealNotices {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        let sites = cluster.0.recovery_status.unchecked_seals.sites.lock().clone();
+impl FindingSource for Recovery {
+    fn list(&self) -> Vec<HealthProblem> {
+        let sites = self.recovery_status.unchecked_seals.sites.lock().clone();
         // An older release resumes a site without removing its entry.
-        let excluded = sites.iter().filter(|site| excluded_sites(cluster).contains(*site));
+        let excluded = sites.iter().filter(|site| excluded_sites(self).contains(*site));
         excluded.map(|site| losses::UNCHECKED_SEAL.problem(ProblemSubject::site().peer(site), &[])).collect()
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
             let site = ClusterId::new(problem.subject.peer.as_deref().unwrap_or_default())?;
-            cluster
-                .0
-                .recovery_status
+            self.recovery_status
                 .unchecked_seals
-                .remove(cluster.0.context.meta.as_ref(), &site)
+                .remove(self.context.meta.as_ref(), &site)
                 .await
                 .map(|()| true)
         })
@@ -159,10 +153,14 @@ impl FindingSource for SealNotices {
 }
 
 /// Returns the other sites that are sealed or retired here.
-fn excluded_sites(cluster: &Cluster) -> BTreeSet<ClusterId> {
-    let sealed = cluster.peers().into_iter().filter(|peer| peer.sealed).map(|peer| peer.id);
-    let retired = cluster.retirements().into_iter().map(|retired| retired.id);
-    sealed.chain(retired).filter_map(|id| ClusterId::new(id).ok()).filter(|id| id != cluster.id()).collect()
+fn excluded_sites(recovery: &Recovery) -> BTreeSet<ClusterId> {
+    let sealed = recovery.links.members().into_iter().filter(|peer| peer.sealed).map(|peer| peer.id);
+    let retired = recovery.recovery_status.retirements().into_iter().map(|retired| retired.id);
+    sealed
+        .chain(retired)
+        .filter_map(|id| ClusterId::new(id).ok())
+        .filter(|id| id != recovery.context.id())
+        .collect()
 }
 
 /// The result of asking a sealed site.
@@ -175,11 +173,11 @@ enum SealAnswer {
 }
 
 /// Asks whether `site` has writes of this site that the backup lacks.
-async fn ask(cluster: &Cluster, site: &ClusterId, records: &SmallMap<TreeName, u64>) -> SealAnswer {
+async fn ask(recovery: &Recovery, site: &ClusterId, records: &SmallMap<TreeName, u64>) -> SealAnswer {
     let mut answer = SealAnswer::Unknown;
-    for tree in cluster.trees() {
+    for tree in recovery.trees.all() {
         let name = &tree.identity().tree;
-        let Some(probe) = cluster.retirement().probe_of(site, &tree) else { continue };
+        let Some(probe) = recovery.retirements.probe_of(site, &tree) else { continue };
         // A tree that has rejoined since the start has what the other peers have sent back.
         let in_backup = records.get(name).copied().unwrap_or_else(|| tree.tails().covered());
         let Some(reply) = probe.greet().await else { return SealAnswer::Unknown };

@@ -19,25 +19,15 @@ use tidewire_core::tree::{LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::sleep;
 
-use crate::cluster::handle::Cluster;
+use super::Recovery;
 use crate::cluster::peers::links::{Links, LinksState, PEER, consumer};
-use crate::status::causes::links as causes;
-use crate::status::{HealthProblem, ProblemSubject};
 use crate::cluster::site_tree::SiteTree;
-use crate::cluster::site_tree::refusal::LogRefusalCause;
-use crate::cluster::site_tree::refusal::RefusedLog;
+use crate::cluster::site_tree::refusal::{LogRefusalCause, RefusedLog};
 use crate::cluster::site_tree::replicated::ReplicatedTree;
-
-
-
-
+use crate::status::HealthProblem;
 
 /// How often the links are checked while a log is refused. Otherwise, a refusal itself causes the next check.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
-
-
-
-
 
 /// What a peer says about a tree's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,8 +75,9 @@ impl LogStanding {
         // Both copies have the positions that peers acknowledged earlier, so only an open link counts.
         let duplicate =
             peer_with(PeerAnswer::TwoCopies).filter(|_| peer_with(PeerAnswer::Accepted).is_none());
-        let went_back = before
-            .is_some_and(|before| !matches!(before.cause, LogRefusalCause::Recreated | LogRefusalCause::TwoCopies));
+        let went_back = before.is_some_and(|before| {
+            !matches!(before.cause, LogRefusalCause::Recreated | LogRefusalCause::TwoCopies)
+        });
         let (peer, cause) = match (recreated, duplicate, peer_with(PeerAnswer::WentBack)) {
             (Some(peer), ..) => (peer, LogRefusalCause::Recreated),
             (_, Some(peer), _) => (peer, LogRefusalCause::TwoCopies),
@@ -97,7 +88,6 @@ impl LogStanding {
         Some(RefusedLog { incarnation: self.incarnation, peer: peer.clone(), cause })
     }
 }
-
 
 /// Returns whether a shipper's failure shows that the peer is running and has no writes from this log, because it has a
 /// different tree of this name or none. A peer that has received writes before may still have them in files that are
@@ -112,28 +102,6 @@ pub(in crate::cluster) fn has_another_tree(failure: &ShipError, has_taken_writes
 }
 
 impl Links {
-
-
-
-    /// Returns a health problem for each site behind a relay whose log the other end of a link refuses. That site
-    /// cannot tell, because its own peer accepts the log.
-    pub(in crate::cluster) fn refused_origins(&self) -> Vec<HealthProblem> {
-        let mut links = self.mailboxes.conflicting_origins();
-        links.extend(
-            self.state
-                .lock()
-                .shippers
-                .iter()
-                .map(|(link, shipper)| (link.clone(), shipper.conflicting_origins())),
-        );
-        let describe = |((peer, tree), conflicts): ((ClusterId, TreeName), Vec<String>)| {
-            causes::ORIGIN_REFUSED
-                .problem(ProblemSubject::of_tree(tree).peer(peer), &[("reason", &conflicts.join("; "))])
-        };
-        links.into_iter().filter(|(_, conflicts)| !conflicts.is_empty()).map(describe).collect()
-    }
-
-
     /// Collects the answers of a tree's peers. An older copy is expected while a restored site catches up.
     fn standing(&self, enrolled: &ReplicatedTree, is_restoring: bool) -> LogStanding {
         let (name, server, state) = (&enrolled.tree.identity().tree, self.server(), self.state.lock());
@@ -201,30 +169,31 @@ impl Links {
     }
 }
 
-impl Cluster {
-
+impl Recovery {
     /// Returns the trees whose logs went back, and that a peer can seed.
     pub(in crate::cluster) fn older_logs(&self) -> Vec<Tree> {
-        let is_older = |site_tree: &SiteTree| site_tree.refusal().is_some_and(|it| it.cause == LogRefusalCause::WentBack);
-self.0.trees.open_where(is_older).iter().map(|site_tree| site_tree.tree.clone()).collect()
+        let is_older = |site_tree: &SiteTree| {
+            site_tree.refusal().is_some_and(|it| it.cause == LogRefusalCause::WentBack)
+        };
+        self.trees.open_where(is_older).iter().map(|site_tree| site_tree.tree.clone()).collect()
     }
 
     pub(in crate::cluster) fn refused_log_problems(&self) -> Vec<HealthProblem> {
-        let refused = self.0.trees.open_where(|site_tree| site_tree.refusal().is_some());
-refused.iter().filter_map(|site_tree| Some(site_tree.refusal()?.problem(&site_tree.tree))).collect()
+        let refused = self.trees.open_where(|site_tree| site_tree.refusal().is_some());
+        refused.iter().filter_map(|site_tree| Some(site_tree.refusal()?.problem(&site_tree.tree))).collect()
     }
 
     /// Starts the task that follows the answers of the peers.
-    pub(in crate::cluster) fn watch_refused_logs(&self) {
-        let inner = Arc::downgrade(&self.0);
+    pub(in crate::cluster) fn watch_refused_logs(self: &Arc<Self>) {
+        let weak = Arc::downgrade(self);
         let rounds = async move {
             let mut unstored = SmallMap::new();
             loop {
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let changes = cluster.0.links.changes.follow();
-                let is_refused = cluster.update_refused_logs(&mut unstored);
-                let meta = cluster.0.links.context.meta.clone();
-                drop(cluster);
+                let Some(recovery) = weak.upgrade() else { return };
+                let changes = recovery.links.changes.follow();
+                let is_refused = recovery.update_refused_logs(&mut unstored);
+                let meta = recovery.links.context.meta.clone();
+                drop(recovery);
                 // A refusal takes effect before it is stored, and a failed attempt is repeated in the next round.
                 if !unstored.is_empty() && meta.commit(unstored.values().cloned().collect()).await.is_ok() {
                     unstored.clear();
@@ -235,14 +204,14 @@ refused.iter().filter_map(|site_tree| Some(site_tree.refusal()?.problem(&site_tr
                 }
             }
         };
-        self.0.context.tasks.spawn_until_stopped("refused logs", rounds);
+        self.context.tasks.spawn_until_stopped("refused logs", rounds);
     }
 
     /// Applies the current answers, and adds the changes to `unstored`. Returns whether any log is refused.
     fn update_refused_logs(&self, unstored: &mut SmallMap<TreeName, MetaChange>) -> bool {
-        let (links, mut is_refused) = (&self.0.links, false);
-        for site_tree in self.0.trees.open() {
-let Some(enrolled) = site_tree.replication.get() else { continue };
+        let (links, mut is_refused) = (&self.links, false);
+        for site_tree in self.trees.open() {
+            let Some(enrolled) = site_tree.replication.get() else { continue };
             let (tree, name) = (&enrolled.tree, &enrolled.tree.identity().tree);
             let before = site_tree.stored_refusal();
             let now = links.standing(enrolled, LogView::is_catching_up(tree)).refusal(before.as_ref());
@@ -259,18 +228,15 @@ let Some(enrolled) = site_tree.replication.get() else { continue };
                     tracing::warn!(problem = %now.problem(tree), "a peer refuses the log of a tree");
                 }
                 unstored.insert(name.clone(), MetaChange::put(key, now.encode()));
-                
             } else {
                 tracing::info!(tree = %name, "the log of the tree is no longer refused");
                 unstored.insert(name.clone(), MetaChange::delete(key));
-                
             }
             site_tree.set_refusal(now);
             links.changes.set(());
         }
         is_refused
     }
-
 }
 
 #[cfg(test)]

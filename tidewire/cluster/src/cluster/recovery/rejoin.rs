@@ -18,15 +18,13 @@ use tidewire_core::transport::wire;
 use tidewire_core::tree::LogView;
 use tokio::time::sleep;
 
-use crate::cluster::site_tree::refusal::{LogRefusalCause, RefusedLog};
-use super::catch_up::Restoration;
+use super::Recovery;
 use super::members_file::MembersFile;
+use crate::cluster::site_tree::refusal::{LogRefusalCause, RefusedLog};
 use crate::cluster::trees::registry::{StoredTree, store};
 use crate::config::members::Members;
 use crate::config::{Peer, TreeConfig};
 use crate::status::TreeSource;
-
-
 
 /// The pause before the peers are asked again.
 const RETRY: Duration = Duration::from_secs(1);
@@ -84,18 +82,18 @@ impl Rejoin {
     }
 }
 
-impl Restoration<'_> {
+impl Recovery {
     /// Adds the peers and trees that a new, restored or rejoining site lacks. Also prepares the trees that have no files,
     /// or whose empty log the peers refuse, if an operator has confirmed that. Must run before the trees open. An
     /// interrupted call can be repeated. Returns the entries of the file with the sinks that the site may have forgotten.
-    pub(in crate::cluster) async fn rejoin(self) -> Result<Members, Error> {
-        let is_restored =
-            self.state.catching_up().is_some() && self.state.lost.lock().incarnations.is_empty();
-        let (missing, lost) = if self.cluster.0.rejoin.is_confirmed {
+    pub(in crate::cluster) async fn rejoin(&self) -> Result<Members, Error> {
+        let is_restored = self.recovery_status.catching_up().is_some()
+            && self.recovery_status.lost.lock().incarnations.is_empty();
+        let (missing, lost) = if self.rejoin.is_confirmed {
             self.wait_for_answers().await?
-        } else if self.cluster.0.rejoin.file.is_none() {
+        } else if self.rejoin.file.is_none() {
             return Ok(Members::default());
-        } else if self.state.catching_up().is_some() {
+        } else if self.recovery_status.catching_up().is_some() {
             // A restored site must start even if all peers are down, so it asks only once.
             let mut missing = self.missing_members().await?;
             let Inquiry { lost, waits } = self.inquire(&[], &mut missing).await?;
@@ -116,17 +114,17 @@ impl Restoration<'_> {
         };
         if !lost.is_empty() {
             for (settings, incarnation) in &lost {
-                self.state.lost.lock().incarnations.insert(settings.name.clone(), *incarnation);
+                self.recovery_status.lost.lock().incarnations.insert(settings.name.clone(), *incarnation);
             }
-            let mark = self.state.lost.lock().mark("1");
-            self.meta.store().commit(vec![MetaChange::put(keys::RESTORED.key(), mark)]).await?;
+            let mark = self.recovery_status.lost.lock().mark("1");
+            self.context.meta.commit(vec![MetaChange::put(keys::RESTORED.key(), mark)]).await?;
             self.look_if_restored().await?;
-        } else if self.cluster.0.rejoin.is_confirmed {
+        } else if self.rejoin.is_confirmed {
             tracing::info!("no tree needs to rejoin");
         }
         let mut forgotten = missing.clone();
         // The site knows the sinks of the trees that it has kept better than the file does.
-        if !is_restored && !self.cluster.0.trees.stored_trees().is_empty() {
+        if !is_restored && !self.trees.stored_trees().is_empty() {
             forgotten.sinks.retain(|sink| lost.iter().any(|(tree, _)| tree.name == sink.tree));
             forgotten.former_sinks.clear();
         }
@@ -143,19 +141,22 @@ impl Restoration<'_> {
 
     /// Asks until the peers have answered for every tree. An operator can supply other peers meanwhile, by replacing
     /// `members.toml`. Returns the missing entries of that file, and the trees that had a log.
-    async fn wait_for_answers(self) -> Result<(Members, Vec<(TreeConfig, Incarnation)>), Error> {
+    async fn wait_for_answers(&self) -> Result<(Members, Vec<(TreeConfig, Incarnation)>), Error> {
         let mut file = self.missing_members().await?;
-        let (stored, mut trees) = (self.cluster.0.trees.stored_trees(), Vec::new());
-        for settings in &self.cluster.0.context.config().trees {
+        let (stored, mut trees) = (self.trees.stored_trees(), Vec::new());
+        for settings in &self.context.config().trees {
             if !stored.contains(&settings.name) {
                 trees.push((settings.clone(), None));
-            } else if let Some(refused) = RefusedLog::load(self.meta.store().as_ref(), &TreeName::new(&settings.name)?).await? && refused.cause == LogRefusalCause::Recreated {
+            } else if let Some(refused) =
+                RefusedLog::load(self.context.meta.as_ref(), &TreeName::new(&settings.name)?).await?
+                && refused.cause == LogRefusalCause::Recreated
+            {
                 self.check_no_own_writes(settings).await?;
                 trees.push((settings.clone(), Some(refused.incarnation)));
             }
         }
         let (interruption, retries) =
-            (self.cluster.0.context.tree_metrics.replay_monitor().interruption(), RetryLog::default());
+            (self.context.tree_metrics.replay_monitor().interruption(), RetryLog::default());
         let mut unreadable = None;
         loop {
             if self.active_peers(&file).await?.is_empty() {
@@ -166,12 +167,12 @@ impl Restoration<'_> {
             let mut missing = file.clone();
             let Inquiry { lost, waits } = self.inquire(&trees, &mut missing).await?;
             if waits.is_empty() {
-                self.cluster.0.rejoin.show_wait(None);
+                self.rejoin.show_wait(None);
                 return Ok((missing, lost));
             }
             let reason = waits.into_iter().chain(unreadable.take()).collect::<Vec<_>>().join("; ");
             log_at!(retries.failed(), reason, "{}", Members::WAITING);
-            self.cluster.0.rejoin.show_wait(Some(format!("{}: {reason}", Members::WAITING)));
+            self.rejoin.show_wait(Some(format!("{}: {reason}", Members::WAITING)));
             tokio::select! { biased;
                 () = interruption.cancelled() => return Err(Error::shutting_down()),
                 () = sleep(RETRY) => {}
@@ -188,15 +189,15 @@ impl Restoration<'_> {
     ///
     /// A tree is removed from `missing` if it has no answer yet, or if the peers no longer have it.
     async fn inquire(
-        self,
+        &self,
         listed: &[(TreeConfig, Option<Incarnation>)],
         missing: &mut Members,
     ) -> Result<Inquiry, Error> {
-        let (peers, stored) = (self.active_peers(missing).await?, self.cluster.0.trees.stored_trees());
+        let (peers, stored) = (self.active_peers(missing).await?, self.trees.stored_trees());
         let added = missing.trees.iter().filter(|tree| !stored.contains(&tree.name));
         let trees: Vec<_> = listed.iter().cloned().chain(added.map(|tree| (tree.clone(), None))).collect();
         if !trees.is_empty() {
-            self.links.accept_early_offers(&self.cluster.0.context.tasks, &peers).await?;
+            self.links.accept_early_offers(&self.context.tasks, &peers).await?;
         }
         let calls: Vec<_> =
             trees.iter().map(|(tree, refused)| self.ask_all(tree, &peers, *refused)).collect();
@@ -218,7 +219,7 @@ impl Restoration<'_> {
                 }
                 Ok(answers) if answers.waits.is_empty() => continue,
                 Ok(answers) => answers.waits,
-                Err(error) if self.cluster.0.rejoin.is_confirmed => return Err(error),
+                Err(error) if self.rejoin.is_confirmed => return Err(error),
                 Err(error) => vec![error.to_string()],
             };
             inquiry.waits.extend(waits);
@@ -228,19 +229,19 @@ impl Restoration<'_> {
     }
 
     /// Removes what is left of a tree, including positions in its log. It keeps the settings that a command has stored.
-    async fn clear_closed_tree(self, settings: &TreeConfig) -> Result<(), Error> {
-        let (meta, name) = (self.meta.store(), &settings.name);
-        let kept = (self.cluster.0.trees.source_of(name) == TreeSource::Kept).then(|| settings.clone());
+    async fn clear_closed_tree(&self, settings: &TreeConfig) -> Result<(), Error> {
+        let (meta, name) = (self.context.meta.clone(), &settings.name);
+        let kept = (self.trees.source_of(name) == TreeSource::Kept).then(|| settings.clone());
         store(&meta, name, &StoredTree { deleting: true, kept }).await?;
-        self.cluster.catalog().remove_remains(name).await
+        self.lifecycle.remove_remains(name).await
     }
 
     /// Fails if a tree has accepted writes since its log was recreated. No other site has those.
-    async fn check_no_own_writes(self, settings: &TreeConfig) -> Result<(), Error> {
-        let (name, tree) = (&settings.name, self.cluster.catalog().open_tree(settings).await?);
-        tree.drain(self.cluster.0.context.limits.drain_budget()).await;
-let count = tree.tails().covered();
-self.cluster.catalog().close_unconnected(&tree).await?;
+    async fn check_no_own_writes(&self, settings: &TreeConfig) -> Result<(), Error> {
+        let (name, tree) = (&settings.name, self.lifecycle.open(settings).await?.tree.clone());
+        tree.drain(self.context.limits.drain_budget()).await;
+        let count = tree.tails().covered();
+        self.lifecycle.close_unconnected(&tree).await?;
         if count == 0 {
             return Ok(());
         }
@@ -253,7 +254,7 @@ self.cluster.catalog().close_unconnected(&tree).await?;
 
     /// Asks each peer once which log this site had, other than `refused`.
     async fn ask_all(
-        self,
+        &self,
         settings: &TreeConfig,
         peers: &[Peer],
         refused: Option<Incarnation>,
@@ -299,7 +300,7 @@ self.cluster.catalog().close_unconnected(&tree).await?;
     }
 
     /// Returns when the last of the peers has deleted a tree, unless one of those that answer still has it.
-    pub(in crate::cluster) async fn deleted_by(self, peers: &[Peer], tree: &TreeConfig) -> Option<u64> {
+    pub(in crate::cluster) async fn deleted_by(&self, peers: &[Peer], tree: &TreeConfig) -> Option<u64> {
         let heard = self.ask_all(tree, peers, None).await.ok()?.heard;
         heard
             .iter()
@@ -309,10 +310,10 @@ self.cluster.catalog().close_unconnected(&tree).await?;
     }
 
     /// Returns a peer's answer, or the reason that it gives none.
-    pub(super) async fn ask_peer(self, settings: &TreeConfig, peer: &Peer) -> Result<KnownLog, NoAnswer> {
+    pub(super) async fn ask_peer(&self, settings: &TreeConfig, peer: &Peer) -> Result<KnownLog, NoAnswer> {
         let interest = settings.interest().map(|interest| interest.prefixes().to_vec()).unwrap_or_default();
         let hello = wire::Hello { tree: settings.name.clone(), interest, ..wire::Hello::default() };
-        let Some(probe) = self.cluster.retirement().probe_with(peer, hello) else {
+        let Some(probe) = self.retirements.probe_with(peer, hello) else {
             return Ok(KnownLog::default());
         };
         let Some(refusal) = probe.ask_incarnation().await else {

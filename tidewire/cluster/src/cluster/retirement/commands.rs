@@ -7,10 +7,11 @@ use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
+use tidewire_core::tree::Saga;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::Inquiry;
-use super::driver::{RetirementDriver, Retirements};
+use super::driver::Retirements;
 use super::estate::Estate;
 use super::handover::Handover;
 use super::levelling::{Evidence, Level, TreeSurvey};
@@ -18,7 +19,6 @@ use super::notice::Notice;
 use super::obstacle::Obstacle;
 use super::progress::Progress;
 use super::table::NoticeRecord;
-use crate::cluster::handle::Cluster;
 use crate::retirement::{
     RetireOptions, RetiredSite, RetiredTree, RetirementReport, RetirementStage, RetirementState,
 };
@@ -63,45 +63,16 @@ impl Drop for OpenInquiry<'_> {
     }
 }
 
-impl Cluster {
-    /// Retires sites that are permanently lost, on all remaining sites.
-    ///
-    /// The survivors refuse links from the lost sites, exchange their last writes until each has all that any had, and
-    /// seal them. The heir then takes over their streams, consumers, sinks and sources.
-    ///
-    /// If a lost site does not respond, this first waits up to 30 s for its links to time out. It then waits until the
-    /// retirement is complete or blocked, and returns after about 40 s in all. The sites finish an announced retirement by
-    /// themselves, even across restarts. Calling this again is always safe.
-    ///
-    /// # Errors
-    /// Nothing is announced after these errors:
-    ///
-    /// - `Conflict` if a survivor has a working link to one of the sites, or if this site is retired itself.
-    /// - `NotFound` if one of the sites or the heir is unknown.
-    /// - `Invalid` if `ids` is empty, or includes this site or the heir.
-    /// - `Refused` or `Unavailable` if the heir cannot be the home of streams and consumers.
-    ///
-    /// Also returns `Unavailable` if the notice cannot be stored or the site is stopping, and `Conflict` if a site is
-    /// readmitted during the call.
-    pub async fn retire_peers(
-        &self,
-        ids: &[&str],
-        options: &RetireOptions,
-    ) -> Result<RetirementReport, Error> {
-        self.retirement().retire_peers_boxed(ids, options).await
-    }
-}
-
-impl<'a> RetirementDriver<'a> {
+impl Retirements {
     #[inline(never)]
-    fn retire_peers_boxed(
-        self,
+    pub(in crate::cluster) fn retire_peers<'a>(
+        &'a self,
         ids: &'a [&'a str],
         options: &'a RetireOptions,
     ) -> BoxFuture<'a, Result<RetirementReport, Error>> {
         Box::pin(async move {
             let (heirs, started) = (self.choose_heirs(ids, options)?, Instant::now());
-            let table = self.state.table();
+            let table = self.table();
             let new: BTreeSet<ClusterId> =
                 heirs.keys().filter(|lost| !table.is_retired(lost)).cloned().collect();
             let mut answers = Vec::new();
@@ -110,13 +81,13 @@ impl<'a> RetirementDriver<'a> {
             }
             // The inquiry may have brought another site's notice. Its heir stays unless the operator has named one, because
             // it may have taken over already.
-            let (heirs, table) = (self.choose_heirs(ids, options)?, self.state.table());
+            let (heirs, table) = (self.choose_heirs(ids, options)?, self.table());
             for progress in &mut answers {
                 progress.heir = heirs[&progress.lost].clone();
             }
             for (lost, heir) in &heirs {
                 if table.retirement(lost).is_none_or(|record| table.heir(&record.notice) != heir) {
-                    Handover::new(self.cluster, lost).check_heir(heir)?;
+                    Handover::new(self, lost).check_heir(heir)?;
                 }
             }
             if options.dry_run {
@@ -134,7 +105,7 @@ impl<'a> RetirementDriver<'a> {
     }
 
     /// Warns of the consumers, sinks and sources that the heir has taken over, but that do not work there.
-    async fn add_inherited_problems(self, report: &mut RetirementReport) -> Result<(), Error> {
+    async fn add_inherited_problems(&self, report: &mut RetirementReport) -> Result<(), Error> {
         let has_work = |tree: &RetiredTree| tree.consumers.count + tree.sinks.count + tree.sources.count > 0;
         for RetiredSite { id, heir, trees } in &report.sites {
             if report.state == RetirementState::Complete && trees.iter().any(has_work) {
@@ -145,27 +116,25 @@ impl<'a> RetirementDriver<'a> {
         Ok(())
     }
 
-    pub(super) async fn pause_command(self) -> Result<(), Error> {
+    pub(super) async fn pause_command(&self) -> Result<(), Error> {
         sleep(POLL_INTERVAL).await;
-        if self.cluster.0.context.is_stopping() {
+        if self.context.is_stopping() {
             return Err(Error::shutting_down());
         }
         Ok(())
     }
 
-    pub(super) fn check_not_retired(self) -> Result<(), Error> {
-        self.cluster
-            .0
-            .recovery_status
+    pub(super) fn check_not_retired(&self) -> Result<(), Error> {
+        self.recovery_status
             .own_retirement()
             .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Conflict, problem.to_string())))
     }
 
-    fn choose_heirs(self, ids: &[&str], options: &RetireOptions) -> Result<Heirs, Error> {
+    fn choose_heirs(&self, ids: &[&str], options: &RetireOptions) -> Result<Heirs, Error> {
         self.check_not_retired()?;
         // The writes and the work that the lost sites have in a damaged tree would be overlooked.
-        self.cluster.0.trees.check_all_intact("retire a site from here")?;
-        let (me, inbox, table) = (self.cluster.id(), self.read_inbox(), self.state.table());
+        self.trees.check_all_intact("retire a site from here")?;
+        let (me, inbox, table) = (self.context.id(), self.read_inbox(), self.table());
         let lost = ids.iter().map(ClusterId::new).collect::<Result<BTreeSet<_>, _>>()?;
         let named = options.heir.as_ref().map(ClusterId::new).transpose()?;
         let invalid = |message: String| Err(Error::new(ErrorKind::Invalid, message));
@@ -195,7 +164,7 @@ impl<'a> RetirementDriver<'a> {
 
     /// Repeats the inquiry until no survivor is linked to a site in `new`. Fails at once if such a site responds.
     async fn inquire_until_unlinked(
-        self,
+        &self,
         heirs: &Heirs,
         new: &BTreeSet<ClusterId>,
     ) -> Result<Vec<Progress>, Error> {
@@ -216,20 +185,20 @@ impl<'a> RetirementDriver<'a> {
 
     /// Asks all survivors what they have of the lost sites, unless one of them is linked to a site in `new`.
     async fn inquire(
-        self,
+        &self,
         heirs: &Heirs,
         new: &BTreeSet<ClusterId>,
     ) -> Result<Result<Vec<Progress>, WorkingLink>, Error> {
         if let Some(site) = self.linked_among(new).pop_first() {
-            return Ok(Err((site, self.cluster.id().clone())));
+            return Ok(Err((site, self.context.id().clone())));
         }
-        let retirements = self.state;
-        let _one = retirements.inquiring.lock().await;
-        let (id, started) = (self.cluster.0.context.random.next_u64().max(1), Instant::now());
-        let _open = OpenInquiry::new(retirements, Inquiry { id, sites: heirs.keys().cloned().collect() });
+
+        let _one = self.inquiring.lock().await;
+        let (id, started) = (self.context.random.next_u64().max(1), Instant::now());
+        let _open = OpenInquiry::new(self, Inquiry { id, sites: heirs.keys().cloned().collect() });
         loop {
             self.pause_command().await?;
-            let mut surveys: Vec<TreeSurvey> = retirements.state.lock().surveys.to_vec();
+            let mut surveys: Vec<TreeSurvey> = self.state.lock().surveys.to_vec();
             surveys
                 .iter_mut()
                 .for_each(|survey| survey.others.retain(|other| !heirs.contains_key(&other.site)));
@@ -244,7 +213,7 @@ impl<'a> RetirementDriver<'a> {
                 }
             }
             let is_own_answered = |survey: &TreeSurvey| survey.own.bulletin.answered.contains(&id);
-            let has_begun = self.cluster.trees().is_empty() || surveys.iter().any(is_own_answered);
+            let has_begun = self.trees.all().is_empty() || surveys.iter().any(is_own_answered);
             let is_awaited = |progress: &Progress| {
                 let mut obstacles = progress.levels.iter().flat_map(|level| &level.obstacles);
                 obstacles.any(|obstacle| matches!(obstacle, Obstacle::Away(_)))
@@ -263,10 +232,10 @@ impl<'a> RetirementDriver<'a> {
     }
 
     /// Issues a notice for each site that is not yet retired on these terms.
-    async fn announce(self, heirs: &Heirs, accept_loss: bool) -> Result<(), Error> {
-        let _turn = self.state.turn.lock().await;
+    async fn announce(&self, heirs: &Heirs, accept_loss: bool) -> Result<(), Error> {
+        let _turn = self.turn.lock().await;
         self.check_not_retired()?;
-        let (inbox, table, mut notices) = (self.read_inbox(), self.state.table(), Vec::new());
+        let (inbox, table, mut notices) = (self.read_inbox(), self.table(), Vec::new());
         let number = table.next_number(&inbox.heard);
         for (site, heir) in heirs {
             let current = table.retirement(site);
@@ -276,8 +245,8 @@ impl<'a> RetirementDriver<'a> {
             };
             if let Some(record) = current.filter(is_same) {
                 // Running the command again on the heir repeats the handover.
-                let is_left = || Handover::new(self.cluster, site).is_anything_left();
-                if heir == self.cluster.id() && record.inherited_at.is_some() && is_left() {
+                let is_left = || Handover::new(self, site).is_anything_left();
+                if heir == self.context.id() && record.inherited_at.is_some() && is_left() {
                     self.save_records(vec![NoticeRecord { inherited_at: None, ..record.clone() }]).await?;
                 }
                 continue;
@@ -293,20 +262,18 @@ impl<'a> RetirementDriver<'a> {
             let after =
                 readmissions.map(|notice| if notice.retires { notice.after } else { notice.number }).max();
             let (by, site, heir, after) =
-                (self.cluster.id().clone(), site.clone(), heir.clone(), after.unwrap_or(0));
+                (self.context.id().clone(), site.clone(), heir.clone(), after.unwrap_or(0));
             notices.push(Notice { number, by, site, retires: true, heir, after, accept_loss });
         }
         self.accept_notices(&inbox, notices).await
     }
 
     /// Returns the report of a dry run.
-    fn plan(self, answers: &[Progress], accept_loss: bool) -> RetirementReport {
+    fn plan(&self, answers: &[Progress], accept_loss: bool) -> RetirementReport {
         let mut report = empty_report(RetirementState::Planned);
         for progress in answers {
             let listed = |tree: &str| {
-                self.cluster
-                    .find_tree(tree)
-                    .map(|tree| Handover::new(self.cluster, &progress.lost).estate(&tree))
+                self.trees.find(tree).map(|tree| Handover::new(self, &progress.lost).estate(&tree))
             };
             self.add_site(&mut report, progress, listed);
             let list = if accept_loss { &mut report.warnings } else { &mut report.obstacles };
@@ -316,9 +283,8 @@ impl<'a> RetirementDriver<'a> {
     }
 
     /// Returns the report once the command should stop waiting.
-    fn outcome(self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementReport>, Error> {
-        let retirements = self.state;
-        let (table, surveys) = (retirements.table(), retirements.state.lock().surveys.clone());
+    fn outcome(&self, heirs: &Heirs, waited: Duration) -> Result<Option<RetirementReport>, Error> {
+        let (table, surveys) = (self.table(), self.state.lock().surveys.clone());
         let mut all = Vec::new();
         for lost in heirs.keys() {
             let readmitted =
@@ -329,7 +295,7 @@ impl<'a> RetirementDriver<'a> {
         self.check_not_retired()?;
         let is_unfinished = |record: &NoticeRecord| {
             let has_to_inherit =
-                table.heir(&record.notice) == self.cluster.id() && record.inherited_at.is_none();
+                table.heir(&record.notice) == self.context.id() && record.inherited_at.is_none();
             record.stage != RetirementStage::Complete || has_to_inherit
         };
         let is_blocked = |(record, progress): &(&NoticeRecord, Progress)| {
@@ -341,8 +307,7 @@ impl<'a> RetirementDriver<'a> {
                 HANDOVER_TIME
             };
             !is_unfinished(record)
-                || retirements.quiet(&progress.lost) >= self.links.timeout_for_all(limit)
-                    && waited >= INQUIRY_TIME
+                || self.quiet(&progress.lost) >= self.links.timeout_for_all(limit) && waited >= INQUIRY_TIME
         };
         let state = match all.iter().any(|(record, _)| is_unfinished(record)) {
             false => RetirementState::Complete,
@@ -363,15 +328,15 @@ impl<'a> RetirementDriver<'a> {
     }
 
     fn add_site(
-        self,
+        &self,
         report: &mut RetirementReport,
         progress: &Progress,
         listed: impl Fn(&str) -> Option<Estate>,
     ) {
         let Progress { lost, heir, levels } = progress;
-        let stranded = Handover::new(self.cluster, lost).stranded(heir);
+        let stranded = Handover::new(self, lost).stranded(heir);
         report.warnings.extend(stranded.iter().map(|item| item.advice(lost, heir)));
-        report.warnings.extend(self.cluster.open_saga_advice(lost, heir));
+        report.warnings.extend(self.open_saga_advice(lost, heir));
         let of_tree = |level: &Level| {
             let tree = level.tree.to_string();
             let mut estate = listed(&tree).unwrap_or_default();
@@ -396,24 +361,49 @@ impl<'a> RetirementDriver<'a> {
 
     /// Readmits a site on all sites if it is retired here, or if a peer says so. Returns whether it was retired here,
     /// in which case it is now resumed.
-    pub(in crate::cluster) async fn readmit_site(self, site: &ClusterId) -> Result<bool, Error> {
+    pub(in crate::cluster) async fn readmit_site(&self, site: &ClusterId) -> Result<bool, Error> {
         let is_called_retired = |heard: &Notice| heard.site == *site && heard.retires;
-        if !self.state.table().is_retired(site) && !self.read_inbox().heard.keys().any(is_called_retired) {
+        if !self.table().is_retired(site) && !self.read_inbox().heard.keys().any(is_called_retired) {
             return Ok(false);
         }
-        let _turn = self.state.turn.lock().await;
+        let _turn = self.turn.lock().await;
         self.check_not_retired()?;
-        let (inbox, table) = (self.read_inbox(), self.state.table());
-        if site == self.cluster.id() || !table.has_room_for(site) {
+        let (inbox, table) = (self.read_inbox(), self.table());
+        if site == self.context.id() || !table.has_room_for(site) {
             return Ok(false);
         }
-        let notice = Notice::readmission(table.next_number(&inbox.heard), self.cluster.id(), site);
+        let notice = Notice::readmission(table.next_number(&inbox.heard), self.context.id(), site);
         self.accept_notices(&inbox, vec![notice]).await?;
-        let record = self.state.table().get(site).cloned();
+        let record = self.table().get(site).cloned();
         if let Some(record) = record {
             self.readmit(&record).await?;
         }
         Ok(table.is_retired(site))
+    }
+
+    /// Resumes a paused or sealed peer, and readmits a retired one.
+    pub(in crate::cluster) async fn resume_peer(&self, id: &str) -> Result<(), Error> {
+        let id = ClusterId::new(id)?;
+        if !self.readmit_site(&id).await? {
+            if self.links.note(&id).sealed {
+                self.repairs.request_comparisons(&self.trees.all()).await?;
+            }
+            self.links.resume(&id).await?;
+            self.recovery_status.unchecked_seals.remove(self.context.meta.as_ref(), &id).await?;
+        }
+        self.links.connect().await
+    }
+
+    /// Returns the warning for a retirement if the lost site has open sagas.
+    fn open_saga_advice(&self, lost: &ClusterId, heir: &ClusterId) -> Option<String> {
+        let count = Saga::list(&self.trees.all()).iter().filter(|saga| saga.site == lost.as_str()).count();
+        let sagas = if count == 1 { "saga" } else { "sagas" };
+        (count > 0).then(|| {
+            format!(
+                "{lost} has {count} open {sagas}, which {heir} can commit or abort once the retirement is complete; \
+                 see `tidewire sagas list`"
+            )
+        })
     }
 }
 

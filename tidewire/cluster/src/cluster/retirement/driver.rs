@@ -20,7 +20,7 @@ use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::{ATTACHMENT, Inquiry};
-use super::handover::Handover;
+use super::handover::{Handover, all_kinds};
 use super::levelling::{PATIENCE, Situation, Step, TreeSurvey};
 use super::notice::Notice;
 use super::pacing::{Pace, ReportWatch};
@@ -29,10 +29,20 @@ use super::returning::Exchange;
 use super::store;
 use super::survey::Inbox;
 use super::table::{NoticeRecord, NoticeTable};
-use crate::cluster::handle::Cluster;
+use crate::cluster::context::SiteContext;
+use crate::cluster::cross_tree::Batches;
+use crate::cluster::findings::ProblemReader;
+use crate::cluster::homes::TreeHomes;
+use crate::cluster::owned_work::OwnedWork;
 use crate::cluster::peers::links::Links;
+use crate::cluster::recovery_status::RecoveryStatus;
+use crate::cluster::sinks::Sinks;
+use crate::cluster::site_tree::TreeTable;
+use crate::cluster::trees::lifecycle::TreeLifecycle;
+use crate::cluster::trees::rolled_back::RolledBackSearch;
+use crate::cluster::trees::verification::Repairs;
 use crate::metrics::SiteSeries;
-use crate::retirement::{RetirementStage, RetirementStatus};
+use crate::retirement::RetirementStage;
 use crate::status::causes::retirements as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject};
 
@@ -71,7 +81,18 @@ pub(super) struct RoundState {
 }
 
 /// The retirements that a site knows.
-pub(in crate::cluster) struct Retirements {
+pub(crate) struct Retirements {
+    pub(super) context: Arc<SiteContext>,
+    pub(super) recovery_status: Arc<RecoveryStatus>,
+    pub(super) trees: Arc<TreeTable>,
+    pub(super) batches: Arc<Batches>,
+    pub(super) links: Arc<Links>,
+    pub(super) sinks: Arc<Sinks>,
+    pub(super) homes: Arc<TreeHomes>,
+    pub(super) repairs: Arc<Repairs>,
+    pub(super) rolled_back: Arc<RolledBackSearch>,
+    /// Each kind of work that an heir takes over.
+    pub(super) work: [Box<dyn OwnedWork>; 5],
     pub(super) state: Mutex<SharedState>,
     /// Held during a round, and by commands that change the table.
     pub(super) turn: tokio::sync::Mutex<RoundState>,
@@ -82,20 +103,39 @@ pub(in crate::cluster) struct Retirements {
     pub(super) exchange: Exchange,
 }
 
-impl Default for Retirements {
-    fn default() -> Self {
-        let (turn, inquiring) = (tokio::sync::Mutex::default(), tokio::sync::Mutex::default());
+impl Retirements {
+    pub(in crate::cluster) fn new(lifecycle: &TreeLifecycle, rolled_back: &Arc<RolledBackSearch>) -> Self {
+        let TreeLifecycle {
+            context,
+            recovery_status,
+            trees,
+            batches,
+            links,
+            sinks,
+            sources,
+            homes,
+            repairs,
+            ..
+        } = lifecycle;
         Self {
+            context: context.clone(),
+            recovery_status: recovery_status.clone(),
+            trees: trees.clone(),
+            batches: batches.clone(),
+            links: links.clone(),
+            sinks: sinks.clone(),
+            homes: homes.clone(),
+            repairs: repairs.clone(),
+            rolled_back: rolled_back.clone(),
+            work: all_kinds(homes, sources, sinks),
             state: Mutex::default(),
-            turn,
-            inquiring,
+            turn: tokio::sync::Mutex::default(),
+            inquiring: tokio::sync::Mutex::default(),
             changed: Latest::new(()),
             exchange: Exchange::default(),
         }
     }
-}
 
-impl Retirements {
     pub(super) fn table(&self) -> NoticeTable {
         self.state.lock().table.clone()
     }
@@ -116,68 +156,47 @@ impl Retirements {
     pub(in crate::cluster) fn health_problems(&self) -> Vec<HealthProblem> {
         self.state.lock().health_problems.clone()
     }
-}
 
-/// The part of a site that retires other sites, and lets them return.
-#[derive(Clone, Copy)]
-pub(in crate::cluster) struct RetirementDriver<'a> {
-    pub(super) cluster: &'a Cluster,
-    pub(super) state: &'a Retirements,
-    pub(super) links: &'a Links,
-}
-
-impl Cluster {
-    pub(in crate::cluster) fn retirement(&self) -> RetirementDriver<'_> {
-        RetirementDriver { cluster: self, state: &self.0.retirements, links: &self.0.links }
-    }
-
-    /// Returns the sites that are retired or being retired, sorted by id.
-    pub fn retirements(&self) -> Vec<RetirementStatus> {
-        self.0.recovery_status.retirements()
-    }
-}
-
-impl RetirementDriver<'_> {
     /// Loads the stored notices. Must run before any tree opens, because a retired site must not write.
-    pub(in crate::cluster) async fn recall_retirements(self) -> Result<(), Error> {
+    pub(in crate::cluster) async fn recall_retirements(&self) -> Result<(), Error> {
         let table = store::load(self.links.context.meta.as_ref()).await?;
-        self.cluster.0.recovery_status.publish_retirements(table.facts());
-        self.state.state.lock().table = table;
+        self.recovery_status.publish_retirements(table.facts());
+        self.state.lock().table = table;
         Ok(())
     }
 
     /// Makes links, writes and metrics agree with the notices. At a start, this must run before peers are admitted.
-    pub(in crate::cluster) async fn enforce_retirements(self) {
-        let table = self.state.table();
+    pub(in crate::cluster) async fn enforce_retirements(&self) {
+        let table = self.table();
         let (mut hidden, mut refusals) = (Vec::new(), SmallMap::new());
         for NoticeRecord { notice, stage, .. } in
-            table.retirements().filter(|record| record.notice.site != *self.cluster.id())
+            table.retirements().filter(|record| record.notice.site != *self.context.id())
         {
             hidden.extend((*stage >= RetirementStage::Sealed).then(|| notice.site.to_string()));
             refusals.insert(notice.site.clone(), notice.refusal());
         }
-        self.cluster.0.context.metrics.hide_sites(hidden);
-        SiteSeries::new(&self.cluster.0.context.metrics, [])
+        self.context.metrics.hide_sites(hidden);
+        SiteSeries::new(&self.context.metrics, [])
             .retired
-            .set(Some(table.is_retired(self.cluster.id()).into()));
-        self.cluster.0.homes.enforce(self.cluster);
-        self.cluster.trees().iter().for_each(|tree| self.cluster.0.recovery_status.hold_writes(tree));
+            .set(Some(table.is_retired(self.context.id()).into()));
+        self.homes.enforce();
+        self.trees.all().iter().for_each(|tree| self.recovery_status.hold_writes(tree));
         if let Some(server) = self.links.server() {
             server.refuse_retired(refusals).await;
         }
     }
 
     /// Starts the tasks that carry out retirements and that watch for retired sites.
-    pub(in crate::cluster) fn watch_retirements(self) {
-        let inner = Arc::downgrade(&self.cluster.0);
+    pub(in crate::cluster) fn watch_retirements(self: &Arc<Self>, problems: ProblemReader) {
+        let weak = Arc::downgrade(self);
         let rounds = async move {
             loop {
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let own = [cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow()];
-                let trees = cluster.retirement().watch_reports();
-                let pace = cluster.retirement().run_round().await;
-                cluster.retirement().answer_requests();
-                drop(cluster);
+                let Some(retirements) = weak.upgrade() else { return };
+                let own = [retirements.changed.follow(), retirements.links.changes.follow()];
+                let trees = retirements.watch_reports();
+                let pace = retirements.run_round().await;
+                retirements.answer_requests(&problems);
+                drop(retirements);
                 sleep(ROUND_PAUSE).await;
                 let mut changes: FuturesUnordered<_> = own.iter().map(Follower::changed).collect();
                 let mut reports: FuturesUnordered<_> =
@@ -190,7 +209,7 @@ impl RetirementDriver<'_> {
             }
         };
         let probes = self.probe_retired_sites();
-        self.cluster.0.context.tasks.spawn_until_stopped("retirements", async move {
+        self.context.tasks.spawn_until_stopped("retirements", async move {
             tokio::select! { biased;
                 () = rounds => {}
                 () = probes => {}
@@ -198,15 +217,15 @@ impl RetirementDriver<'_> {
         });
     }
 
-    fn watch_reports(self) -> Vec<ReportWatch> {
+    fn watch_reports(&self) -> Vec<ReportWatch> {
         let boards = self.links.enrolled().into_iter().filter_map(|enrolled| enrolled.tree.report_board());
         boards.map(ReportWatch::new).collect()
     }
 
     /// Runs one round, and returns how soon the next one is needed.
-    async fn run_round(self) -> Pace {
-        let mut turn = self.state.turn.lock().await;
-        if self.cluster.0.context.is_draining() {
+    async fn run_round(&self) -> Pace {
+        let mut turn = self.turn.lock().await;
+        if self.context.is_draining() {
             return Pace::Watchful;
         }
         let mut problems = Vec::new();
@@ -215,18 +234,18 @@ impl RetirementDriver<'_> {
             Err(error) => {
                 let problem = causes::STEP_FAILING
                     .problem(ProblemSubject::site(), &[("retirement", &"a retirement"), ("error", &error)]);
-                if !self.state.state.lock().health_problems.contains(&problem) {
+                if !self.state.lock().health_problems.contains(&problem) {
                     tracing::warn!(error = redacted(&error), "a step of a retirement failed; retrying");
                 }
                 problems.push(problem);
                 true
             }
         };
-        let mut state = self.state.state.lock();
+        let mut state = self.state.lock();
         state.health_problems = problems;
         if is_unfinished {
             Pace::Unfinished
-        } else if !state.health_problems.is_empty() || state.table.is_retired(self.cluster.id()) {
+        } else if !state.health_problems.is_empty() || state.table.is_retired(self.context.id()) {
             Pace::Watchful
         } else if turn.has_bulletins {
             Pace::Settled
@@ -235,9 +254,9 @@ impl RetirementDriver<'_> {
         }
     }
 
-    async fn round(self, turn: &mut RoundState, problems: &mut Vec<HealthProblem>) -> Result<bool, Error> {
-        let (me, inbox, table) = (self.cluster.id(), self.read_inbox(), self.state.table());
-        let is_inquiring = self.state.state.lock().inquiry.is_some();
+    async fn round(&self, turn: &mut RoundState, problems: &mut Vec<HealthProblem>) -> Result<bool, Error> {
+        let (me, inbox, table) = (self.context.id(), self.read_inbox(), self.table());
+        let is_inquiring = self.state.lock().inquiry.is_some();
         let is_idle = inbox.is_empty() && table.records().next().is_none() && !is_inquiring;
         if is_idle && !turn.has_bulletins {
             return Ok(false);
@@ -248,9 +267,9 @@ impl RetirementDriver<'_> {
         self.accept_notices(&inbox, sorted.accepted).await?;
         self.enforce_retirements().await;
 
-        let table = self.state.table();
+        let table = self.table();
         let surveys = Arc::new(self.survey(&inbox, &table, &sorted.declined));
-        self.state.state.lock().surveys = surveys.clone();
+        self.state.lock().surveys = surveys.clone();
         for (tree, survey) in inbox.trees.iter().zip(surveys.iter()) {
             tree.enrolled.tree.reports().attach(ATTACHMENT, &survey.own.bulletin.to_wire())?;
         }
@@ -277,16 +296,16 @@ impl RetirementDriver<'_> {
     }
 
     /// Stores notices. The caller must hold the turn.
-    pub(super) async fn accept_notices(self, inbox: &Inbox, notices: Vec<Notice>) -> Result<(), Error> {
+    pub(super) async fn accept_notices(&self, inbox: &Inbox, notices: Vec<Notice>) -> Result<(), Error> {
         if notices.is_empty() {
             return Ok(());
         }
-        let (table, mut records) = (self.state.table(), Vec::new());
+        let (table, mut records) = (self.table(), Vec::new());
         for notice in notices {
             let is_sealed = inbox.is_sealed(&notice.site);
             let mut record = table.successor(notice, is_sealed);
-            if record.notice.retires && record.notice.site != *self.cluster.id() {
-                Handover::list_estates(self.cluster, &mut record);
+            if record.notice.retires && record.notice.site != *self.context.id() {
+                Handover::list_estates(self, &mut record);
             }
             // An outdated `members.toml` lists a readmitted site as retired.
             let is_ignored =
@@ -298,7 +317,7 @@ impl RetirementDriver<'_> {
         }
         self.save_records(records.clone()).await?;
         for NoticeRecord { notice: Notice { site, by, number, heir, retires, .. }, .. } in &records {
-            self.state.state.lock().positions.remove(site);
+            self.state.lock().positions.remove(site);
             if *retires {
                 tracing::info!(%site, %by, %heir, number, "a site is retired; its links are refused from now on");
             } else {
@@ -309,20 +328,20 @@ impl RetirementDriver<'_> {
         Ok(())
     }
 
-    pub(super) async fn save_records(self, records: Vec<NoticeRecord>) -> Result<(), Error> {
+    pub(super) async fn save_records(&self, records: Vec<NoticeRecord>) -> Result<(), Error> {
         store::save(self.links.context.meta.as_ref(), &records).await?;
-        let mut state = self.state.state.lock();
+        let mut state = self.state.lock();
         records.into_iter().for_each(|record| state.table.insert(record));
-        self.cluster.0.recovery_status.publish_retirements(state.table.facts());
+        self.recovery_status.publish_retirements(state.table.facts());
         drop(state);
-        self.state.changed.set(());
+        self.changed.set(());
         Ok(())
     }
 
     /// Asks the peers for the writes that this site lacks. This continues after the seal, because a survivor that was
     /// away may return with more, and a tree may be created later.
     fn request_missing_writes(
-        self,
+        &self,
         inbox: &Inbox,
         progress: &Progress,
         before: &mut SmallMap<(ClusterId, Incarnation), LevellingRequest>,
@@ -344,9 +363,9 @@ impl RetirementDriver<'_> {
 
     /// Tells each tree whether it has all writes of the lost site that it can get. A survivor may show one part of a
     /// batch across trees whose other part reached no site, and levelling cannot finish while that part is held.
-    fn release_parts(self, inbox: &Inbox, record: &NoticeRecord, progress: &Progress) {
+    fn release_parts(&self, inbox: &Inbox, record: &NoticeRecord, progress: &Progress) {
         let is_sealed = record.stage >= RetirementStage::Sealed;
-        let has_waited = is_sealed && self.state.quiet(&progress.lost) >= PATIENCE;
+        let has_waited = is_sealed && self.quiet(&progress.lost) >= PATIENCE;
         let shown = Arc::new(progress.shown_parts(has_waited));
         for (tree, level) in inbox.trees.iter().zip(&progress.levels) {
             let is_exhausted = !level.fetches && (level.has_all_answers() || has_waited);
@@ -356,23 +375,23 @@ impl RetirementDriver<'_> {
 
     /// Takes the next step of a retirement if one is due. Returns whether the retirement is unfinished.
     async fn advance(
-        self,
+        &self,
         record: &NoticeRecord,
         progress: &Progress,
         problems: &mut Vec<HealthProblem>,
     ) -> bool {
-        let (me, Progress { lost, heir, levels }) = (self.cluster.id(), progress);
+        let (me, Progress { lost, heir, levels }) = (self.context.id(), progress);
         let is_seeding =
             levels.iter().any(|level| level.fetches && self.links.seed_of(&level.tree).is_some());
-        self.state.observe(lost, progress.position(), is_seeding);
-        let quiet = self.state.quiet(lost);
+        self.observe(lost, progress.position(), is_seeding);
+        let quiet = self.quiet(lost);
         if quiet >= STALLED_AFTER {
             problems.extend(
                 progress.stall_problems(me, record).into_iter().map(|problem| problem.lasting(quiet)),
             );
         }
         let is_unsealed = |other: &NoticeRecord| other.stage == RetirementStage::Announced;
-        let is_any_unsealed = self.state.state.lock().table.retirements().any(is_unsealed);
+        let is_any_unsealed = self.state.lock().table.retirements().any(is_unsealed);
         let step = Situation { me, heir, record, levels, quiet, is_any_unsealed }.next_step();
         if let Some(step) = step
             && let Err(error) = self.take_step(step, record.clone()).await
@@ -386,17 +405,17 @@ impl RetirementDriver<'_> {
             || levels.iter().any(|level| level.fetches || level.is_behind && quiet < STALLED_AFTER)
     }
 
-    async fn take_step(self, step: Step, mut record: NoticeRecord) -> Result<(), Error> {
+    async fn take_step(&self, step: Step, mut record: NoticeRecord) -> Result<(), Error> {
         let lost = record.notice.site.clone();
         match step {
             Step::Seal => {
                 self.links.seal_retired(&lost).await?;
-                Handover::list_estates(self.cluster, &mut record);
+                Handover::list_estates(self, &mut record);
                 record.stage = RetirementStage::Sealed;
             }
             Step::HandOver(writes) => {
-                self.cluster.0.trees.check_all_intact("take over the work of a retired site")?;
-                if !Handover::new(self.cluster, &lost).inherit().await {
+                self.trees.check_all_intact("take over the work of a retired site")?;
+                if !Handover::new(self, &lost).inherit().await {
                     return Ok(());
                 }
                 (record.stage, record.inherited_at) = (RetirementStage::Complete, Some(writes));
@@ -409,44 +428,39 @@ impl RetirementDriver<'_> {
     }
 
     /// Undoes a retirement, unless that is done already. The caller must hold the turn.
-    pub(super) async fn readmit(self, record: &NoticeRecord) -> Result<(), Error> {
+    pub(super) async fn readmit(&self, record: &NoticeRecord) -> Result<(), Error> {
         if record.stage == RetirementStage::Complete {
             return Ok(());
         }
-        self.cluster.repairs().request_comparisons(&self.cluster.trees()).await?;
+        self.repairs.request_comparisons(&self.trees.all()).await?;
         let site = &record.notice.site;
         let unless_missing =
             |error: Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
         for (tree, sink) in &record.paused_sinks {
-            self.cluster.resume_sink(tree, sink).await.or_else(unless_missing)?;
+            self.sinks.resume_sink(tree, sink).await.or_else(unless_missing)?;
         }
-        if site != self.cluster.id() {
+        if site != self.context.id() {
             self.links.resume(site).await.or_else(unless_missing)?;
-            self.cluster
-                .0
-                .recovery_status
-                .unchecked_seals
-                .remove(self.cluster.0.context.meta.as_ref(), site)
-                .await?;
+            self.recovery_status.unchecked_seals.remove(self.context.meta.as_ref(), site).await?;
             self.links.connect().await?;
         }
         // The sinks of a damaged tree could not be resumed, so the record has to keep them.
-        record.paused_sinks.iter().try_for_each(|(tree, _)| self.cluster.0.trees.check_intact(tree))?;
-        self.state.state.lock().problems.retain(|(lost, _), _| lost != site);
+        record.paused_sinks.iter().try_for_each(|(tree, _)| self.trees.check_intact(tree))?;
+        self.state.lock().problems.retain(|(lost, _), _| lost != site);
         let done =
             NoticeRecord { stage: RetirementStage::Complete, paused_sinks: Vec::new(), ..record.clone() };
         self.save_records(vec![done]).await
     }
 
     /// Pauses the sinks that this site owned when it was retired, because their new owner delivers by now.
-    async fn stand_down(self, record: &NoticeRecord) -> Result<(), Error> {
+    async fn stand_down(&self, record: &NoticeRecord) -> Result<(), Error> {
         let owned: BTreeSet<(String, String)> = self
-            .cluster
-            .sinks_owned_by(self.cluster.id().as_str())
+            .sinks
+            .sinks_owned_by(self.context.id().as_str())
             .into_iter()
             .map(|sink| (sink.tree, sink.name))
             .collect();
-        let sinks = self.cluster.0.sinks.status().into_iter();
+        let sinks = self.sinks.status().into_iter();
         let running = sinks.filter(|sink| !matches!(&*sink.state, "paused" | crate::status::REMOVED));
         let running: Vec<_> =
             running.map(|sink| (sink.tree, sink.name)).filter(|sink| owned.contains(sink)).collect();
@@ -456,7 +470,7 @@ impl RetirementDriver<'_> {
             self.save_records(vec![next]).await?;
         }
         for (tree, sink) in &running {
-            self.cluster.pause_sink(tree, sink).await?;
+            self.sinks.pause_sink(tree, sink).await?;
         }
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! [`Handover`]: lists the owned work of a lost site, and takes it over on its heir. The heir may then also end the
 //! site's sagas, which keep their site.
 
+use std::sync::Arc;
+
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::logging::redacted;
@@ -9,31 +11,36 @@ use tidewire_core::tree::Tree;
 use super::driver::Retirements;
 use super::estate::{Estate, StrandedItem};
 use super::table::NoticeRecord;
-use crate::cluster::handle::Cluster;
-use crate::cluster::homes::{ConsumerHomes, StreamHomes};
+use crate::cluster::homes::{ConsumerHomes, StreamHomes, TreeHomes};
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, WorkKind};
+use crate::cluster::sinks::Sinks;
+use crate::cluster::sources::Sources;
 use crate::retirement::NameList;
 
 /// The work of one lost site, as this site sees it.
 pub(super) struct Handover<'a> {
-    cluster: &'a Cluster,
+    retirements: &'a Retirements,
     lost: &'a ClusterId,
 }
 
 impl<'a> Handover<'a> {
-    pub(super) fn new(cluster: &'a Cluster, lost: &'a ClusterId) -> Self {
-        Self { cluster, lost }
+    pub(super) fn new(retirements: &'a Retirements, lost: &'a ClusterId) -> Self {
+        Self { retirements, lost }
+    }
+
+    fn kinds(&self) -> impl Iterator<Item = &'a dyn OwnedWork> {
+        self.retirements.work.iter().map(Box::as_ref)
     }
 
     /// Whatever cannot be read is left out. [`inherit`](Self::inherit) reports it.
     fn items(&self, work: &dyn OwnedWork, tree: &Tree) -> Vec<OwnedItem> {
-        work.owned_by(self.cluster, tree, self.lost).unwrap_or_default()
+        work.owned_by(tree, self.lost).unwrap_or_default()
     }
 
     /// Lists what belongs to the lost site in a tree now.
     pub(super) fn estate(&self, tree: &Tree) -> Estate {
         let mut estate = Estate::default();
-        for work in all_kinds(self.cluster) {
+        for work in self.kinds() {
             let names = self.items(work, tree).into_iter().map(|item| item.name);
             estate.add(work.kind(), NameList::new(names.collect()));
         }
@@ -42,14 +49,14 @@ impl<'a> Handover<'a> {
 
     /// Returns whether anything still belongs to the lost site.
     pub(super) fn is_anything_left(&self) -> bool {
-        self.cluster.trees().iter().any(|tree| self.estate(tree) != Estate::default())
+        self.retirements.trees.all().iter().any(|tree| self.estate(tree) != Estate::default())
     }
 
     /// Adds what belongs to a lost site now to its record, so that it can still be reported after the handover.
-    pub(super) fn list_estates(cluster: &Cluster, record: &mut NoticeRecord) {
-        let handover = Handover::new(cluster, &record.notice.site);
-        for tree in cluster.trees() {
-            for work in all_kinds(cluster) {
+    pub(super) fn list_estates(retirements: &Retirements, record: &mut NoticeRecord) {
+        let handover = Handover::new(retirements, &record.notice.site);
+        for tree in retirements.trees.all() {
+            for work in handover.kinds() {
                 let names: Vec<String> =
                     handover.items(work, &tree).into_iter().map(|item| item.name).collect();
                 if !names.is_empty() {
@@ -63,8 +70,8 @@ impl<'a> Handover<'a> {
     /// Returns the items that `heir` cannot take over because it is not a standby for them, by kind, tree and name.
     pub(super) fn stranded(&self, heir: &ClusterId) -> Vec<StrandedItem> {
         let mut stranded = Vec::new();
-        for work in all_kinds(self.cluster).into_iter().filter(|work| work.kind().has_standbys()) {
-            for tree in self.cluster.trees() {
+        for work in self.kinds().filter(|work| work.kind().has_standbys()) {
+            for tree in self.retirements.trees.all() {
                 let items = self.items(work, &tree).into_iter().filter(|item| !item.can_move_to(heir));
                 let (kind, tree) = (work.kind(), &tree.identity().tree);
                 stranded.extend(items.map(|item| StrandedItem { kind, tree: tree.clone(), item }));
@@ -77,10 +84,10 @@ impl<'a> Handover<'a> {
     /// Checks that `heir` is suitable for each kind of work that the lost site has.
     pub(super) fn check_heir(&self, heir: &ClusterId) -> Result<(), Error> {
         let lost = self.lost;
-        for tree in self.cluster.trees() {
-            for work in all_kinds(self.cluster) {
+        for tree in self.retirements.trees.all() {
+            for work in self.kinds() {
                 if !self.items(work, &tree).is_empty() {
-                    work.check_heir(self.cluster, &tree, heir).map_err(|error| {
+                    work.check_heir(&tree, heir).map_err(|error| {
                         error.reworded(format!(
                             "{heir} cannot be the heir of {lost}: {error}; name another with --heir"
                         ))
@@ -95,19 +102,19 @@ impl<'a> Handover<'a> {
     /// its error is kept for the bulletin.
     pub(super) async fn inherit(&self) -> bool {
         let mut failures = Vec::new();
-        for tree in self.cluster.trees() {
+        for tree in self.retirements.trees.all() {
             if let Err(error) = self.inherit_in(&tree).await {
                 failures.push((tree.identity().tree.clone(), error));
             }
         }
-        self.cluster.0.retirements.note_handover_failures(self.lost, &failures);
+        self.retirements.note_handover_failures(self.lost, &failures);
         failures.is_empty()
     }
 
     async fn inherit_in(&self, tree: &Tree) -> Result<(), Error> {
         let (name, lost) = (&tree.identity().tree, self.lost);
         let (mut homes, mut streams, mut consumers, mut sources, mut sinks) = (0, 0, 0, 0, 0);
-        for work in all_kinds(self.cluster) {
+        for work in self.kinds() {
             let count = match work.kind() {
                 WorkKind::Home => &mut homes,
                 WorkKind::Stream => &mut streams,
@@ -115,7 +122,7 @@ impl<'a> Handover<'a> {
                 WorkKind::Source => &mut sources,
                 WorkKind::Sink => &mut sinks,
             };
-            *count = work.inherit(self.cluster, tree, lost).await?;
+            *count = work.inherit(tree, lost).await?;
         }
         if homes + streams + consumers + sources + sinks > 0 {
             tracing::info!(tree = %name, %lost, homes, streams, consumers, sources, sinks, "took over from a retired site");
@@ -139,6 +146,16 @@ impl Retirements {
 
 /// Returns every kind of owned work, in the order in which an heir takes over. Sinks come last, because their takeover
 /// waits until they deliver.
-fn all_kinds(cluster: &Cluster) -> [&dyn OwnedWork; 5] {
-    [&cluster.0.homes, &StreamHomes, &ConsumerHomes, &cluster.0.sources, &cluster.0.sinks]
+pub(super) fn all_kinds(
+    homes: &Arc<TreeHomes>,
+    sources: &Arc<Sources>,
+    sinks: &Arc<Sinks>,
+) -> [Box<dyn OwnedWork>; 5] {
+    [
+        Box::new(homes.clone()),
+        Box::new(StreamHomes(homes.clone())),
+        Box::new(ConsumerHomes(homes.clone())),
+        Box::new(sources.clone()),
+        Box::new(sinks.clone()),
+    ]
 }

@@ -11,14 +11,14 @@ use tidewire_applier::ASK_INCARNATION;
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::extend_timeout;
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::transport::wire::{self, Frame, frame::Body};
+use tidewire_core::transport::wire::frame::Body;
+use tidewire_core::transport::wire::{self, Frame};
 use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Transport};
 use tidewire_core::tree::Tree;
 use tokio::time::{sleep, timeout};
 
-use super::driver::RetirementDriver;
+use super::driver::Retirements;
 use super::notice::Notice;
-use crate::cluster::handle::Cluster;
 use crate::config::Peer;
 use crate::retirement::RetirementStage;
 
@@ -91,23 +91,22 @@ impl Probe {
     }
 }
 
-impl RetirementDriver<'_> {
+impl Retirements {
     /// Returns the loop that calls the retired sites. It runs no timer while there are none.
-    pub(super) fn probe_retired_sites(self) -> impl Future<Output = ()> + Send + use<> {
-        let inner = Arc::downgrade(&self.cluster.0);
+    pub(super) fn probe_retired_sites(self: &Arc<Self>) -> impl Future<Output = ()> + Send + use<> {
+        let weak = Arc::downgrade(self);
         async move {
             loop {
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let (table, peers) =
-                    (cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow());
-                let probes = cluster.retirement().probes();
-                drop(cluster);
+                let Some(retirements) = weak.upgrade() else { return };
+                let (table, peers) = (retirements.changed.follow(), retirements.links.changes.follow());
+                let probes = retirements.probes();
+                drop(retirements);
                 let is_idle = probes.is_empty();
                 let calls: Vec<_> = probes.into_iter().map(Probe::run).collect();
                 let answers = futures::future::join_all(calls).await;
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                cluster.retirement().note_answers(answers.into_iter().flatten().collect());
-                drop(cluster);
+                let Some(retirements) = weak.upgrade() else { return };
+                retirements.note_answers(answers.into_iter().flatten().collect());
+                drop(retirements);
                 tokio::select! { biased;
                     () = table.changed(), if is_idle => {}
                     () = peers.changed(), if is_idle => {}
@@ -117,17 +116,17 @@ impl RetirementDriver<'_> {
         }
     }
 
-    fn probes(self) -> Vec<Probe> {
-        let table = self.state.table();
+    fn probes(&self) -> Vec<Probe> {
+        let table = self.table();
         let sealed = table.retirements().filter(|record| record.stage >= RetirementStage::Sealed);
-        let trees = self.cluster.trees();
+        let trees = self.trees.all();
         sealed
             .filter_map(|record| trees.iter().find_map(|tree| self.probe_of(&record.notice.site, tree)))
             .collect()
     }
 
     /// Prepares a call about a tree. Returns `None` unless the settings of the peer send that tree to it.
-    pub(in crate::cluster) fn probe_of(self, site: &ClusterId, tree: &Tree) -> Option<Probe> {
+    pub(in crate::cluster) fn probe_of(&self, site: &ClusterId, tree: &Tree) -> Option<Probe> {
         let identity = tree.identity();
         let peer = self
             .links
@@ -150,12 +149,12 @@ impl RetirementDriver<'_> {
     }
 
     /// Prepares a call about the tree that `hello` describes. Returns `None` if the peer cannot be dialled.
-    pub(in crate::cluster) fn probe_with(self, peer: &Peer, hello: wire::Hello) -> Option<Probe> {
+    pub(in crate::cluster) fn probe_with(&self, peer: &Peer, hello: wire::Hello) -> Option<Probe> {
         let (site, url) = (ClusterId::new(&peer.id).ok()?, peer.link_url()?);
         let transport = self.links.transports.of(peer)?;
         let certificate = CertificateNames::of(&site, Some(url.as_str()), peer.certificate.as_deref());
         let hello = wire::Hello {
-            cluster: self.cluster.id().to_string(),
+            cluster: self.context.id().to_string(),
             boot_id: self.links.boot.get(),
             protocol_min: PROTOCOLS.lowest,
             protocol_max: PROTOCOLS.highest,
@@ -165,17 +164,17 @@ impl RetirementDriver<'_> {
     }
 
     /// Returns whether a peer responds to a call. A frozen or unreachable one does not, although its links seem to work.
-    pub(super) async fn responds(self, site: &ClusterId) -> bool {
-        let Some(probe) = self.cluster.trees().iter().find_map(|tree| self.probe_of(site, tree)) else {
+    pub(super) async fn responds(&self, site: &ClusterId) -> bool {
+        let Some(probe) = self.trees.all().iter().find_map(|tree| self.probe_of(site, tree)) else {
             return false;
         };
         probe.ask_incarnation().await.is_some()
     }
 
-    fn note_answers(self, answers: SmallMap<ClusterId, Notice>) {
-        let before = std::mem::replace(&mut self.state.state.lock().probed, answers.clone());
+    fn note_answers(&self, answers: SmallMap<ClusterId, Notice>) {
+        let before = std::mem::replace(&mut self.state.lock().probed, answers.clone());
         if before != answers {
-            self.state.changed.set(());
+            self.changed.set(());
         }
     }
 }

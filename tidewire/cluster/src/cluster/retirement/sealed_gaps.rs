@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::Tree;
 
-use super::driver::RetirementDriver;
+use super::driver::Retirements;
 use super::obstacle::writes;
 use super::survey::writes_of;
 use crate::status::causes::retirements as causes;
@@ -29,20 +29,20 @@ impl SealedGap {
     }
 }
 
-impl RetirementDriver<'_> {
+impl Retirements {
     /// Returns the gaps of all trees. Retired sites are left out, because a retirement reports its own gaps and knows
     /// which of them were accepted.
-    pub(in crate::cluster) fn sealed_gaps(self) -> Vec<SealedGap> {
+    pub(in crate::cluster) fn sealed_gaps(&self) -> Vec<SealedGap> {
         let sealed: Vec<ClusterId> = self.links.state.lock().roll.sealed().cloned().collect();
         let mut gaps = Vec::new();
-        for origin in sealed.iter().filter(|site| self.cluster.0.recovery_status.succession(site).is_none()) {
-            gaps.extend(self.cluster.trees().iter().filter_map(|tree| self.sealed_gap(tree, origin)));
+        for origin in sealed.iter().filter(|site| self.recovery_status.succession(site).is_none()) {
+            gaps.extend(self.trees.all().iter().filter_map(|tree| self.sealed_gap(tree, origin)));
         }
         gaps
     }
 
-    fn sealed_gap(self, tree: &Tree, origin: &ClusterId) -> Option<SealedGap> {
-        let (name, links) = (&tree.identity().tree, self.links);
+    fn sealed_gap(&self, tree: &Tree, origin: &ClusterId) -> Option<SealedGap> {
+        let (name, links) = (&tree.identity().tree, &self.links);
         let server = links.server()?;
         let (peer, most) =
             server.peer_holdings(name, origin.tag()).into_iter().max_by_key(|(_, count)| *count)?;

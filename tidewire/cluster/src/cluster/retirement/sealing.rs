@@ -9,18 +9,13 @@ use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use super::commands::{COMMAND_TIME, POLL_INTERVAL};
-use super::driver::RetirementDriver;
+use super::driver::Retirements;
 use super::levelling::PATIENCE;
 use super::obstacle::writes;
 use super::survey::writes_of;
-use crate::cluster::handle::Cluster;
+use crate::cluster::site_tree::replicated::ReplicatedTree;
 use crate::retirement::SealReport;
 use crate::status::{Direction, PeerState};
-use crate::cluster::site_tree::replicated::ReplicatedTree;
-
-
-
-
 
 /// How long peers get to announce their latest writes, which they do up to twice a second.
 const ANNOUNCEMENT_TIME: Duration = Duration::from_secs(1);
@@ -72,25 +67,12 @@ impl Source {
     }
 }
 
-impl Cluster {
-    /// Seals a site that is gone, on this site only. To do that on all sites and hand over its streams, consumers,
-    /// sinks and sources as well, use [`retire_peers`](Self::retire_peers).
-    ///
-    /// First, the writes of that site that connected peers have are fetched, even from peers with `forward = false`.
-    /// Then, until it is [resumed](Self::resume_peer), no log is retained for it, nothing waits for its writes, and its
-    /// writes are refused. The seal is kept across restarts.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if the site is unknown, and `Conflict` if it is connected to this site. Returns `Unavailable`
-    /// if the seal cannot be stored, or if writes are still arriving after 40 s; call it again in that case.
-    pub async fn seal_peer(&self, id: &str) -> Result<SealReport, Error> {
-        self.retirement().seal_peer_boxed(id).await
-    }
-}
-
-impl<'a> RetirementDriver<'a> {
+impl Retirements {
     #[inline(never)]
-    fn seal_peer_boxed(self, id: &'a str) -> BoxFuture<'a, Result<SealReport, Error>> {
+    pub(in crate::cluster) fn seal_peer<'a>(
+        &'a self,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<SealReport, Error>> {
         Box::pin(async move {
             let lost = ClusterId::new(id)?;
             self.links.check_sealable(&lost)?;
@@ -102,9 +84,9 @@ impl<'a> RetirementDriver<'a> {
             if !is_sealed {
                 self.fetch_from(&sources, &lost).await?;
             }
-            let behind_seeds = self.cluster.trees_behind_seeds(lost.tag());
+            let behind_seeds = self.batches.trees_behind_seeds(lost.tag());
             let freed_bytes = self.links.seal(&lost).await?;
-            self.cluster.0.recovery_status.confirm_seal(self.cluster.0.context.meta.as_ref(), &lost).await?;
+            self.recovery_status.confirm_seal(self.context.meta.as_ref(), &lost).await?;
             let mut unfetched: Vec<String> =
                 sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
             unfetched.extend(behind_seeds.keys().map(|tree| {
@@ -113,7 +95,7 @@ impl<'a> RetirementDriver<'a> {
                      check the batches that {lost} wrote last"
                 )
             }));
-            unfetched.extend(self.cluster.0.trees.damaged_trees().keys().map(|tree| {
+            unfetched.extend(self.trees.damaged_trees().keys().map(|tree| {
                 format!(
                     "tree {tree} is damaged, so no writes of {lost} were fetched for it; once it is repaired, run \
                      `tidewire peers reseed PEER --tree {tree}` if a remaining peer has them"
@@ -126,7 +108,7 @@ impl<'a> RetirementDriver<'a> {
         })
     }
 
-    fn senders_of(self, lost: &ClusterId) -> Vec<Source> {
+    fn senders_of(&self, lost: &ClusterId) -> Vec<Source> {
         let mut sources = Vec::new();
         let (links, trees) = (self.links.status(), self.links.enrolled());
         for link in links.iter().filter(|link| link.direction == Direction::Receive) {
@@ -136,9 +118,8 @@ impl<'a> RetirementDriver<'a> {
             // A peer that is only listed because a relay forwards its writes never connects.
             let has_link = self.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.sends());
             let heard_ms = link.mailbox.as_ref().and_then(|mailbox| mailbox.last_heard_ms);
-            let silence = heard_ms.map(|at| {
-                Duration::from_millis(self.cluster.0.context.clock.wall_millis().saturating_sub(at))
-            });
+            let silence =
+                heard_ms.map(|at| Duration::from_millis(self.context.clock.wall_millis().saturating_sub(at)));
             let is_outdated = link.state == PeerState::CaughtUp && silence > Some(MAILBOX_CURRENT_FOR);
             if peer != *lost && (has_link || writes.is_some()) {
                 sources.push(Source {
@@ -152,13 +133,13 @@ impl<'a> RetirementDriver<'a> {
         sources
     }
 
-    fn announced_writes(self, tree: &Tree, peer: &ClusterId, lost: &ClusterId) -> Option<u64> {
+    fn announced_writes(&self, tree: &Tree, peer: &ClusterId, lost: &ClusterId) -> Option<u64> {
         let holdings = self.links.server()?.peer_holdings(&tree.identity().tree, lost.tag());
         holdings.into_iter().find(|(holder, _)| holder == peer).map(|(_, writes)| writes)
     }
 
     /// Waits until this site has what the connected sources have, or until nothing more arrives.
-    async fn fetch_from(self, sources: &[Source], lost: &ClusterId) -> Result<(), Error> {
+    async fn fetch_from(&self, sources: &[Source], lost: &ClusterId) -> Result<(), Error> {
         let ahead: Vec<&Source> =
             sources.iter().filter(|source| source.is_connected && source.missing(lost) > 0).collect();
         let _requests: Vec<_> = ahead.iter().map(|source| source.enrolled.applier.level(lost)).collect();

@@ -12,19 +12,14 @@ use tidewire_core::tree::{ApplyTarget, LogView, Tree};
 use tidewire_shipper::{ShipError, ShipperHandle};
 
 use super::bulletin::{ATTACHMENT, Bulletin, Inquiry, SurvivorPosition};
-use super::driver::RetirementDriver;
+use super::driver::Retirements;
 use super::levelling::{Survivor, TreeSurvey};
 use super::notice::Notice;
 use super::table::{HeardNotices, NoticeTable};
-use crate::cluster::handle::Cluster;
+use crate::cluster::site_tree::replicated::ReplicatedTree;
 use crate::config::Peer;
 use crate::retirement::RetirementStage;
 use crate::status::Member;
-use crate::cluster::site_tree::replicated::ReplicatedTree;
-
-
-
-
 
 /// The bulletins that one tree has received.
 pub(super) struct TreeBulletins {
@@ -134,10 +129,13 @@ struct AppliedWrites {
 }
 
 impl AppliedWrites {
-    fn read(cluster: &Cluster, inbox: &Inbox, site: &ClusterId) -> Self {
+    fn read(retirements: &Retirements, inbox: &Inbox, site: &ClusterId) -> Self {
         // With the seal, an operator has given up the missing writes.
-        let needed =
-            if inbox.is_sealed(site) { SmallMap::new() } else { cluster.trees_behind_seeds(site.tag()) };
+        let needed = if inbox.is_sealed(site) {
+            SmallMap::new()
+        } else {
+            retirements.batches.trees_behind_seeds(site.tag())
+        };
         let trees = inbox.trees.iter().map(|tree| &tree.enrolled.tree);
         let by_tree: SmallMap<TreeName, Hlc> = trees
             .map(|tree| (tree.identity().tree.clone(), tree.partners().applied_up_to(site.tag())))
@@ -146,16 +144,16 @@ impl AppliedWrites {
     }
 }
 
-impl RetirementDriver<'_> {
+impl Retirements {
     /// Returns the [`Notice::after`] of each retired site, which tells its retirements apart.
-    pub(in crate::cluster) fn last_readmissions(self) -> SmallMap<ClusterId, u32> {
-        let table = self.state.table();
+    pub(in crate::cluster) fn last_readmissions(&self) -> SmallMap<ClusterId, u32> {
+        let table = self.table();
         table.retirements().map(|record| (record.notice.site.clone(), record.notice.after)).collect()
     }
 
     /// Returns whether there are active peers, and all report the retirement of `site` that followed readmission `after`.
-    pub(in crate::cluster) fn is_confirmed_by_all(self, site: &ClusterId, after: u32) -> bool {
-        let (inbox, table) = (self.read_inbox(), self.state.table());
+    pub(in crate::cluster) fn is_confirmed_by_all(&self, site: &ClusterId, after: u32) -> bool {
+        let (inbox, table) = (self.read_inbox(), self.table());
         let same = inbox.heard.iter().filter(|(it, _)| it.retires && it.site == *site && it.after == after);
         let confirming: BTreeSet<&ClusterId> = same.flat_map(|(_, peers)| peers).collect();
         let unsealed = inbox.members.iter().filter(|member| !member.sealed);
@@ -164,7 +162,7 @@ impl RetirementDriver<'_> {
         active.peek().is_some() && active.all(|peer| confirming.contains(&peer))
     }
 
-    pub(super) fn read_inbox(self) -> Inbox {
+    pub(super) fn read_inbox(&self) -> Inbox {
         let read = |ReceivedReport { report, via }: ReceivedReport| {
             let bulletin = report.attachment::<wire::RetirementBulletin>(ATTACHMENT)?;
             Some((report.site.clone(), (Bulletin::from_wire(&bulletin), via)))
@@ -174,7 +172,7 @@ impl RetirementDriver<'_> {
             TreeBulletins { enrolled, received }
         };
         let trees = self.links.enrolled().into_iter().map(of_tree).collect();
-        let mut inbox = Inbox { trees, heard: HeardNotices::new(), members: self.cluster.peers() };
+        let mut inbox = Inbox { trees, heard: HeardNotices::new(), members: self.links.members() };
         let mut heard = HeardNotices::new();
         for TreeBulletins { enrolled, received } in &inbox.trees {
             // A relay passes reports on unchecked. Only a peer's own bulletin shows that it has accepted a notice, and
@@ -197,19 +195,19 @@ impl RetirementDriver<'_> {
     }
 
     /// Returns the notices about this site with which peers have refused its links.
-    fn refusals(self) -> Vec<(ClusterId, Notice)> {
-        let mut refusals: Vec<_> = self.state.state.lock().probed.clone().into_iter().collect();
+    fn refusals(&self) -> Vec<(ClusterId, Notice)> {
+        let mut refusals: Vec<_> = self.state.lock().probed.clone().into_iter().collect();
         for ((peer, _), shipper) in &self.links.state.lock().shippers {
             if let Some(ShipError::Refused { detail, .. }) = shipper.failure() {
                 refusals.extend(Notice::from_refusal(&detail).map(|notice| (peer.clone(), notice)));
             }
         }
-        refusals.retain(|(_, notice)| notice.site == *self.cluster.id());
+        refusals.retain(|(_, notice)| notice.site == *self.context.id());
         refusals
     }
 
     /// Returns those of `sites` to which this site has a working link, in either direction.
-    pub(super) fn linked_among(self, sites: &BTreeSet<ClusterId>) -> BTreeSet<ClusterId> {
+    pub(super) fn linked_among(&self, sites: &BTreeSet<ClusterId>) -> BTreeSet<ClusterId> {
         let mut links = if sites.is_empty() { Vec::new() } else { self.links.status() };
         // A mailbox keeps working after its peer is gone.
         links.retain(|link| link.mailbox.is_none());
@@ -221,23 +219,22 @@ impl RetirementDriver<'_> {
 
     /// Builds the survey of each tree, in the order of the inbox. Links from the retired sites in `table` must already
     /// be refused, because the survivors rely on that when they read this site's numbers.
-    pub(super) fn survey(self, inbox: &Inbox, table: &NoticeTable, declined: &[Notice]) -> Vec<TreeSurvey> {
-        let inquiry = self.state.state.lock().inquiry.clone();
+    pub(super) fn survey(&self, inbox: &Inbox, table: &NoticeTable, declined: &[Notice]) -> Vec<TreeSurvey> {
+        let inquiry = self.state.lock().inquiry.clone();
         let bulletins = inbox.trees.iter().flat_map(|tree| tree.received.values());
         let inquiries = bulletins.filter_map(|(bulletin, _)| bulletin.inquiry.as_ref()).chain(&inquiry);
         let inquired: BTreeSet<ClusterId> = inquiries.flat_map(|inquiry| inquiry.sites.clone()).collect();
         let linked = self.linked_among(&inquired);
         // This is read before any tree counts its writes, so the counts include the other parts of every batch up to here.
         let retired = table.retirements().map(|record| &record.notice.site);
-        let lost = retired.chain(&inquired).filter(|site| *site != self.cluster.id());
-        let applied =
-            lost.map(|site| (site.clone(), AppliedWrites::read(self.cluster, inbox, site))).collect();
+        let lost = retired.chain(&inquired).filter(|site| *site != self.context.id());
+        let applied = lost.map(|site| (site.clone(), AppliedWrites::read(self, inbox, site))).collect();
         let statement = OwnStatement { table, declined, inquiry, linked, applied };
         inbox.trees.iter().map(|tree| self.survey_tree(inbox, tree, &statement)).collect()
     }
 
     fn survey_tree(
-        self,
+        &self,
         inbox: &Inbox,
         bulletins: &TreeBulletins,
         statement: &OwnStatement<'_>,
@@ -249,7 +246,7 @@ impl RetirementDriver<'_> {
         let declined = statement.declined.iter().map(|notice| &notice.site);
         let inquired = inquiries.iter().flat_map(|inquiry| &inquiry.sites).take(MAX_KNOWN_CLUSTERS);
         let lost: BTreeSet<&ClusterId> =
-            retired.chain(declined).chain(inquired).filter(|site| *site != self.cluster.id()).collect();
+            retired.chain(declined).chain(inquired).filter(|site| *site != self.context.id()).collect();
         let standing =
             |site: &&ClusterId| (ClusterId::clone(site), self.standing(inbox, tree, site, statement));
         let bulletin = Bulletin {
@@ -274,13 +271,13 @@ impl RetirementDriver<'_> {
         TreeSurvey {
             tree: tree.identity().tree.clone(),
             participants: lost.iter().copied().filter(|site| inbox.takes_part(site, tree)).cloned().collect(),
-            own: Survivor { site: self.cluster.id().clone(), interest: tree.interest(), bulletin },
+            own: Survivor { site: self.context.id().clone(), interest: tree.interest(), bulletin },
             others: others.collect(),
         }
     }
 
     fn standing(
-        self,
+        &self,
         inbox: &Inbox,
         tree: &Tree,
         lost: &ClusterId,
@@ -294,7 +291,7 @@ impl RetirementDriver<'_> {
         let survives = |peer: &&Peer| {
             ClusterId::new(&peer.id).is_ok_and(|id| id != *lost && !statement.table.is_retired(&id))
         };
-        let problem = self.state.state.lock().problems.get(&(lost.clone(), name.clone())).cloned();
+        let problem = self.state.lock().problems.get(&(lost.clone(), name.clone())).cloned();
         let applied = statement.applied.get(lost);
         SurvivorPosition {
             writes,
@@ -313,7 +310,7 @@ impl RetirementDriver<'_> {
     }
 
     /// Returns whether a peer refuses the link of a tree because it has no such tree.
-    fn lacks(self, peer: &ClusterId, tree: &Tree) -> bool {
+    fn lacks(&self, peer: &ClusterId, tree: &Tree) -> bool {
         let link = (peer.clone(), tree.identity().tree.clone());
         let failure = self.links.state.lock().shippers.get(&link).and_then(ShipperHandle::failure);
         failure.is_some_and(|failure| failure.is_tree_missing())

@@ -13,18 +13,18 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::sink::DeadLetter;
 use tidewire_core::tree::{ChangeView, Tree};
 
+use super::Sinks;
 use super::registry::{kept_key, stored};
 use super::resend::dot_text;
 use crate::admin::dead_letters::{
     DroppedDeadLetter, ReplayedDeadLetter, SinkDeadLetter, SinkDeadLetterContents, SinkDeadLetters,
 };
-use crate::cluster::handle::Cluster;
 use crate::config::SinkConfig;
 use crate::record_text::op_name;
 
-impl Cluster {
+impl Sinks {
     pub(crate) async fn list_sink_letters(&self, tree: &str, name: &str) -> Result<SinkDeadLetters, Error> {
-        let (letters, names) = (self.dead_letters(tree, name).await?, self.find_tree(tree));
+        let (letters, names) = (self.dead_letters(tree, name).await?, self.trees.find(tree));
         let mut redactor = self.sink_redactor(tree, name).await?;
         let lines = letters.iter().map(|letter| {
             summary(names.as_ref(), letter, &redactor.dead_letter(&letter.key, &letter.value).0)
@@ -40,7 +40,7 @@ impl Cluster {
     ) -> Result<SinkDeadLetterContents, Error> {
         let letter = self.find_sink_letter(tree, name, dot).await?;
         let (key, value) = self.sink_redactor(tree, name).await?.dead_letter(&letter.key, &letter.value);
-        let summary = summary(self.find_tree(tree).as_ref(), &letter, &key);
+        let summary = summary(self.trees.find(tree).as_ref(), &letter, &key);
         Ok(SinkDeadLetterContents { summary, value_base64: value.map(|value| STANDARD.encode(value)) })
     }
 
@@ -68,7 +68,7 @@ impl Cluster {
     }
 
     async fn find_sink_letter(&self, tree: &str, name: &str, dot: &str) -> Result<DeadLetter, Error> {
-        let (letters, names) = (self.dead_letters(tree, name).await?, self.find_tree(tree));
+        let (letters, names) = (self.dead_letters(tree, name).await?, self.trees.find(tree));
         letters.into_iter().find(|letter| dot_text(names.as_ref(), letter) == dot).ok_or_else(|| {
             let message = format!(
                 "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}`"
@@ -79,11 +79,11 @@ impl Cluster {
 
     /// Returns the fields that a sink hides according to its current settings.
     async fn sink_redactor(&self, tree: &str, name: &str) -> Result<RowRedactor, Error> {
-        let kept = self.0.context.meta.get(&kept_key(tree, name)).await?.and_then(|bytes| stored(&bytes));
-        let config = self.0.context.config();
+        let kept = self.context.meta.get(&kept_key(tree, name)).await?.and_then(|bytes| stored(&bytes));
+        let config = self.context.config();
         // The file may still list a sink that was removed and then added again by a command.
         let sink = kept.as_ref().or(config.sinks.iter().find(|sink| sink.tree == tree && sink.name == name));
-        let view: Arc<dyn ChangeView> = Arc::new(self.tree(tree).await?);
+        let view: Arc<dyn ChangeView> = Arc::new(self.trees.require(tree)?);
         Ok(RowRedactor::new(&sink.map(SinkConfig::hidden_fields).unwrap_or_default(), &view))
     }
 }

@@ -9,20 +9,15 @@ use tidewire_core::tree::Tree;
 use super::marks::exchange_marks;
 use super::risks::{attach_risks, exchange_risks};
 use super::{SinkKey, Sinks};
-use crate::cluster::findings::{Accepting, FindingSource, tree_of};
-use crate::cluster::handle::Cluster;
-use crate::cluster::peers::links::Links;
+use crate::cluster::findings::{Accepting, FindingSource};
 use crate::status::{HealthProblem, causes};
 
-/// The possible losses of all sinks. Only the site that delivers a sink reports them, except for doubts and late writes.
-pub(in crate::cluster) struct SinkFindings;
-
-impl FindingSource for SinkFindings {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        let (sinks, catalogue) = (&cluster.0.sinks, causes::all().collect::<Vec<_>>());
-        let (running, mut problems) = (sinks.running.lock().clone(), Vec::new());
+impl FindingSource for Sinks {
+    fn list(&self) -> Vec<HealthProblem> {
+        let catalogue = causes::all().collect::<Vec<_>>();
+        let (running, mut problems) = (self.running.lock().clone(), Vec::new());
         for (place, handle) in &running {
-            let found = sinks.prefix_problem(place).into_iter().chain(handle.findings().problems(&catalogue));
+            let found = self.prefix_problem(place).into_iter().chain(handle.findings().problems(&catalogue));
             problems.extend(
                 found.filter(|problem| problem.has_cause(&LATE_WRITES) || handle.check_owner().is_ok()),
             );
@@ -31,22 +26,22 @@ impl FindingSource for SinkFindings {
         problems
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
-            let (sinks, HealthProblem { id, subject, .. }) = (&cluster.0.sinks, problem);
-            let (Some(tree), Some(name)) = (tree_of(cluster, problem), subject.sink.as_deref()) else {
+            let HealthProblem { id, subject, .. } = problem;
+            let (Some(tree), Some(name)) = (self.trees.tree_of(problem), subject.sink.as_deref()) else {
                 return Ok(false);
             };
             let place = (tree.identity().tree.clone(), SinkName::new(name)?);
-            if sinks.prefix_problem(&place).is_some_and(|current| current.id == *id) {
-                return sinks.settle_prefixes(&place).await.map(|()| true);
+            if self.prefix_problem(&place).is_some_and(|current| current.id == *id) {
+                return self.settle_prefixes(&place).await.map(|()| true);
             }
-            if sinks.handle(&place.0, &place.1)?.accept_doubt(id).await? {
+            if self.handle(&place.0, &place.1)?.accept_doubt(id).await? {
                 return Ok(true);
             }
             let (catalogue, mut is_accepted) = (causes::all().collect::<Vec<_>>(), false);
-            sinks.update_findings(&place, |findings| is_accepted = findings.accept(id, &catalogue)).await?;
-            sinks.share_findings(&tree, &cluster.0.links).await;
+            self.update_findings(&place, |findings| is_accepted = findings.accept(id, &catalogue)).await?;
+            self.share_findings(&tree).await;
             Ok(is_accepted)
         })
     }
@@ -84,7 +79,7 @@ impl Sinks {
 
     /// Stores the findings of a tree's sinks, and exchanges them with the other sites. The next call repeats what has
     /// failed.
-    pub(super) async fn share_findings(&self, tree: &Tree, links: &Links) {
+    pub(super) async fn share_findings(&self, tree: &Tree) {
         let (mut marks, mut risks, mut outcomes) = (Vec::<String>::new(), Vec::<String>::new(), Vec::new());
         let names = self.of_tree(&tree.identity().tree);
         for name in names {
@@ -100,7 +95,7 @@ impl Sinks {
             outcomes.push((place, has_owner, failure.map(|error| format!("cannot be stored: {error}"))));
         }
         // The risks come first, because the size of a report is limited.
-        let attached = attach_risks(tree, &risks).and(self.attach_marks(tree, &marks, links));
+        let attached = attach_risks(tree, &risks).and(self.attach_marks(tree, &marks));
         let unshared = attached.err().map(|error| format!("cannot be shared with its other sites: {error}"));
         for (place, has_owner, unstored) in outcomes {
             self.note_outcome(&place, unstored.or_else(|| unshared.clone().filter(|_| has_owner)));

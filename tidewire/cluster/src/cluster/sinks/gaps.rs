@@ -19,11 +19,9 @@ use tidewire_core::tree::{Start, Tree};
 
 use super::added_keys::{AddedKeys, added_ranges, dropped_prefixes, selects_again};
 use super::marks::ReportPace;
-use super::selection::{Selection, patterns_in};
+use super::selection::{Selection, first_key_except, patterns_in};
 use super::{SinkKey, Sinks};
 use crate::cluster::findings::revision_of;
-use crate::cluster::handle::Cluster;
-use crate::cluster::trees::interest::first_key_except;
 use crate::config::SinkType;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -197,28 +195,25 @@ impl Sinks {
         (!patterns_in(&prefixes).is_empty())
             .then(|| causes::ADDED_STREAMS.finding(subject, revision_of(&prefixes), &[]))
     }
-}
 
-impl Cluster {
     /// Starts the task that notices when an append-only destination misses deletes, and stores the findings of sinks.
-    pub(in crate::cluster) fn watch_missed_deletes(&self) {
-        let (inner, mut rounds) =
-            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(CHECK_EVERY));
-        self.0.context.tasks.spawn_until_stopped("check for missed deletes", async move {
-            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                let places: Vec<SinkKey> = cluster.0.sinks.running.lock().keys().cloned().collect();
+    pub(in crate::cluster) fn watch_missed_deletes(self: &Arc<Self>) {
+        let (weak, mut rounds) = (Arc::downgrade(self), self.context.tasks.background_loop(CHECK_EVERY));
+        self.context.tasks.spawn_until_stopped("check for missed deletes", async move {
+            while let Some(sinks) = rounds.next_round_with(&weak).await {
+                let places: Vec<SinkKey> = sinks.running.lock().keys().cloned().collect();
                 for place in places {
-                    let unchecked = cluster.0.sinks.gaps.known.lock().unchecked.remove(&place);
+                    let unchecked = sinks.gaps.known.lock().unchecked.remove(&place);
                     if let Some(selection) = unchecked
-                        && let Some(tree) = cluster.find_tree(place.0.as_str())
+                        && let Some(tree) = sinks.trees.find(place.0.as_str())
                     {
-                        cluster.0.sinks.find_gaps(&tree, &place, selection).await;
+                        sinks.find_gaps(&tree, &place, selection).await;
                     }
                     // Sharing the findings stores them again, and reports a failure.
-                    let _stored = cluster.note_missed_deletes(&place).await;
+                    let _stored = sinks.note_missed_deletes(&place).await;
                 }
-                for tree in cluster.trees() {
-                    cluster.0.sinks.share_findings(&tree, &cluster.0.links).await;
+                for tree in sinks.trees.all() {
+                    sinks.share_findings(&tree).await;
                 }
             }
         });
@@ -226,26 +221,24 @@ impl Cluster {
 
     /// Marks a sink that may have missed deletes. Call it before the sink's position is discarded.
     pub(super) async fn note_missed_deletes(&self, place: &SinkKey) -> Result<(), Error> {
-        let sinks = &self.0.sinks;
-        let delivers_keys = sinks
+        let delivers_keys = self
             .handle(&place.0, &place.1)
             .is_ok_and(|handle| handle.stream_items().is_none() && handle.check_owner().is_ok());
-        let is_append_only = sinks.gaps.known.lock().append_only.get(place) == Some(&true);
+        let is_append_only = self.gaps.known.lock().append_only.get(place) == Some(&true);
         let position = (delivers_keys && is_append_only).then(|| self.oldest_position(place)).flatten();
         let Some(position) = position.filter(|position| self.has_lost_deletes(&place.0, *position)) else {
             return Ok(());
         };
-        sinks
-            .update_findings(place, |findings| findings.raise_at(&causes::MISSED_DELETES, position.get()))
+        self.update_findings(place, |findings| findings.raise_at(&causes::MISSED_DELETES, position.get()))
             .await
     }
 
     /// Returns the stored position of a sink. If it has started over since the previous call, returns the one before.
     fn oldest_position(&self, place: &SinkKey) -> Option<Lsn> {
-        let (cursors, consumer) = (self.0.trees.cursors(&place.0).ok()?, consumer_of(&place.1));
+        let (cursors, consumer) = (self.trees.cursors(&place.0).ok()?, consumer_of(&place.1));
         let instance = cursors.sink(&consumer)?.instance;
         let stored = cursors.consumers().into_iter().find(|known| known.name == consumer)?.stored;
-        let positions = &mut self.0.sinks.gaps.known.lock().positions;
+        let positions = &mut self.gaps.known.lock().positions;
         let before = positions.remove(place).filter(|(earlier, _)| *earlier != instance);
         positions.extend(stored.map(|stored| (place.clone(), (instance, stored.lsn))));
         before.map(|(_, lsn)| lsn).or(stored.map(|stored| stored.lsn))
@@ -255,6 +248,6 @@ impl Cluster {
     fn has_lost_deletes(&self, tree: &TreeName, position: Lsn) -> bool {
         // A sink at the first position has delivered nothing that could be deleted.
         let is_lost = |tree: Tree| position < tree.bounds().first && tree.has_forgotten_since(position);
-        position > Lsn::ZERO && self.find_tree(tree.as_str()).is_some_and(is_lost)
+        position > Lsn::ZERO && self.trees.find(tree.as_str()).is_some_and(is_lost)
     }
 }

@@ -11,7 +11,6 @@ use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
 use super::Sinks;
-use crate::cluster::peers::links::Links;
 
 /// The attachment to a site's report. Each line has the name of a sink that the site owns, a tab and its closed times.
 const ATTACHMENT: &str = attachments::MARKS.name;
@@ -59,8 +58,8 @@ impl Sinks {
     }
 
     /// Puts the lines of all sinks of a tree into this site's report, if that is due or has failed before.
-    pub(super) fn attach_marks(&self, tree: &Tree, lines: &[String], links: &Links) -> Result<(), Error> {
-        if !self.is_report_due(tree, lines.len()) && links.uses_mailboxes(tree) {
+    pub(super) fn attach_marks(&self, tree: &Tree, lines: &[String]) -> Result<(), Error> {
+        if !self.is_report_due(tree, lines.len()) && self.links.uses_mailboxes(tree) {
             return Ok(());
         }
         tree.reports().attach_bytes(ATTACHMENT, lines.concat().into()).inspect_err(|_| {

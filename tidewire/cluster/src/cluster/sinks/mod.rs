@@ -1,10 +1,12 @@
 //! [`Sinks`]: runs the sinks that deliver the changes of each tree to external systems.
 
 mod added_keys;
-mod api;
+mod commands;
 #[cfg(feature = "server")]
 mod dead_letters;
-pub(super) mod findings;
+#[cfg(any(feature = "grpc", feature = "server"))]
+mod file_watch;
+pub(in crate::cluster) mod findings;
 mod gaps;
 mod marks;
 mod recovery;
@@ -17,6 +19,8 @@ pub(super) mod status;
 mod takeover;
 mod trace;
 mod unstarted;
+#[cfg(any(feature = "grpc", feature = "server"))]
+pub(super) mod watched_files;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,8 +33,8 @@ use tidewire_core::meta::{KeyFamily, MetaChange, keys};
 use tidewire_core::metrics::BufferMetrics;
 use tidewire_core::sink::causes::STATELESS;
 use tidewire_core::sink::{
-    DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
-    SinkSettings, SinkSharing, SinkState, failover_refusal,
+    DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner, SinkSettings,
+    SinkSharing, SinkState, failover_refusal,
 };
 use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
@@ -43,6 +47,8 @@ use self::status::status_of;
 use self::unstarted::UnstartedSink;
 use super::context::SiteContext;
 use super::log_maintenance::release;
+use super::peers::links::Links;
+use super::site_tree::TreeTable;
 use crate::status::causes::delivery as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject, SinkStatus};
 
@@ -90,8 +96,12 @@ impl Drop for ResumeOnDrop {
 }
 
 /// The sinks of a cluster.
-pub(super) struct Sinks {
+pub(crate) struct Sinks {
     context: Arc<SiteContext>,
+    trees: Arc<TreeTable>,
+    links: Arc<Links>,
+    #[cfg(any(feature = "grpc", feature = "server"))]
+    file_watch: file_watch::SinkFileWatch,
     leases: Leases,
 
     metrics: SinkMetrics,
@@ -108,7 +118,7 @@ pub(super) struct Sinks {
 }
 
 impl Sinks {
-    pub(super) fn new(context: &Arc<SiteContext>) -> Self {
+    pub(super) fn new(context: &Arc<SiteContext>, trees: &Arc<TreeTable>, links: &Arc<Links>) -> Self {
         Self {
             // The data directory's lock keeps other processes out, so any earlier lease holder is gone.
             leases: Leases::with_limits(
@@ -118,6 +128,10 @@ impl Sinks {
                 context.limits.clone(),
             ),
             context: context.clone(),
+            trees: trees.clone(),
+            links: links.clone(),
+            #[cfg(any(feature = "grpc", feature = "server"))]
+            file_watch: file_watch::SinkFileWatch::default(),
             metrics: SinkMetrics::new(&context.metrics),
             running: Mutex::default(),
             runs_while_idle: Mutex::default(),
@@ -375,26 +389,6 @@ impl Sinks {
         let (running, unstarted) = (self.running.lock(), self.unstarted.lock());
         let all = running.keys().chain(unstarted.keys());
         all.filter(|(_, sink)| sink == name).map(|(tree, _)| tree.clone()).collect()
-    }
-
-    /// The dead letters of a sink.
-    pub(super) async fn dead_letters(
-        &self,
-        tree: &TreeName,
-        name: &SinkName,
-    ) -> Result<Vec<DeadLetter>, Error> {
-        let letters = self.letters_of(tree, name)?;
-        letters.list().await
-    }
-
-    /// Discards one dead letter of a sink.
-    pub(super) async fn drop_letter(
-        &self,
-        tree: &TreeName,
-        name: &SinkName,
-        letter: &DeadLetter,
-    ) -> Result<(), Error> {
-        self.letters_of(tree, name)?.give_up(letter).await
     }
 
     pub(super) fn handle(&self, tree: &TreeName, name: &SinkName) -> Result<SinkHandle, Error> {

@@ -5,11 +5,13 @@
 //! settings change, the sink is closed and then resumes from its position, provided that the destination is
 //! still the same.
 
+use std::sync::Arc;
+
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::meta::{MetaChange, keys};
 
-use crate::cluster::handle::Cluster;
+use super::Sinks;
 use crate::config::SinkConfig;
 
 /// Returns the metadata key of a sink that was added at run time.
@@ -17,20 +19,23 @@ pub(super) fn kept_key(tree: &str, name: &str) -> String {
     keys::SINK_SETTINGS.of_pair(tree, name)
 }
 
-impl Cluster {
+impl Sinks {
     /// Starts a sink of the configuration, or gives a running one its new settings. Returns `false` if its tree is damaged.
-    pub(in crate::cluster) async fn start_listed_sink(&self, sink: &SinkConfig) -> Result<bool, Error> {
+    pub(in crate::cluster) async fn start_listed_sink(
+        self: &Arc<Self>,
+        sink: &SinkConfig,
+    ) -> Result<bool, Error> {
         let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
         let forget_kept = self.forget_kept_sink(&sink.tree, &sink.name);
-        if let Err(damage) = self.0.trees.check_intact(&sink.tree) {
+        if let Err(damage) = self.trees.check_intact(&sink.tree) {
             forget_kept.await?;
             self.show_unstarted(tree, name, &sink.kind, Some(&damage)).await;
             return Ok(false);
         }
         // A sink that a program has added is not replaced.
-        let is_replaced = self.0.sinks.handle(&tree, &name).is_ok()
-            && (self.0.context.config().sinks.iter().any(|known| known.is_same_sink(sink))
-                || self.0.context.meta.get(&kept_key(&sink.tree, &sink.name)).await?.is_some());
+        let is_replaced = self.handle(&tree, &name).is_ok()
+            && (self.context.config().sinks.iter().any(|known| known.is_same_sink(sink))
+                || self.context.meta.get(&kept_key(&sink.tree, &sink.name)).await?.is_some());
         if is_replaced {
             self.replace_sink(sink, forget_kept).await?;
         } else {
@@ -44,7 +49,7 @@ impl Cluster {
     pub(in crate::cluster) async fn stop_listed_sink(&self, sink: &SinkConfig) -> Result<(), Error> {
         let (tree_name, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
         let (tree, _) = self.tree_and_cursors(&tree_name)?;
-        if self.0.sinks.suspend(&tree, &name).await? {
+        if self.suspend(&tree, &name).await? {
             self.forget_sink_gauges(&tree_name, &name);
             self.show_unstarted(tree_name, name, &sink.kind, None).await;
         }
@@ -53,8 +58,8 @@ impl Cluster {
 
     /// Returns the sinks of the configuration that run with its settings. Commands may have removed or replaced others.
     pub(in crate::cluster) async fn running_listed_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
-        let (kept, mut sinks) = (self.kept_sinks().await?, self.0.context.config().sinks.clone());
-        let running = self.0.sinks.running.lock();
+        let (kept, mut sinks) = (self.kept_sinks().await?, self.context.config().sinks.clone());
+        let running = self.running.lock();
         sinks.retain(|sink| {
             running.keys().any(|(tree, name)| tree.as_str() == sink.tree && name.as_str() == sink.name)
                 && !kept.iter().any(|other| other.is_same_sink(sink))
@@ -70,7 +75,7 @@ impl Cluster {
 
     /// Returns the settings of the kept sinks, as they were given.
     pub(crate) async fn kept_sinks(&self) -> Result<Vec<SinkConfig>, Error> {
-        let kept = self.0.context.meta.list(keys::SINK_SETTINGS.prefix()).await?;
+        let kept = self.context.meta.list(keys::SINK_SETTINGS.prefix()).await?;
         Ok(kept.iter().filter_map(|(_, settings)| stored(settings)).collect())
     }
 
@@ -80,12 +85,12 @@ impl Cluster {
                 .with_source(error)
         })?;
         let put = MetaChange::put(kept_key(&sink.tree, &sink.name), text.into_bytes());
-        Ok(self.0.context.meta.commit(vec![put]).await?)
+        Ok(self.context.meta.commit(vec![put]).await?)
     }
 
     /// Deletes a sink's stored settings, if any, because the configuration lists it.
     async fn forget_kept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
-        let (meta, key) = (self.0.context.meta.clone(), kept_key(tree, name));
+        let (meta, key) = (self.context.meta.clone(), kept_key(tree, name));
         if meta.get(&key).await?.is_some() {
             tracing::info!(
                 tree,
@@ -98,10 +103,9 @@ impl Cluster {
     }
 
     /// Starts the kept sinks that are not listed. One that cannot start still holds the log, but does not affect the others.
-    pub(in crate::cluster) async fn recall_sinks(&self) -> Result<(), Error> {
-        for (key, value) in self.0.context.meta.list(keys::SINK_SETTINGS.prefix()).await? {
-            if self.0.context.config().sinks.iter().any(|listed| kept_key(&listed.tree, &listed.name) == key)
-            {
+    pub(in crate::cluster) async fn recall_sinks(self: &Arc<Self>) -> Result<(), Error> {
+        for (key, value) in self.context.meta.list(keys::SINK_SETTINGS.prefix()).await? {
+            if self.context.config().sinks.iter().any(|listed| kept_key(&listed.tree, &listed.name) == key) {
                 continue;
             }
             let (place, sink) = (&key[keys::SINK_SETTINGS.prefix().len()..], stored(&value));
@@ -140,16 +144,19 @@ mod orders {
     use crate::config::{ClusterConfig, ConfigError, sink_of, sink_with, with_secrets};
     use crate::status::REMOVED;
 
-    impl Cluster {
+    impl Sinks {
         /// Adds a sink and stores it across restarts.
-        pub(crate) async fn keep_sink(&self, settings: BTreeMap<String, Value>) -> Result<SinkConfig, Error> {
-            let cluster = self.clone();
-            let work = async move { cluster.keep_now(settings).await };
-            self.0.context.tasks.finish("adding a sink", work).await
+        pub(crate) async fn keep_sink(
+            self: &Arc<Self>,
+            settings: BTreeMap<String, Value>,
+        ) -> Result<SinkConfig, Error> {
+            let sinks = self.clone();
+            let work = async move { sinks.keep_now(settings).await };
+            self.context.tasks.finish("adding a sink", work).await
         }
 
-        async fn keep_now(&self, settings: BTreeMap<String, Value>) -> Result<SinkConfig, Error> {
-            let _one = self.0.context.lock_settings().await?;
+        async fn keep_now(self: &Arc<Self>, settings: BTreeMap<String, Value>) -> Result<SinkConfig, Error> {
+            let _one = self.context.lock_settings().await?;
             let sink = sink_of(settings).map_err(|error| unfit("", &error))?;
             let whole = self.checked(&sink)?;
             self.check_modes(&sink).await?;
@@ -161,7 +168,7 @@ mod orders {
             self.store_kept(&sink).await?;
             if let Err(error) = self.start_sink(&whole).await {
                 let key = kept_key(&sink.tree, &sink.name);
-                if self.0.context.meta.commit(vec![MetaChange::delete(key)]).await.is_err() {
+                if self.context.meta.commit(vec![MetaChange::delete(key)]).await.is_err() {
                     // The sink stays stored and will start next time, so show it in the status.
                     let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
                     self.show_unstarted(tree, name, &sink.kind, Some(&error)).await;
@@ -180,34 +187,34 @@ mod orders {
             ConfiguredSink {
                 sink,
                 tree,
-                warnings: self.0.context.config().event_warnings(&sinks, &self.0.context.types),
+                warnings: self.context.config().event_warnings(&sinks, &self.context.types),
             }
         }
 
         /// Changes the settings of a sink that was added at run time.
         pub(crate) async fn change_sink(
-            &self,
+            self: &Arc<Self>,
             tree: &str,
             name: &str,
             settings: BTreeMap<String, Value>,
         ) -> Result<(), Error> {
-            let (cluster, tree, name) = (self.clone(), tree.to_owned(), name.to_owned());
+            let (sinks, tree, name) = (self.clone(), tree.to_owned(), name.to_owned());
             let what = format!("changing sink {name}");
             // Run to completion even if the caller is gone, because the sink does not exist between its two runs.
-            let work = async move { cluster.change_now(&tree, &name, settings).await };
-            self.0.context.tasks.finish(what, work).await
+            let work = async move { sinks.change_now(&tree, &name, settings).await };
+            self.context.tasks.finish(what, work).await
         }
 
         async fn change_now(
-            &self,
+            self: &Arc<Self>,
             tree: &str,
             name: &str,
             settings: BTreeMap<String, Value>,
         ) -> Result<(), Error> {
-            let _one = self.0.context.lock_settings().await?;
-            let kept = self.0.context.meta.get(&kept_key(tree, name)).await?;
+            let _one = self.context.lock_settings().await?;
+            let kept = self.context.meta.get(&kept_key(tree, name)).await?;
             let Some(kept) = kept else {
-                self.0.sinks.handle(&TreeName::new(tree)?, &SinkName::new(name)?)?;
+                self.handle(&TreeName::new(tree)?, &SinkName::new(name)?)?;
                 let said = format!(
                     "sink {name} of tree {tree} was not added with `sinks add`; \
                      change it in the configuration file and send SIGHUP"
@@ -228,7 +235,7 @@ mod orders {
             Ok(())
         }
 
-        pub(super) async fn start_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
+        pub(super) async fn start_kept(self: &Arc<Self>, sink: &SinkConfig) -> Result<(), Error> {
             self.start_sink(&self.checked(sink)?).await
         }
 
@@ -238,13 +245,13 @@ mod orders {
             sinks.retain(|known| (&known.tree, &known.name) != (&sink.tree, &sink.name));
             let key = format!("sinks[{}].source", sinks.len());
             sinks.push(sink.clone());
-            let last = self.0.context.config().mode_mismatches(&sinks, &self.0.context.types).pop();
+            let last = self.context.config().mode_mismatches(&sinks, &self.context.types).pop();
             last.filter(|problem| problem.key == key)
                 .map_or(Ok(()), |problem| Err(Error::new(ErrorKind::Invalid, problem.message)))
         }
 
         fn sink_is_there(&self, sink: &SinkConfig) -> bool {
-            let running = self.status().sinks;
+            let running = self.status();
             running
                 .iter()
                 .any(|known| known.tree == sink.tree && known.name == sink.name && known.state != REMOVED)
@@ -252,14 +259,14 @@ mod orders {
 
         /// Validates a sink together with the configured ones, and returns it with the paths of its secrets resolved.
         fn checked(&self, sink: &SinkConfig) -> Result<SinkConfig, Error> {
-            self.0.context.types.check_order(sink)?;
-            let mut config = ClusterConfig::clone(&self.0.context.config());
+            self.context.types.check_order(sink)?;
+            let mut config = ClusterConfig::clone(&self.context.config());
             let secrets = config.cluster.secrets_dir.as_deref();
             let whole = with_secrets(sink, secrets).map_err(|error| unfit(&sink.name, &error))?;
             config.sinks.retain(|known| (&known.tree, &known.name) != (&sink.tree, &sink.name));
             let place = format!("sinks[{}].", config.sinks.len());
             config.sinks.push(whole.clone());
-            let Err(error) = config.validate_with(&self.0.context.types) else { return Ok(whole) };
+            let Err(error) = config.validate_with(&self.context.types) else { return Ok(whole) };
             let told = error.problems().iter().map(|problem| {
                 let key = problem.key.strip_prefix(&place).unwrap_or(&problem.key);
                 format!("{key}: {}", problem.message)
@@ -277,9 +284,9 @@ mod orders {
 }
 
 #[cfg(not(feature = "server"))]
-impl Cluster {
+impl Sinks {
     /// Starts a stored sink without validation, since this build has no admin commands.
-    async fn start_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
+    async fn start_kept(self: &Arc<Self>, sink: &SinkConfig) -> Result<(), Error> {
         self.start_sink(sink).await
     }
 }

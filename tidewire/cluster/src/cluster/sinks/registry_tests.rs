@@ -14,7 +14,11 @@ use tidewire_core::transport::MemNetwork;
 use tidewire_core::tree::LogView;
 
 use super::*;
+use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, OnPoison};
+use crate::cluster::Cluster;
+
+
 
 /// A process with its disk.
 struct Bench {

@@ -1,4 +1,4 @@
-//! The [`Cluster`] methods that resend keys to a sink or skip a record.
+//! The commands that resend keys to a sink or skip a record.
 
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
@@ -7,27 +7,17 @@ use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::sink::{DeadLetter, SinkHandle};
 use tidewire_core::tree::{LogView, Tree};
 
+use super::Sinks;
 #[cfg(feature = "server")]
 use crate::admin::sinks::ResentKeys;
-use crate::cluster::handle::Cluster;
 
-impl Cluster {
-    /// Delivers the current state of `keys` to a sink again, including deletes, and returns the number of keys sent.
-    ///
-    /// The keys are sent as snapshot rows between two batches, so an older value never follows a newer one. A key with
-    /// a pending change in the log is left to that change. When resending several keys, deleted keys whose tombstones
-    /// were removed are not sent.
-    ///
-    /// The future completes when the destination has made the keys durable. Dropping it stops the resend after the keys
-    /// that were already sent.
-    ///
-    /// # Errors
-    /// - `NotFound` if there is no such sink.
-    /// - `Conflict` if the sink is not delivering, or its destination rejects one of the keys.
-    /// - `Unavailable` if the destination accepts no key for 30 seconds.
-    ///
-    /// Some keys may have been sent before the error.
-    pub async fn resend_sink(&self, tree: &str, name: &str, keys: KeyRange) -> Result<u64, Error> {
+impl Sinks {
+    pub(in crate::cluster) async fn resend_sink(
+        &self,
+        tree: &str,
+        name: &str,
+        keys: KeyRange,
+    ) -> Result<u64, Error> {
         let handle = self.sink_handle(tree, name)?;
         let (mut sent, mut left) = (0, Some(keys));
         while let Some(keys) = left {
@@ -38,19 +28,8 @@ impl Cluster {
         Ok(sent)
     }
 
-    /// Turns the record at which a sink is halted into a dead letter, and resumes the sink after it.
-    ///
-    /// `dot` identifies the record, as shown in the sink's status.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such sink, `Conflict` if it is not halted at that record, and `TooLarge` if
-    /// its dead letters are full.
-    pub async fn skip_sink_record(&self, tree: &str, name: &str, dot: &str) -> Result<(), Error> {
-        self.skip_sink_record_boxed(tree, name, dot).await
-    }
-
     #[inline(never)]
-    fn skip_sink_record_boxed<'a>(
+    pub(in crate::cluster) fn skip_sink_record<'a>(
         &'a self,
         tree: &'a str,
         name: &'a str,
@@ -58,7 +37,7 @@ impl Cluster {
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let handle = self.sink_handle(tree, name)?;
-            let of = self.find_tree(tree);
+            let of = self.trees.find(tree);
             let refused = handle.refused();
             let Some(refused) = refused.filter(|letter| dot_text(of.as_ref(), letter) == dot) else {
                 let status = handle.status();
@@ -77,25 +56,8 @@ impl Cluster {
         })
     }
 
-    /// Delivers the current state of a dead letter's key, then discards the dead letter. Returns the number of keys
-    /// sent.
-    ///
-    /// For a range delete, all keys in the range are delivered.
-    ///
-    /// # Errors
-    /// Fails like [`resend_sink`](Self::resend_sink), and with `Conflict` for a range delete whose tombstones were
-    /// removed. The dead letter is kept on failure.
-    pub async fn replay_dead_letter(
-        &self,
-        tree: &str,
-        name: &str,
-        letter: &DeadLetter,
-    ) -> Result<u64, Error> {
-        self.replay_dead_letter_boxed(tree, name, letter).await
-    }
-
     #[inline(never)]
-    fn replay_dead_letter_boxed<'a>(
+    pub(in crate::cluster) fn replay_dead_letter<'a>(
         &'a self,
         tree: &'a str,
         name: &'a str,
@@ -106,7 +68,7 @@ impl Cluster {
                 Some(end) => KeyRange::between(letter.key.clone(), end.clone()),
                 None => KeyRange::one(letter.key.clone()),
             };
-            let of = self.find_tree(tree);
+            let of = self.trees.find(tree);
             let forgets = |letter: &DeadLetter| {
                 let reaped = of.as_ref().map(|tree| tree.standing().progress.reaped);
                 letter.end_key.is_some() && reaped.is_some_and(|reaped| letter.version.hlc <= reaped)
@@ -124,7 +86,7 @@ impl Cluster {
     }
 
     fn sink_handle(&self, tree: &str, name: &str) -> Result<SinkHandle, Error> {
-        self.0.sinks.handle(&TreeName::new(tree)?, &SinkName::new(name)?)
+        self.handle(&TreeName::new(tree)?, &SinkName::new(name)?)
     }
 
     /// Returns `tree`, or else the only tree that has a sink called `name`.

@@ -1,12 +1,13 @@
 //! [`Selection`]: the keys or the streams that a sink delivers, and what a change to them leaves undelivered.
 
+use bytes::Bytes;
 use tidewire_core::cursors::{Registry, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::SinkName;
+use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::sink::{OnPoison, OnPositionLost, Sink, SinkHost, SinkSettings};
 use tidewire_core::tree::{Start, Tree};
 
-use crate::cluster::trees::interest::first_key_except;
 use crate::config::{self, ClusterConfig, SinkConfig};
 
 /// Marks a stream pattern in the stored list of a sink's prefixes.
@@ -82,5 +83,17 @@ pub(super) fn select_items(
     match conflicts.first() {
         Some((key, message)) => Err(Error::new(ErrorKind::Invalid, format!("sink {name}: {key} {message}"))),
         None => Ok(()),
+    }
+}
+
+/// Returns the first key of a tree that starts with `prefix` and with none of the prefixes in `except`.
+pub(super) fn first_key_except(tree: &Tree, prefix: &[u8], except: &[impl AsRef<[u8]>]) -> Option<Bytes> {
+    let mut after = None::<Vec<u8>>;
+    loop {
+        let key = tree.key_page(prefix, after.as_deref(), (1, 1)).rows.pop()?.key;
+        let Some(skipped) = except.iter().find(|skipped| key.starts_with(skipped.as_ref())) else {
+            return Some(key);
+        };
+        after = Some([skipped.as_ref(), &[u8::MAX; MAX_KEY_BYTES]].concat());
     }
 }

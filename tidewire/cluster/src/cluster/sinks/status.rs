@@ -9,7 +9,7 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
-use crate::cluster::handle::Cluster;
+use super::Sinks;
 use crate::record_text::records;
 use crate::status::causes::delivery as causes;
 use crate::status::{Facts, HealthProblem, Lag, PeerState, PeerStatus, ProblemSubject, SinkStatus};
@@ -91,11 +91,11 @@ fn is_out_of_reach(tree: &Tree, site: &ClusterId, links: &[PeerStatus]) -> bool 
     tree.reports().site(site).is_none() || links.peek().is_some() && links.all(is_down)
 }
 
-impl Cluster {
+impl Sinks {
     /// Returns the patterns of the sinks that deliver stream items, by tree and sink.
     pub(in crate::cluster) fn sink_streams(&self) -> BTreeMap<String, BTreeMap<String, Vec<String>>> {
         let mut by_tree = BTreeMap::<String, BTreeMap<String, Vec<String>>>::new();
-        for ((tree, name), handle) in &*self.0.sinks.running.lock() {
+        for ((tree, name), handle) in &*self.running.lock() {
             if handle.stream_items().is_some() && handle.block_source().is_none() {
                 by_tree
                     .entry(tree.to_string())
@@ -108,13 +108,13 @@ impl Cluster {
 
     /// Takes a sample, and returns a health problem for each sink that lacks its owner, its replicas or some writes.
     pub(in crate::cluster) fn sinks_without_sites(&self, links: &[PeerStatus]) -> Vec<HealthProblem> {
-        let running: Vec<_> = self.0.sinks.running.lock().clone().into_iter().collect();
-        let before = self.0.sinks.unreachable.lock().clone();
+        let running: Vec<_> = self.running.lock().clone().into_iter().collect();
+        let before = self.unreachable.lock().clone();
         let (mut unreachable, mut problems) = (SmallMap::new(), Vec::new());
         for ((tree_name, name), handle) in running {
             let ownership = handle.ownership();
             let is_shared = ownership.is_some() || handle.min_replicas() > 1;
-            let Some(tree) = self.find_tree(tree_name.as_str()).filter(|_| is_shared) else { continue };
+            let Some(tree) = self.trees.find(tree_name.as_str()).filter(|_| is_shared) else { continue };
             let mut is_lost = |site: &ClusterId| {
                 let key = (tree_name.clone(), site.to_string());
                 let since = before.get(&key).copied().unwrap_or_else(Instant::now);
@@ -139,7 +139,7 @@ impl Cluster {
             problems.extend(lack.or_else(waiting));
             problems.extend(blocked_failover(&tree_name, &name, &handle));
         }
-        *self.0.sinks.unreachable.lock() = unreachable;
+        *self.unreachable.lock() = unreachable;
         problems
     }
 
@@ -149,7 +149,7 @@ impl Cluster {
         // An owner with epoch 0 is only a name in the settings.
         let is_known = owner.epoch > 0
             || tree.reports().site(site).is_some()
-            || self.peers().iter().any(|peer| peer.id == site.as_str());
+            || self.links.members().iter().any(|peer| peer.id == site.as_str());
         let cause = if is_known { &causes::OWNER_UNREACHABLE } else { &causes::OWNER_UNKNOWN };
         cause.problem(ProblemSubject::of_tree(tree_name).sink(name).peer(site), &[])
     }

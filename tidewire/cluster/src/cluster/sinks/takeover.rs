@@ -1,6 +1,7 @@
 //! Lists the sinks that a site owns, and moves them to this site, by command or because their owner was retired.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -13,7 +14,6 @@ use tokio::time::timeout;
 
 use super::status::status_of;
 use super::{Sinks, paused_key};
-use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
 use crate::status::{OwnedSink, SinkTakeover};
 
@@ -24,29 +24,23 @@ const STOP_WAIT: Duration = Duration::from_secs(4);
 /// How often a takeover is repeated because the destination names a later owner than this site had heard of.
 const ATTEMPTS: u32 = 3;
 
-impl Cluster {
-    /// Makes this site the owner of a sink. The former owner becomes a standby, whether it is running or returns later.
-    ///
-    /// The decision is durable, and the sink carries it out by itself. This method waits up to 10 s for the sink to
-    /// start delivering, and otherwise reports what it is waiting for. On the owner it changes nothing.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if this site has no such sink. Returns `Conflict` if the sink has no `owner` or is paused, if
-    /// the owner holds other keys than this site, or if another site takes the sink over at the same time.
-    pub async fn take_over_sink(&self, tree: &str, name: &str) -> Result<SinkTakeover, Error> {
-        self.see_through("taking over", (tree, name), async move |cluster, tree, name| {
-            let taken = cluster.0.sinks.take_over(&tree, &name).await;
+impl Sinks {
+    pub(in crate::cluster) async fn take_over_sink(
+        self: &Arc<Self>,
+        tree: &str,
+        name: &str,
+    ) -> Result<SinkTakeover, Error> {
+        self.see_through("taking over", (tree, name), async move |sinks, tree, name| {
+            let taken = sinks.take_over(&tree, &name).await;
             taken.map_err(|error| Error::new(error.kind(), format!("cannot take over sink {name}: {error}")))
         })
         .await
     }
 
-    /// Returns the sinks of all open trees whose current owner is `site`, sorted by tree and name. It includes sinks that
-    /// this site does not have.
-    pub fn sinks_owned_by(&self, site: &str) -> Vec<OwnedSink> {
+    pub(in crate::cluster) fn sinks_owned_by(&self, site: &str) -> Vec<OwnedSink> {
         let mut owned = Vec::new();
-        for tree in self.trees() {
-            let sinks = self.0.sinks.owned_in(&tree, site).into_iter();
+        for tree in self.trees.all() {
+            let sinks = self.owned_in(&tree, site).into_iter();
             owned.extend(sinks.map(|(name, KnownSink { owner, sites })| OwnedSink {
                 tree: tree.identity().tree.to_string(),
                 name: name.to_string(),
@@ -60,12 +54,12 @@ impl Cluster {
 }
 
 #[async_trait]
-impl OwnedWork for Sinks {
+impl OwnedWork for Arc<Sinks> {
     fn kind(&self) -> WorkKind {
         WorkKind::Sink
     }
 
-    fn owned_by(&self, _: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+    fn owned_by(&self, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
         let item = |(name, sink): (SinkName, KnownSink)| OwnedItem {
             name: name.to_string(),
             standbys: Some(sink.sites.into_iter().collect()),
@@ -73,12 +67,12 @@ impl OwnedWork for Sinks {
         Ok(self.owned_in(tree, owner.as_str()).into_iter().map(item).collect())
     }
 
-    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
-        let mut sinks = self.owned_by(cluster, tree, lost)?;
-        sinks.retain(|sink| sink.can_move_to(cluster.id()));
+    async fn inherit(&self, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+        let mut sinks = self.owned_by(tree, lost)?;
+        sinks.retain(|sink| sink.can_move_to(self.context.id()));
         // Each takeover waits a while for its sink to start, so they run concurrently.
         let tree = tree.identity().tree.as_str();
-        let takeovers: Vec<_> = sinks.iter().map(|sink| cluster.take_over_sink(tree, &sink.name)).collect();
+        let takeovers: Vec<_> = sinks.iter().map(|sink| self.take_over_sink(tree, &sink.name)).collect();
         for takeover in futures::future::join_all(takeovers).await {
             takeover?;
         }

@@ -1,4 +1,4 @@
-//! Determines whether each sink of a tree has delivered a write, for [`Cluster::trace`].
+//! Determines whether each sink of a tree has delivered a write, for the trace of a key.
 
 use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
@@ -6,14 +6,14 @@ use tidewire_core::id::SinkName;
 use tidewire_core::sink::{SinkHandle, SinkRole};
 use tidewire_core::tree::{LastWrite, Tree};
 
-use crate::cluster::handle::Cluster;
+use super::Sinks;
 use crate::status::SinkStatus;
 use crate::trace::{DeliveryState, DeliveryTrace};
 
 const MAY_BE_STAGED: &str =
     "the destination has the write, but it may still be staged; trace the key where the sink is running";
 
-impl Cluster {
+impl Sinks {
     /// Returns the state of `write`, the last write of `key`, in each sink of the tree. With `is_item`, the key is the
     /// `PATH/POSITION` of a stream item.
     pub(in crate::cluster) async fn trace_sinks(
@@ -23,13 +23,13 @@ impl Cluster {
         write: &LastWrite,
     ) -> Result<Vec<DeliveryTrace>, Error> {
         let (tree_name, mut traces) = (&tree.identity().tree, Vec::new());
-        let mut sinks = self.0.sinks.status();
+        let mut sinks = self.status();
         sinks.retain(|sink| sink.tree == tree_name.as_str());
         for sink in sinks {
             let name = SinkName::new(&sink.name)?;
             // A stored sink that could not be started has no handle, but still has a position and dead letters.
-            let handle = self.0.sinks.handle(tree_name, &name).ok();
-            let dead_letter = match self.0.sinks.letters_of(tree_name, &name) {
+            let handle = self.handle(tree_name, &name).ok();
+            let dead_letter = match self.letters_of(tree_name, &name) {
                 Ok(letters) => letters.find(key, write.version).await?,
                 Err(_) => None,
             };
@@ -79,7 +79,7 @@ impl Cluster {
         handle: Option<&SinkHandle>,
         write: &LastWrite,
     ) -> Result<bool, Error> {
-        let (cursors, consumer) = (self.0.trees.cursors(&tree.identity().tree)?, consumer_of(name));
+        let (cursors, consumer) = (self.trees.cursors(&tree.identity().tree)?, consumer_of(name));
         let stored =
             || cursors.stored().into_iter().find(|(of, _)| *of == consumer).and_then(|(_, cursor)| cursor);
         // A sink that is starting or paused knows only its stored position.

@@ -11,7 +11,6 @@ use tidewire_core::tree::{LogView, Tree};
 
 use super::status::sink_letters_reason;
 use super::{SinkKey, Sinks};
-use crate::cluster::handle::Cluster;
 use crate::status::{Lag, REMOVED, SinkStatus};
 
 #[derive(Clone)]
@@ -92,17 +91,15 @@ impl Sinks {
         let reason = self.unstarted.lock().get(&(tree.clone(), name.clone()))?.reason.clone();
         Some(Error::new(ErrorKind::NotFound, format!("sink {name} of tree {tree} is not running: {reason}")))
     }
-}
 
-impl Cluster {
     /// Lists the sinks that have a position in the log of a tree, and are not listed yet.
     pub(in crate::cluster) async fn list_removed_sinks(&self, tree: &TreeName) {
-        let Ok(cursors) = self.0.trees.cursors(tree) else { return };
+        let Ok(cursors) = self.trees.cursors(tree) else { return };
         for (consumer, _) in cursors.stored() {
             let Some(Ok(name)) = consumer.strip_prefix(SINK).map(SinkName::new) else { continue };
             let place = (tree.clone(), name);
-            let is_running = self.0.sinks.running.lock().contains_key(&place);
-            if !is_running && !self.0.sinks.unstarted.lock().contains_key(&place) {
+            let is_running = self.running.lock().contains_key(&place);
+            if !is_running && !self.unstarted.lock().contains_key(&place) {
                 self.show_unstarted(place.0, place.1, "unknown", None).await;
             }
         }
@@ -116,15 +113,14 @@ impl Cluster {
         kind: &str,
         error: Option<&Error>,
     ) {
-        let sinks = &self.0.sinks;
         // No dead letters are added, so they need no room.
-        let letters = DeadLetters::open(sinks.context.meta.clone(), &tree, &name, 0).await;
+        let letters = DeadLetters::open(self.context.meta.clone(), &tree, &name, 0).await;
         let reason = match error {
             None => format!(
                 "it is no longer configured, but holds the log; put it back, or run `tidewire sinks remove {name} --tree \
                  {tree}`"
             ),
-            Some(_) if self.0.trees.is_damaged(tree.as_str()) => {
+            Some(_) if self.trees.is_damaged(tree.as_str()) => {
                 format!("cannot start until the damaged tree {tree} is repaired")
             }
             Some(error) => format!("cannot start: {error}; change or remove it"),
@@ -135,12 +131,12 @@ impl Cluster {
             is_removed: error.is_none(),
             source: self.tree_and_cursors(&tree).ok(),
             letters: letters.ok().map(Arc::new),
-            series: sinks.metrics.sink(&tree, &name),
+            series: self.metrics.sink(&tree, &name),
         };
         // A program may have added the sink in the meantime.
-        let (running, place) = (sinks.running.lock(), (tree, name));
+        let (running, place) = (self.running.lock(), (tree, name));
         if !running.contains_key(&place) {
-            sinks.unstarted.lock().insert(place, sink);
+            self.unstarted.lock().insert(place, sink);
         }
     }
 }

@@ -25,26 +25,20 @@ use tidewire_site::store::Store;
 use tokio::time::Instant;
 
 use super::Tenure;
-use super::components::{boot_ids, ceiling, checked, commit_runner, new_metrics, open_clock, open_coordinator, open_directory, site_limits, transports, tree_metrics, with_log};
+use super::components::{
+    boot_ids, ceiling, checked, commit_runner, new_metrics, open_clock, open_coordinator, open_directory,
+    site_limits, transports, tree_metrics, with_log,
+};
 use super::offline::NodeTuner;
-#[cfg(feature = "server")]
-use crate::cluster::backup::BackupJobs;
+use super::parts::{Inner, SiteResources};
+use crate::cluster::Cluster;
 use crate::cluster::context::SiteContext;
-use crate::cluster::directory_watch::SiteFiles;
-use crate::cluster::handle::{Cluster, Inner};
-use crate::cluster::homes::TreeHomes;
-use crate::cluster::peers::first_catch_up::FirstCatchUp;
 use crate::cluster::peers::links::Links;
 use crate::cluster::recovery::members_file::MembersFile;
 use crate::cluster::recovery::rejoin::Rejoin;
-use crate::cluster::recovery_status::RecoveryStatus;
-use crate::cluster::retirement::Retirements;
-use crate::cluster::sinks::Sinks;
-use crate::cluster::trees::log_providers::LogProviders;
-use crate::config::{ClusterConfig, Peer, Types};
+use crate::cluster::site_files::SiteFiles;
 use crate::cluster::site_tree::TreeTable;
-
-
+use crate::config::{ClusterConfig, Peer, Types};
 
 /// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
 ///
@@ -413,37 +407,9 @@ impl ClusterBuilder {
             close_cause: OnceLock::new(),
         });
         let trees = Arc::new(TreeTable::new(&context));
-Cluster::start(Inner {
-            recovery_status: Arc::new(RecoveryStatus::new(context.id.clone())),
-            logs: LogProviders::open(&context, &trees).await?,
-            sinks: Sinks::new(&context),
-            links: Links::new(&context, link_boot, transports, dials_urls),
-            context,
-            directory_access,
-            meta,
-            health: Default::default(),
-            saga_locks: Default::default(),
-            homes: TreeHomes::new(&trees), trees, named_trees: Mutex::default(),
-            sources: Default::default(),
-            certificates,
-            #[cfg(feature = "server")]
-            backups: BackupJobs::default(),
-            #[cfg(feature = "server")]
-            latencies: crate::frontend::latency::RequestLatencies::default(),
-
-            rejoin: Rejoin::new(self.rejoin && tenure.is_none(), self.members_file),
-            retirements: Retirements::default(),
-            
-            first_catch_up: FirstCatchUp::default(),
-            comparisons: Arc::default(),
-            stopping: Default::default(),
-            shutdowns: Default::default(),
-            log_ends: Default::default(),
-            volumes: Mutex::default(),
-            
-            webhooks: Mutex::default(),
-            tenure,
-        })
-        .await
+        let links = Arc::new(Links::new(&context, &trees, link_boot, transports, dials_urls));
+        let rejoin = Rejoin::new(self.rejoin && tenure.is_none(), self.members_file);
+        let resources = SiteResources { directory_access, meta, certificates, rejoin, tenure };
+        Cluster::start(Inner::new(links, resources).await?).await
     }
 }

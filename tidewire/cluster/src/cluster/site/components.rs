@@ -20,10 +20,10 @@ use tidewire_core::wal::{CommitRunner, LogSource};
 use super::Tenure;
 use crate::cluster::certificates::CertificateWatch;
 use crate::cluster::directory::{DataDirectory, DirectoryAccess};
-use crate::cluster::directory_watch::SiteFiles;
 use crate::cluster::meta_store::Meta;
 use crate::cluster::peers::transports::Transports;
 use crate::cluster::reserve_file::ReserveFile;
+use crate::cluster::site_files::SiteFiles;
 use crate::config::{ClusterConfig, Types};
 
 /// How often a start tries again to lock the data directory, and the pause before each attempt.

@@ -7,12 +7,15 @@
 mod builder;
 mod commands;
 mod components;
+mod directory_watch;
 mod gauges;
 mod jobs;
 mod node;
 mod offline;
+pub(super) mod parts;
 mod report;
 mod settings;
+mod start;
 mod tenure;
 #[cfg(test)]
 mod tests;

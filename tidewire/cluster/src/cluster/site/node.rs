@@ -19,8 +19,8 @@ use tidewire_site::store::{CheckDepth, NamedStore, StoreMetrics, check};
 use tokio::time::Instant;
 
 use super::gauges::NodeGauges;
+use super::parts::Inner;
 use super::tenure::{Lifecycle, Tenure};
-use crate::cluster::handle::Inner;
 use crate::cluster::{Cluster, ClusterBuilder};
 use crate::status::NodeRole;
 use crate::status::problem_starts::ProblemStarts;

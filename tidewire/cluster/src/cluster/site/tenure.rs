@@ -11,13 +11,13 @@ use parking_lot::Mutex;
 use tidewire_core::clock::HybridClock;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::latest::Latest;
-use tidewire_core::meta::keys;
 use tidewire_core::opaque::Opaque;
 use tidewire_site::node::Ownership;
 
 use super::jobs::StoreJobs;
 use super::node::SiteNode;
-use crate::cluster::handle::{Cluster, Inner};
+use super::parts::Inner;
+use crate::cluster::Cluster;
 use crate::cluster::node_ownership::NodeOwnership;
 
 /// How long a handover waits for lost objects to be replaced. The cluster keeps serving meanwhile.
@@ -237,19 +237,5 @@ impl Cluster {
         if let Some(tenure) = &self.0.tenure {
             tenure.lifecycle.before_handover.lock().push(hook);
         }
-    }
-
-
-
-    /// Returns the metadata that a backup must contain although a node keeps it in the descriptor: the clock's ceiling.
-    #[cfg(feature = "server")]
-    pub(in crate::cluster) fn descriptor_entries(&self) -> Vec<(String, bytes::Bytes)> {
-        let Some(tenure) = &self.0.tenure else { return Vec::new() };
-        let descriptor = tenure.ownership.owner().descriptor();
-        let entry = |key: &str, hlc: u64| (key.to_owned(), hlc.to_le_bytes().to_vec().into());
-        vec![
-            entry(keys::CLOCK_CEILING.key(), descriptor.ceiling),
-            entry(keys::CLOCK_ACCEPTED.key(), descriptor.accepted),
-        ]
     }
 }

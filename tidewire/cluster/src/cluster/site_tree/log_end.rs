@@ -3,16 +3,14 @@
 use std::collections::BTreeMap;
 
 use tidewire_core::causal::{OriginMarks, Watermark};
-use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
-use tidewire_core::tree::{ChangeView, Located, LogProgress, LogView, Tree};
-use tidewire_core::record::Interest;
 use tidewire_core::feed::Cursor;
+use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId, SeedNumber, TreeName};
+use tidewire_core::record::Interest;
+use tidewire_core::tree::{ChangeView, Located, LogProgress, LogView, Tree};
 
+use crate::cluster::findings::revision_of;
 use crate::status::causes::losses;
 use crate::status::{HealthProblem, ProblemSubject};
-use crate::cluster::findings::revision_of;
-
-
 
 /// What is known about the stored end of an open tree's log.
 #[derive(Default)]
@@ -136,4 +134,3 @@ pub(in crate::cluster) fn parse_pair(word: &str) -> Option<(u64, u64)> {
     let (first, second) = word.split_once(':')?;
     first.parse().ok().zip(second.parse().ok())
 }
-

@@ -9,24 +9,23 @@ pub(super) mod refusal;
 pub(super) mod replicated;
 mod table;
 
-
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tidewire_core::disk::FencedDisk;
-use tidewire_core::id::TreeName;
-use tidewire_source::SourceHost;
-use tidewire_core::tree::{SnapshotTriggers, Tree};
-use tidewire_core::gc::LogBounds;
-use tidewire_core::error::Error;
 use parking_lot::Mutex;
+use tidewire_core::disk::FencedDisk;
+use tidewire_core::error::Error;
+use tidewire_core::gc::LogBounds;
+use tidewire_core::id::TreeName;
+use tidewire_core::tree::{SnapshotTriggers, Tree};
+use tidewire_source::SourceHost;
 
-use self::refusal::RefusedLog;
 use self::home::HomeKeeper;
-use self::replicated::ReplicatedTree;
-use crate::config::TreeConfig;
 use self::log_end::LogEndState;
+use self::refusal::RefusedLog;
+use self::replicated::ReplicatedTree;
 use super::context::SiteContext;
+use crate::config::TreeConfig;
 
 pub(super) use self::table::{EntrySource, TreeTable};
 
@@ -53,10 +52,25 @@ pub(in crate::cluster) struct PendingInterest {
 }
 
 impl SiteTree {
-    pub(super) fn new(context: &Arc<SiteContext>, home: Arc<HomeKeeper>, disk: Arc<FencedDisk>, refusal: Option<RefusedLog>, log_end: LogEndState) -> Self {
+    pub(super) fn new(
+        context: &Arc<SiteContext>,
+        home: Arc<HomeKeeper>,
+        disk: Arc<FencedDisk>,
+        refusal: Option<RefusedLog>,
+        log_end: LogEndState,
+    ) -> Self {
         let tree = home.tree.clone();
-        Self { context: context.clone(), source_host: SourceHost::new(tree.clone(), context.limits.clone()), tree, disk, home, replication: OnceLock::new(),
-        refusal: Mutex::new(refusal), log_end: Mutex::new(log_end), pending_interest: Mutex::default() }
+        Self {
+            context: context.clone(),
+            source_host: SourceHost::new(tree.clone(), context.limits.clone()),
+            tree,
+            disk,
+            home,
+            replication: OnceLock::new(),
+            refusal: Mutex::new(refusal),
+            log_end: Mutex::new(log_end),
+            pending_interest: Mutex::default(),
+        }
     }
 
     pub(super) fn name(&self) -> &TreeName {
@@ -70,7 +84,11 @@ impl SiteTree {
     pub(super) fn log_bounds(&self) -> LogBounds {
         if self.context.is_isolated {
             // Nothing is collected, because no peer or sink can advance.
-            return LogBounds { wal_retention: Duration::ZERO, wal_max_bytes: 0, gc_interval: Some(Duration::ZERO) };
+            return LogBounds {
+                wal_retention: Duration::ZERO,
+                wal_max_bytes: 0,
+                gc_interval: Some(Duration::ZERO),
+            };
         }
         let (own, all) = (self.settings(), LogBounds::new(&self.context.limits));
         LogBounds {

@@ -1,10 +1,10 @@
 //! [`RefusedLog`]: the stored fact that a peer refuses the log of a tree, and the slots of the gate that follow from it.
 
-use tidewire_core::tree::LogView;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
-use tidewire_core::tree::{GateReason, Tree};
 use tidewire_core::meta::{MetaStore, keys};
+use tidewire_core::tree::LogView;
+use tidewire_core::tree::{GateReason, Tree};
 
 use crate::status::causes::links as causes;
 use crate::status::{HealthProblem, ProblemSubject};
@@ -40,7 +40,7 @@ impl RefusedLog {
         format!("{:016x} {} {cause}", self.incarnation.get(), self.peer).into_bytes()
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(in crate::cluster) pub(in crate::cluster) fn decode(bytes: &[u8]) -> Option<Self> {
         let mut words = std::str::from_utf8(bytes).ok()?.split(' ');
         let incarnation = Incarnation::new(u64::from_str_radix(words.next()?, 16).ok()?);
         let (peer, cause) = (ClusterId::new(words.next()?).ok()?, words.next()?);
@@ -63,12 +63,18 @@ impl RefusedLog {
     }
 
     /// Reads the stored refusal of a tree, which may concern an earlier log.
-    pub(in crate::cluster) async fn load(meta: &dyn MetaStore, tree: &TreeName) -> Result<Option<Self>, Error> {
+    pub(in crate::cluster) async fn load(
+        meta: &dyn MetaStore,
+        tree: &TreeName,
+    ) -> Result<Option<Self>, Error> {
         Ok(meta.get(&keys::REFUSED_LOG.of(tree)).await?.and_then(|bytes| Self::decode(&bytes)))
     }
 
     /// Returns the key of a tree's stored refusal, if that cannot be decoded.
-    pub(in crate::cluster) async fn damaged_key(meta: &dyn MetaStore, tree: &TreeName) -> Result<Option<String>, Error> {
+    pub(in crate::cluster) async fn damaged_key(
+        meta: &dyn MetaStore,
+        tree: &TreeName,
+    ) -> Result<Option<String>, Error> {
         let key = keys::REFUSED_LOG.of(tree);
         let stored = meta.get(&key).await?;
         Ok(stored.is_some_and(|bytes| Self::decode(&bytes).is_none()).then_some(key))
@@ -80,7 +86,8 @@ impl RefusedLog {
 
     /// Makes the gate of `tree` follow `refusal`.
     pub(in crate::cluster) fn set_gate(refusal: Option<&Self>, tree: &Tree) {
-        let refused = refusal.filter(|refusal| refusal.concerns(tree)).map(|refusal| refusal.gate_reason(tree));
+        let refused =
+            refusal.filter(|refusal| refusal.concerns(tree)).map(|refusal| refusal.gate_reason(tree));
         // The new reason comes first, so that no write passes in between.
         if let Some((reason, error)) = &refused {
             tree.set_gate(*reason, Some(error.clone()));
@@ -94,7 +101,7 @@ impl RefusedLog {
 
     /// Returns the reason for which a tree's gate is closed, if a peer refuses its log.
     pub(in crate::cluster) fn gate_reason(&self, tree: &Tree) -> (GateReason, Error) {
-let problem = self.problem(tree);
+        let problem = self.problem(tree);
         let temporary = |message: String| Error::new(ErrorKind::Unavailable, message);
         let lasting = |message: String| temporary(message).needing_operator();
         match self.cause {
@@ -110,4 +117,3 @@ let problem = self.problem(tree);
         }
     }
 }
-

@@ -1,13 +1,12 @@
 //! [`ReplicatedTree`]: the applier of a tree, and the consumers and bounds of its log.
 
-
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+use tidewire_applier::Applier;
 use tidewire_core::cursors::Registry;
 use tidewire_core::gc::{LogBounds, Pressure};
 use tidewire_core::latest::Latest;
-use tidewire_applier::Applier;
-use parking_lot::Mutex;
 use tidewire_core::tree::Tree;
 
 /// Why the names of the tree's sites cannot be stored, while that is the case.
@@ -34,4 +33,3 @@ pub(in crate::cluster) struct LogConsumers {
     pub(in crate::cluster) pressure: Arc<Pressure>,
     pub(in crate::cluster) bounds: LogBounds,
 }
-

@@ -1,23 +1,22 @@
 //! [`TreeTable`]: one entry for each name of a tree, with its source and its state.
 
-
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tidewire_core::id::{TreeName, TreeTag};
-use tidewire_core::cursors::Registry;
-use parking_lot::Mutex;
-use tidewire_core::tree::Tree;
-use tidewire_core::error::{Error, ErrorKind};
 use dashmap::DashMap;
+use parking_lot::Mutex;
 use tidewire_applier::Applier;
+use tidewire_core::cursors::Registry;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{TreeName, TreeTag};
+use tidewire_core::tree::Tree;
 
 use super::SiteTree;
-use crate::status::{HealthProblem, TreeMember, TreeSource};
 use super::replicated::LogConsumers;
 use crate::cluster::context::SiteContext;
+use crate::status::{HealthProblem, TreeMember, TreeSource};
 
 /// The time between two checks of whether the descriptor names a new tree.
 const DESCRIPTOR_POLL: Duration = Duration::from_millis(20);
@@ -42,7 +41,10 @@ enum TreeState {
     Closed,
     Open(Arc<SiteTree>),
     /// Its files are damaged, and requests get `error`.
-    Damaged { error: Error, may_have_sagas: bool },
+    Damaged {
+        error: Error,
+        may_have_sagas: bool,
+    },
 }
 
 /// The facts about one name. Those after `state` are stored, and can outlast any state.
@@ -82,7 +84,13 @@ pub(crate) struct TreeTable {
 
 impl TreeTable {
     pub(in crate::cluster) fn new(context: &Arc<SiteContext>) -> Self {
-        Self { context: context.clone(), entries: DashMap::new(), has_had_damage: AtomicBool::new(false), opening: tokio::sync::Mutex::default(), publishing: Mutex::default() }
+        Self {
+            context: context.clone(),
+            entries: DashMap::new(),
+            has_had_damage: AtomicBool::new(false),
+            opening: tokio::sync::Mutex::default(),
+            publishing: Mutex::default(),
+        }
     }
 
     /// Changes the entry of a name, which is added if necessary. `change` must not use the table.
@@ -123,7 +131,11 @@ impl TreeTable {
     /// Forgets a deleted tree, except for the time of its deletion and for its log, which has yet to be removed.
     pub(in crate::cluster) fn forget(&self, name: &str) {
         self.update(name, |entry| {
-            *entry = TreeEntry { deleted_ms: entry.deleted_ms, log_provider: entry.log_provider.take(), ..TreeEntry::default() };
+            *entry = TreeEntry {
+                deleted_ms: entry.deleted_ms,
+                log_provider: entry.log_provider.take(),
+                ..TreeEntry::default()
+            };
         });
     }
 
@@ -144,7 +156,8 @@ impl TreeTable {
     /// Returns the open trees, sorted by name.
     #[inline]
     pub(in crate::cluster) fn all(&self) -> Vec<Tree> {
-        let mut trees: Vec<Tree> = self.entries.iter().filter_map(|entry| Some(entry.open()?.tree.clone())).collect();
+        let mut trees: Vec<Tree> =
+            self.entries.iter().filter_map(|entry| Some(entry.open()?.tree.clone())).collect();
         trees.sort_by(|a, b| a.identity().tree.cmp(&b.identity().tree));
         trees
     }
@@ -166,7 +179,8 @@ impl TreeTable {
         if let Some(tree) = self.context.config().trees.iter().find(|tree| TreeTag::of(&tree.name) == tag) {
             return Some(tree.name.clone());
         }
-        let found = self.entries.iter().find(|entry| entry.open().is_some() && TreeTag::of(entry.key()) == tag);
+        let found =
+            self.entries.iter().find(|entry| entry.open().is_some() && TreeTag::of(entry.key()) == tag);
         found.map(|entry| entry.key().clone())
     }
 
@@ -179,7 +193,7 @@ impl TreeTable {
     /// The consumers of a tree, if it takes part.
     pub(in crate::cluster) fn consumers_of(&self, tree: &str) -> Option<LogConsumers> {
         let site_tree = self.get(tree)?;
-let enrolled = site_tree.replication.get()?;
+        let enrolled = site_tree.replication.get()?;
         Some(LogConsumers {
             tree: enrolled.tree.clone(),
             registry: enrolled.cursors.clone(),
@@ -226,7 +240,8 @@ let enrolled = site_tree.replication.get()?;
     }
 
     pub(in crate::cluster) fn members(&self) -> Vec<TreeMember> {
-        let (config, mut names) = (self.context.config(), self.names_where(|entry| !matches!(entry.state, TreeState::Closed)));
+        let (config, mut names) =
+            (self.context.config(), self.names_where(|entry| !matches!(entry.state, TreeState::Closed)));
         names.extend(self.stored_trees());
         let member = |name: String| TreeMember {
             source: self.source_of(&name),
@@ -271,7 +286,8 @@ let enrolled = site_tree.replication.get()?;
         if !self.has_had_damage.load(Ordering::Acquire) {
             return Ok(());
         }
-        let trees = self.names_where(|entry| matches!(entry.state, TreeState::Damaged { may_have_sagas: true, .. }));
+        let trees =
+            self.names_where(|entry| matches!(entry.state, TreeState::Damaged { may_have_sagas: true, .. }));
         trees.first().map_or(Ok(()), |tree| self.check_intact(tree))
     }
 
@@ -317,4 +333,15 @@ let enrolled = site_tree.replication.get()?;
         let _late = tokio::time::timeout(site.lease.get(), published).await;
     }
 
+    /// Like [`require`](Self::require), but always fails with `NotFound`.
+    pub(in crate::cluster) fn require_open(&self, name: &str) -> Result<Tree, Error> {
+        self.find(name).ok_or_else(|| {
+            Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.context.id))
+        })
+    }
+
+    /// Returns the tree that a problem is about, if it is open.
+    pub(in crate::cluster) fn tree_of(&self, problem: &HealthProblem) -> Option<Tree> {
+        self.find(problem.subject.tree.as_deref()?)
+    }
 }

@@ -1,6 +1,6 @@
 //! [`Sources`]: runs the sources that bring the changes of other systems into each tree.
 
-mod api;
+mod commands;
 mod configured;
 #[cfg(all(test, feature = "server"))]
 mod configured_tests;
@@ -8,6 +8,7 @@ pub(super) mod metrics;
 mod slots;
 mod takeover;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -18,12 +19,11 @@ use tidewire_core::meta::keys;
 use tidewire_core::small_map::SmallMap;
 use tidewire_source::{SourceHandle, SourceState, SourceTable, TableEventCounts};
 
+use super::context::SiteContext;
+use super::site_tree::TreeTable;
 use crate::cluster::findings::{Accepting, FindingSource};
-use crate::cluster::handle::Cluster;
 use crate::config::SourceConfig;
 use crate::status::{HealthProblem, SourceEventCounts, SourceStatus, SourceTableStatus, causes};
-
-
 
 /// How long a stopping site waits for the writes that its sources have in flight.
 const STOP_PATIENCE: Duration = Duration::from_secs(5);
@@ -31,9 +31,21 @@ const STOP_PATIENCE: Duration = Duration::from_secs(5);
 /// The names of a tree and of one of its sources.
 type SourceKey = (String, String);
 
+impl FindingSource for Sources {
+    fn list(&self) -> Vec<HealthProblem> {
+        self.findings(Ending::OnAccept)
+    }
+
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
+        let key = problem.subject.tree.clone().zip(problem.subject.source.clone()).unwrap_or_default();
+        Box::pin(async move { self.handle(&key)?.accept(&problem.id).await })
+    }
+}
+
 /// The sources of a cluster.
-#[derive(Default)]
-pub(super) struct Sources {
+pub(crate) struct Sources {
+    context: Arc<SiteContext>,
+    trees: Arc<TreeTable>,
     running: Mutex<SmallMap<SourceKey, SourceHandle>>,
     /// The stored sections of each source that may have a replication slot, newest first. There are none for a source
     /// of which only the position is left.
@@ -42,21 +54,16 @@ pub(super) struct Sources {
     changing: tokio::sync::Mutex<()>,
 }
 
-/// The possible losses of all sources.
-pub(super) struct SourceFindings;
-
-impl FindingSource for SourceFindings {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        cluster.0.sources.findings(Ending::OnAccept)
-    }
-
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
-        let key = problem.subject.tree.clone().zip(problem.subject.source.clone()).unwrap_or_default();
-        Box::pin(async move { cluster.0.sources.handle(&key)?.accept(&problem.id).await })
-    }
-}
-
 impl Sources {
+    pub(in crate::cluster) fn new(context: &Arc<SiteContext>, trees: &Arc<TreeTable>) -> Self {
+        Self {
+            context: context.clone(),
+            trees: trees.clone(),
+            running: Mutex::default(),
+            sections: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+        }
+    }
 
     fn handle(&self, key: &SourceKey) -> Result<SourceHandle, Error> {
         let handle = self.running.lock().get(key).cloned();
@@ -120,7 +127,6 @@ impl Sources {
     /// Forgets the sources of a deleted tree. They end with its tasks.
     pub(super) fn forget_tree(&self, tree: &TreeName) {
         self.running.lock().retain(|(of, _), _| of != tree.as_str());
-        
     }
 }
 

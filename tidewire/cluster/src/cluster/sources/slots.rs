@@ -10,8 +10,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_source::{ReplicationSlot, Source, SourceHandle, SourceHost, StoredSource};
 
-use super::{SourceKey, key_of};
-use crate::cluster::handle::Cluster;
+use super::{SourceKey, Sources, key_of};
 use crate::config::SourceConfig;
 use crate::status::{REMOVED, SourceStatus};
 
@@ -21,14 +20,14 @@ struct StoredSections {
     sources: Vec<SourceConfig>,
 }
 
-impl Cluster {
+impl Sources {
     /// Loads the stored sections. A source whose sections cannot be read is listed without them.
     pub(in crate::cluster) async fn recall_sources(&self) -> Result<(), Error> {
         let prefix = keys::SOURCE_SETTINGS.prefix();
-        for (key, value) in self.0.context.meta.list(prefix).await? {
+        for (key, value) in self.context.meta.list(prefix).await? {
             let Some((tree, name)) = key[prefix.len()..].split_once('/') else { continue };
             let stored: StoredSections = toml::from_str(&String::from_utf8_lossy(&value)).unwrap_or_default();
-            self.0.sources.sections.lock().insert((tree.to_owned(), name.to_owned()), stored.sources);
+            self.sections.lock().insert((tree.to_owned(), name.to_owned()), stored.sources);
         }
         Ok(())
     }
@@ -53,10 +52,10 @@ impl Cluster {
         key: &SourceKey,
         sources: Vec<SourceConfig>,
     ) -> Result<(), Error> {
-        let (meta, meta_key) = (self.0.context.meta.clone(), keys::SOURCE_SETTINGS.of_pair(&key.0, &key.1));
+        let (meta, meta_key) = (self.context.meta.clone(), keys::SOURCE_SETTINGS.of_pair(&key.0, &key.1));
         if sources.is_empty() {
             meta.commit(vec![MetaChange::delete(meta_key)]).await?;
-            self.0.sources.sections.lock().remove(key);
+            self.sections.lock().remove(key);
             return Ok(());
         }
         let stored = StoredSections { sources };
@@ -65,25 +64,24 @@ impl Cluster {
                 .with_source(error)
         })?;
         meta.commit(vec![MetaChange::put(meta_key, text.into_bytes())]).await?;
-        self.0.sources.sections.lock().insert(key.clone(), stored.sources);
+        self.sections.lock().insert(key.clone(), stored.sources);
         Ok(())
     }
 
     /// Forgets the stopped sources that never got a slot, and lists those of which only a PostgreSQL position is left.
     pub(in crate::cluster) async fn list_removed_sources(&self) -> Result<(), Error> {
-        for key in self.0.sources.removed() {
+        for key in self.removed() {
             if !self.may_have_slot(&key) {
                 self.replace_sections(&key, Vec::new()).await?;
             }
         }
-        for tree in self.trees() {
-            for (name, position) in
-                SourceHost::new(tree.clone(), self.0.context.limits.clone()).own_positions()
+        for tree in self.trees.all() {
+            for (name, position) in SourceHost::new(tree.clone(), self.context.limits.clone()).own_positions()
             {
                 let key = (tree.identity().tree.to_string(), name);
                 // Each format of such a position starts with "pg" and its version.
-                if matches!(position[..], [b'p', b'g', 1..32, ..]) && self.0.sources.handle(&key).is_err() {
-                    self.0.sources.sections.lock().entry(key).or_default();
+                if matches!(position[..], [b'p', b'g', 1..32, ..]) && self.handle(&key).is_err() {
+                    self.sections.lock().entry(key).or_default();
                 }
             }
         }
@@ -112,7 +110,7 @@ impl Cluster {
 
     /// Refuses to delete a tree that has a source with a slot.
     pub(in crate::cluster) fn check_tree_has_no_slot(&self, tree: &str) -> Result<(), Error> {
-        let mut sources = self.0.sources.keys().into_iter();
+        let mut sources = self.keys().into_iter();
         let Some(key) = sources.find(|key| key.0 == tree && self.may_have_slot(key)) else { return Ok(()) };
         let message =
             format!("source {} of tree {tree} has a replication slot; {}", key.1, removal_advice(&key));
@@ -152,7 +150,7 @@ impl Cluster {
             Some(_) => return Ok(()),
             None => {}
         }
-        let (handle, built) = (self.0.sources.handle(key).ok(), self.build_sections(key));
+        let (handle, built) = (self.handle(key).ok(), self.build_sections(key));
         // A source that a program has added has no section.
         let added = handle.as_ref().map(SourceHandle::source).filter(|_| built.is_empty());
         let slots: Vec<_> =
@@ -207,7 +205,7 @@ impl Cluster {
         slot: &dyn ReplicationSlot,
         stored: &StoredSource,
     ) -> Result<(), Error> {
-        let running = self.0.sources.running.lock().clone();
+        let running = self.running.lock().clone();
         for (other, handle) in running.iter().filter(|(other, _)| *other != key) {
             let address = handle.source().slot().map(|slot| (slot.name(), slot.location()));
             if address == Some((slot.name(), slot.location())) && self.may_have_slot(other) {
@@ -223,14 +221,14 @@ impl Cluster {
     /// Returns the status of a source that does not run, but may have a slot.
     pub(super) fn removed_status(&self, key: SourceKey) -> SourceStatus {
         let (built, advice) = (self.build_sections(&key), removal_advice(&key));
-        let is_listed = self.0.context.config().sources.iter().any(|source| key_of(source) == key);
+        let is_listed = self.context.config().sources.iter().any(|source| key_of(source) == key);
         let reason = match built.first().and_then(|source| source.slot()).map(ReplicationSlot::name) {
             None => format!(
                 "it is no longer configured, and may have left a replication slot; put it back to resume or remove it, \
                  or drop the slot yourself and run `tidewire sources remove {} --tree {} --keep-slot`",
                 key.1, key.0
             ),
-            Some(slot) if self.find_tree(&key.0).is_none() => {
+            Some(slot) if self.trees.find(&key.0).is_none() => {
                 format!(
                     "its tree is not open, but it has replication slot {slot}; bring the tree back, and {advice}"
                 )
@@ -263,10 +261,10 @@ impl Cluster {
                 .slot()
                 .is_some_and(|slot| self.stored_source(key).map_or(true, |stored| slot.is_claimed(&stored)))
         };
-        match (self.build_sections(key).first(), self.0.sources.handle(key)) {
+        match (self.build_sections(key).first(), self.handle(key)) {
             (Some(source), _) => is_claimed(source),
             (None, Ok(handle)) => is_claimed(handle.source()),
-            (None, Err(_)) => self.0.sources.sections.lock().contains_key(key),
+            (None, Err(_)) => self.sections.lock().contains_key(key),
         }
     }
 
@@ -277,7 +275,7 @@ impl Cluster {
 
     /// Returns the host of a source's tree, and the `owner` in its stored section.
     pub(super) fn host_and_owner(&self, key: &SourceKey) -> Result<(SourceHost, Option<ClusterId>), Error> {
-        let site_tree = self.0.trees.get(&key.0).ok_or_else(|| {
+        let site_tree = self.trees.get(&key.0).ok_or_else(|| {
             let message = format!(
                 "tree {} is not open; put it back into the configuration and send SIGHUP first",
                 key.0
@@ -290,16 +288,16 @@ impl Cluster {
     }
 
     fn sections(&self, key: &SourceKey) -> Vec<SourceConfig> {
-        self.0.sources.sections.lock().get(key).cloned().unwrap_or_default()
+        self.sections.lock().get(key).cloned().unwrap_or_default()
     }
 
     fn build_sections(&self, key: &SourceKey) -> Vec<Box<dyn Source>> {
-        self.sections(key).iter().filter_map(|section| self.0.context.types.source(section).ok()).collect()
+        self.sections(key).iter().filter_map(|section| self.context.types.source(section).ok()).collect()
     }
 
     /// Returns the name and the location of a section's slot.
     fn slot_address(&self, section: &SourceConfig) -> Option<(String, String)> {
-        let source = self.0.context.types.source(section).ok()?;
+        let source = self.context.types.source(section).ok()?;
         source.slot().map(|slot| (slot.name().to_owned(), slot.location().to_owned()))
     }
 }

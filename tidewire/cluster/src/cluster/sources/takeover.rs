@@ -1,5 +1,7 @@
 //! Lists the sources that a site owns, and moves them to this site, by command or because their owner was retired.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -7,36 +9,31 @@ use tidewire_core::tree::Tree;
 use tidewire_source::{SourceHandle, SourceHost, SourceReport, SourceState};
 
 use super::Sources;
-use crate::cluster::handle::Cluster;
 use crate::cluster::owned_work::{OwnedItem, OwnedWork, TakeoverDeadline, WorkKind, outranked_by};
 use crate::status::SourceTakeover;
 
-impl Cluster {
-    /// Makes this site the owner of a source. The former owner becomes a standby, whether it is running or returns later.
-    ///
-    /// The decision is durable, and the source carries it out by itself. This method waits up to 10 s for that, and
-    /// otherwise reports what the source is waiting for. On the owner it changes nothing.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if this site has no such source. Returns `Conflict` if the source has no `owner` or is paused,
-    /// or if another site takes it over at the same time. Also fails if the tree takes no writes.
-    pub async fn take_over_source(&self, tree: &str, name: &str) -> Result<SourceTakeover, Error> {
-        self.finish_source_command("take over", (tree, name), async move |cluster, key| {
-            take_over(&cluster.0.sources.handle(&key)?, cluster.id()).await
+impl Sources {
+    pub(in crate::cluster) async fn take_over_source(
+        self: &Arc<Self>,
+        tree: &str,
+        name: &str,
+    ) -> Result<SourceTakeover, Error> {
+        self.finish_source_command("take over", (tree, name), async move |sources, key| {
+            take_over(&sources.handle(&key)?, sources.context.id()).await
         })
         .await
     }
 }
 
 #[async_trait]
-impl OwnedWork for Sources {
+impl OwnedWork for Arc<Sources> {
     fn kind(&self) -> WorkKind {
         WorkKind::Source
     }
 
-    fn owned_by(&self, cluster: &Cluster, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
+    fn owned_by(&self, tree: &Tree, owner: &ClusterId) -> Result<Vec<OwnedItem>, Error> {
         let (host, tree) =
-            (SourceHost::new(tree.clone(), cluster.0.context.limits.clone()), &tree.identity().tree);
+            (SourceHost::new(tree.clone(), self.context.limits.clone()), &tree.identity().tree);
         let mut names = host.remote_sources();
         names.extend(self.of_tree(tree));
         let item = |name: String| {
@@ -49,10 +46,10 @@ impl OwnedWork for Sources {
         Ok(names.into_iter().filter_map(item).collect())
     }
 
-    async fn inherit(&self, cluster: &Cluster, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
+    async fn inherit(&self, tree: &Tree, lost: &ClusterId) -> Result<usize, Error> {
         let mut count = 0;
-        for source in self.owned_by(cluster, tree, lost)? {
-            if !source.can_move_to(cluster.id()) {
+        for source in self.owned_by(tree, lost)? {
+            if !source.can_move_to(self.context.id()) {
                 continue;
             }
             let key = (tree.identity().tree.to_string(), source.name);

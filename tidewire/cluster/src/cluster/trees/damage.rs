@@ -17,83 +17,66 @@ use tidewire_core::id::TreeName;
 use tidewire_core::meta::keys;
 use tidewire_core::tree::Feature;
 
-use crate::cluster::handle::Cluster;
+use super::lifecycle::TreeLifecycle;
 use crate::status::causes::trees as causes;
 use crate::status::{Facts, HealthProblem, ProblemSubject};
 
-
-
-
-/// The part of a site that keeps track of the trees whose files are damaged.
-#[derive(Clone, Copy)]
-pub(in crate::cluster) struct TreeDamage<'a> {
-    cluster: &'a Cluster,
-}
-
-impl Cluster {
-    pub(in crate::cluster) fn damage(&self) -> TreeDamage<'_> {
-        TreeDamage { cluster: self }
-    }
-}
-
-impl TreeDamage<'_> {
+impl TreeLifecycle {
     /// Passes on the result of reading a tree's files, and records the tree as damaged if they are.
-    pub(super) async fn note_damage<T>(self, tree: &TreeName, result: Result<T, Error>) -> Result<T, Error> {
+    pub(super) async fn note_damage<T>(&self, tree: &TreeName, result: Result<T, Error>) -> Result<T, Error> {
         let cause = match result {
-            Err(error) if self.cluster.0.context.node.is_none() => error,
+            Err(error) if self.context.node.is_none() => error,
             result => return result,
         };
         if !self.shows_damage(tree, &cause).await? {
             return Err(cause);
         }
-        let features = self.cluster.0.context.meta.get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
-        let may_have_sagas = String::from_utf8_lossy(&features).split_whitespace().any(|name| name == Feature::CrossTree.name());
-        self.cluster.0.context.coordinator.set_aside(tree).await?;
+        let features = self.context.meta.get(&keys::FEATURES.of(tree)).await?.unwrap_or_default();
+        let may_have_sagas = String::from_utf8_lossy(&features)
+            .split_whitespace()
+            .any(|name| name == Feature::CrossTree.name());
+        self.context.coordinator.set_aside(tree).await?;
         tracing::error!(%tree, error = %cause, "a tree is damaged; it is not served, and its files are kept");
         let damage = Error::new(
             ErrorKind::Corrupt,
-            format!("tree {tree} is damaged on {}: {cause}", self.cluster.id()),
+            format!("tree {tree} is damaged on {}: {cause}", self.context.id()),
         );
-        self.cluster.0.trees.set_damaged(tree.as_str(), damage.clone(), may_have_sagas);
-        self.cluster.0.context.tree_metrics.replay_monitor().forget(tree.as_str());
+        self.trees.set_damaged(tree.as_str(), damage.clone(), may_have_sagas);
+        self.context.tree_metrics.replay_monitor().forget(tree.as_str());
         self.announce_damage();
         Err(damage)
     }
 
     /// Returns whether the failure to open a tree is due to its own files, and not to a full disk or the metadata.
-    async fn shows_damage(self, tree: &TreeName, error: &Error) -> Result<bool, Error> {
+    async fn shows_damage(&self, tree: &TreeName, error: &Error) -> Result<bool, Error> {
         // Once the site runs, the caller can try again after an I/O error.
-        let is_starting = self.cluster.0.links.server().is_none();
+        let is_starting = self.links.server().is_none();
         if error.kind() != ErrorKind::Unavailable || error.is_shutting_down() || !is_starting {
             return Ok(error.kind() == ErrorKind::Corrupt);
         }
-        let (disk, dir) =
-            (self.cluster.0.context.disk.clone(), self.cluster.0.context.directory.tree(tree.as_str()));
-        self.cluster.0.context.tasks.blocking(move || has_unreadable_file(disk.as_ref(), &dir)).await
+        let (disk, dir) = (self.context.disk.clone(), self.context.directory.tree(tree.as_str()));
+        self.context.tasks.blocking(move || has_unreadable_file(disk.as_ref(), &dir)).await
     }
 
     /// Tells the receiving side of replication which trees are damaged.
-    pub(in crate::cluster) fn announce_damage(self) {
-        let damaged = self.cluster.0.trees.damaged_trees();
+    pub(in crate::cluster) fn announce_damage(&self) {
+        let damaged = self.trees.damaged_trees();
         let names: BTreeSet<TreeName> = damaged.keys().filter_map(|name| TreeName::new(name).ok()).collect();
-        self.cluster.0.context.partners.set_damaged_trees(&names);
-        if let Some(server) = self.cluster.0.links.server() {
+        self.context.partners.set_damaged_trees(&names);
+        if let Some(server) = self.links.server() {
             server.set_damaged_trees(names);
         }
     }
 
-
-
     /// Returns a health problem for each damaged tree.
-    pub(in crate::cluster) fn damage_problems(self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn damage_problems(&self) -> Vec<HealthProblem> {
         let describe = |(tree, damage): (String, Error)| {
-            let dir = self.cluster.0.context.directory.tree(&tree).display().to_string();
+            let dir = self.context.directory.tree(&tree).display().to_string();
             let facts: Facts<'_> = &[("error", &damage), ("dir", &dir)];
             causes::DAMAGED.problem(ProblemSubject::of_tree(&tree), facts)
         };
-        self.cluster.0.trees.damaged_trees().into_iter().map(describe).collect()
+        self.trees.damaged_trees().into_iter().map(describe).collect()
     }
-
 }
 
 /// Reads the files that a tree needs in order to open, and returns whether that fails for one of them. Blocks.

@@ -7,22 +7,17 @@ use std::time::Duration;
 use tidewire_core::cursors::{PEER, READER, SINK};
 use tidewire_core::disk::Disk;
 use tidewire_core::error::Error;
-use tidewire_core::gc::{Holder, PassOptions, self};
+use tidewire_core::gc::{self, Holder, PassOptions};
 use tidewire_core::limits::{DiskNeeds, DiskSpace, Limits};
 use tidewire_core::logging::{RetryLog, log_at};
 use tidewire_core::tree::{LogView, Tree};
 use tokio::time::sleep;
 
 use super::gc::LogRetention;
-use crate::cluster::handle::Cluster;
 use crate::cluster::reserve_file::ReserveFile;
+use crate::cluster::site_tree::replicated::LogConsumers;
 use crate::metrics::DiskSeries;
 use crate::status::{Facts, HealthProblem, ProblemSubject, causes};
-use crate::cluster::site_tree::replicated::LogConsumers;
-
-
-
-
 
 /// How soon a site notices that another program has filled the disk. Its own writes measure the space as they go.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -87,13 +82,13 @@ pub(in crate::cluster) struct Volume {
     reserve_file: Option<Arc<ReserveFile>>,
 }
 
-impl LogRetention<'_> {
+impl LogRetention {
     /// Returns the limits for a tree in `dir`, and starts to watch its volume if no other tree is on it.
-    pub(super) async fn limits_on_volume(self, dir: &Path) -> Result<Limits, Error> {
-        let site = &self.cluster.0.context;
+    pub(super) async fn limits_on_volume(self: &Arc<Self>, dir: &Path) -> Result<Limits, Error> {
+        let site = &self.context;
         // The logs of a node use the limits of the node.
         if site.node.is_some() || site.is_isolated {
-            return Ok(self.limits.clone());
+            return Ok(self.context.limits.clone());
         }
         let (disk, root, dir) = (site.disk.clone(), site.directory.root.clone(), dir.to_owned());
         let identify = move || {
@@ -102,8 +97,8 @@ impl LogRetention<'_> {
                 .find_map(|dir| disk.volume(dir))
                 .filter(|id| Some(*id) != disk.volume(&root))
         };
-        let Some(id) = site.tasks.blocking(identify).await? else { return Ok(self.limits.clone()) };
-        let mut volumes = self.cluster.0.volumes.lock();
+        let Some(id) = site.tasks.blocking(identify).await? else { return Ok(self.context.limits.clone()) };
+        let mut volumes = self.volumes.lock();
         let volume = match volumes.iter().find(|volume| volume.id == Some(id)) {
             Some(known) => known.clone(),
             None => {
@@ -113,29 +108,31 @@ impl LogRetention<'_> {
                 volume
             }
         };
-        Ok(Limits { disk: volume.space, ..self.limits.clone() })
+        Ok(Limits { disk: volume.space, ..self.context.limits.clone() })
     }
 
     /// Starts to watch the volume of the data directory, and measures all volumes before the first write.
-    pub(in crate::cluster) async fn watch_disk_space(self) -> Result<(), Error> {
-        let site = &self.cluster.0.context;
+    pub(in crate::cluster) async fn watch_disk_space(self: &Arc<Self>) -> Result<(), Error> {
+        let site = &self.context;
         let dir = &site.directory.root;
         // A node's directory holds only what its store has too, and a standby is its way out.
-        let reserve_file =
-            site.node.is_none().then(|| Arc::new(ReserveFile::new(site.disk.clone(), dir, self.limits)));
-        let own = Volume { id: None, space: self.limits.disk.clone(), reserve_file };
-        self.cluster.0.volumes.lock().insert(0, own.clone());
+        let reserve_file = site
+            .node
+            .is_none()
+            .then(|| Arc::new(ReserveFile::new(site.disk.clone(), dir, &self.context.limits)));
+        let own = Volume { id: None, space: self.context.limits.disk.clone(), reserve_file };
+        self.volumes.lock().insert(0, own.clone());
         self.watch(own);
-        let volumes = self.cluster.0.volumes.lock().clone();
+        let volumes = self.volumes.lock().clone();
         for volume in &volumes {
             self.measure(volume).await?;
         }
         Ok(())
     }
 
-    fn watch(self, volume: Volume) {
-        let site = &self.cluster.0.context;
-        let inner = Arc::downgrade(&self.cluster.0);
+    fn watch(self: &Arc<Self>, volume: Volume) {
+        let site = &self.context;
+        let weak = Arc::downgrade(self);
         site.tasks.spawn_until_stopped("disk space", async move {
             let (retries, mut logged) = (RetryLog::default(), None);
             loop {
@@ -143,10 +140,10 @@ impl LogRetention<'_> {
                     () = volume.space.tightened() => {}
                     () = sleep(if volume.space.is_tight() { TIGHT_INTERVAL } else { INTERVAL }) => {}
                 }
-                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let freed = cluster.retention().free(&volume).await;
-                cluster.retention().log_change(&volume, &mut logged);
-                drop(cluster);
+                let Some(retention) = weak.upgrade() else { return };
+                let freed = retention.free(&volume).await;
+                retention.log_change(&volume, &mut logged);
+                drop(retention);
                 let pause = retries.error_of(freed).map_or(PAUSE, |error| {
                     log_at!(retries.failed(), %error, "cannot trim a log to free disk space; retrying");
                     INTERVAL
@@ -157,7 +154,7 @@ impl LogRetention<'_> {
     }
 
     /// Logs that a volume has become low or full, or has recovered. `logged` is whether it was full at the last line.
-    fn log_change(self, volume: &Volume, logged: &mut Option<bool>) {
+    fn log_change(&self, volume: &Volume, logged: &mut Option<bool>) {
         let is_full = volume.space.is_full();
         let problem = self.problem_of(volume, is_full);
         let state = problem.as_ref().map(|_| is_full);
@@ -174,13 +171,13 @@ impl LogRetention<'_> {
         }
     }
 
-    fn trees_on(self, volume: &Volume) -> impl Iterator<Item = Tree> {
-        self.cluster.trees().into_iter().filter(|tree| Arc::ptr_eq(tree.disk_space(), &volume.space))
+    fn trees_on(&self, volume: &Volume) -> impl Iterator<Item = Tree> {
+        self.trees.all().into_iter().filter(|tree| Arc::ptr_eq(tree.disk_space(), &volume.space))
     }
 
     /// Returns the site's directories on the volume.
-    fn dirs_on(self, volume: &Volume) -> Vec<PathBuf> {
-        let directory = &self.cluster.0.context.directory;
+    fn dirs_on(&self, volume: &Volume) -> Vec<PathBuf> {
+        let directory = &self.context.directory;
         match volume.id {
             None => vec![directory.root.clone()],
             Some(_) => {
@@ -189,11 +186,11 @@ impl LogRetention<'_> {
         }
     }
 
-    fn has_log_in_files(self, tree: &Tree) -> bool {
-        self.cluster.0.trees.provider_of(tree.identity().tree.as_str()).is_none()
+    fn has_log_in_files(&self, tree: &Tree) -> bool {
+        self.trees.provider_of(tree.identity().tree.as_str()).is_none()
     }
 
-    async fn measure(self, volume: &Volume) -> Result<(), Error> {
+    async fn measure(&self, volume: &Volume) -> Result<(), Error> {
         let mut needs = DiskNeeds::default();
         for tree in self.trees_on(volume) {
             let (snapshot, uncovered) = tree.snapshot_needs();
@@ -201,7 +198,7 @@ impl LogRetention<'_> {
             needs.uncovered_snapshot = needs.uncovered_snapshot.max(uncovered);
             needs.logs += if self.has_log_in_files(&tree) { tree.bounds().retained_bytes } else { 0 };
         }
-        let (disk, limits) = (self.cluster.0.context.disk.clone(), self.limits.clone());
+        let (disk, limits) = (self.context.disk.clone(), self.context.limits.clone());
         let (Volume { id, space, reserve_file }, dirs) = (volume.clone(), self.dirs_on(volume));
         let measure = move || {
             let capacity = existing_dir(disk.as_ref(), id, &dirs).and_then(|dir| disk.capacity(dir));
@@ -212,11 +209,11 @@ impl LogRetention<'_> {
                 space.update(needs, &limits);
             }
         };
-        self.cluster.0.context.tasks.blocking(measure).await
+        self.context.tasks.blocking(measure).await
     }
 
     /// Collects the logs that can release space. They take turns, because the reserve has room for one snapshot.
-    async fn free(self, volume: &Volume) -> Result<(), Error> {
+    async fn free(&self, volume: &Volume) -> Result<(), Error> {
         self.measure(volume).await?;
         let (space, mut outcome) = (&volume.space, Ok(()));
         for LogOutlook { log, freed_bytes, covered_bytes, .. } in self.outlooks(volume) {
@@ -240,7 +237,7 @@ impl LogRetention<'_> {
     }
 
     /// Examines the logs on the disk, unless there is plenty of space.
-    fn outlooks(self, volume: &Volume) -> Vec<LogOutlook> {
+    fn outlooks(&self, volume: &Volume) -> Vec<LogOutlook> {
         if !volume.space.is_tight() {
             return Vec::new();
         }
@@ -254,18 +251,18 @@ impl LogRetention<'_> {
             LogOutlook { holder: wanted.holder, held_bytes, freed_bytes, covered_bytes, log }
         };
         let local = self.trees_on(volume).filter(|tree| self.has_log_in_files(tree));
-        local.filter_map(|tree| self.cluster.0.trees.consumers_of(tree.identity().tree.as_str())).map(examine).collect()
+        local.filter_map(|tree| self.trees.consumers_of(tree.identity().tree.as_str())).map(examine).collect()
     }
 
     /// Returns a problem for each volume on which writes are refused if `is_full` is set, and otherwise for each on which
     /// they will be unless somebody acts.
-    pub(in crate::cluster) fn disk_problems(self, is_full: bool) -> Vec<HealthProblem> {
-        let volumes = self.cluster.0.volumes.lock().clone();
+    pub(in crate::cluster) fn disk_problems(&self, is_full: bool) -> Vec<HealthProblem> {
+        let volumes = self.volumes.lock().clone();
         let selected = volumes.iter().filter(|volume| volume.space.is_full() == is_full);
         selected.filter_map(|volume| self.problem_of(volume, is_full)).collect()
     }
 
-    fn problem_of(self, volume: &Volume, is_full: bool) -> Option<HealthProblem> {
+    fn problem_of(&self, volume: &Volume, is_full: bool) -> Option<HealthProblem> {
         let (space, outlooks) = (&volume.space, self.outlooks(volume));
         let (free, reserved) = (space.free().filter(|_| space.is_tight())?, space.reserved());
         let (uncollected, collected): (Vec<_>, Vec<_>) =
@@ -287,7 +284,7 @@ impl LogRetention<'_> {
             (outlook.freed_bytes, outlook, "is kept because gc_interval is 0s".to_owned(), release)
         });
         // Nobody should give up a peer for the sake of a few bytes.
-        let unit = DiskSpace::unit_of(self.limits);
+        let unit = DiskSpace::unit_of(&self.context.limits);
         let least = unit.max(reserved / 8);
         let largest = held_logs.chain(uncollected_logs).filter(|log| log.0 >= least).max_by_key(|log| log.0);
         let (holder, release) = match largest {
@@ -317,8 +314,8 @@ impl LogRetention<'_> {
         Some(cause.problem(subject, facts))
     }
 
-    pub(in crate::cluster) fn show_disk_space(self) {
-        let (series, space) = (DiskSeries::new(&self.cluster.0.context.metrics, []), &self.limits.disk);
+    pub(in crate::cluster) fn show_disk_space(&self) {
+        let (series, space) = (DiskSeries::new(&self.context.metrics, []), &self.context.limits.disk);
         series.free.set(space.free());
         series.reserved.set(space.free().map(|_| space.reserved()));
     }

@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::cursors::SINK;
-use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::error::Error;
 use tidewire_core::tree::{EvictionTerms, Tree};
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::context::{SiteContext, eviction_refusal};
+use crate::cluster::site_tree::TreeTable;
+use crate::cluster::sources::Sources;
 use crate::config::TreeConfig;
 use crate::status::causes::trees as causes;
 use crate::status::{HealthProblem, ProblemSubject};
@@ -20,20 +22,23 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 const GRACE: Duration = Duration::from_secs(5);
 
 /// The part of a site that checks whether its trees may evict keys, and starts that.
-#[derive(Clone, Copy)]
-pub(in crate::cluster) struct SiteEviction<'a> {
-    cluster: &'a Cluster,
+pub(crate) struct SiteEviction {
+    pub(super) context: Arc<SiteContext>,
+    pub(super) trees: Arc<TreeTable>,
+    pub(super) sources: Arc<Sources>,
 }
 
-impl Cluster {
-    pub(in crate::cluster) fn eviction(&self) -> SiteEviction<'_> {
-        SiteEviction { cluster: self }
+impl SiteEviction {
+    pub(in crate::cluster) fn new(
+        context: &Arc<SiteContext>,
+        trees: &Arc<TreeTable>,
+        sources: &Arc<Sources>,
+    ) -> Self {
+        Self { context: context.clone(), trees: trees.clone(), sources: sources.clone() }
     }
-}
 
-impl SiteEviction<'_> {
     /// Starts the task that evicts. Call it before the tree's links start, so that its first report has the terms.
-    pub(in crate::cluster) fn start_evicting(self, tree: &Tree) {
+    pub(in crate::cluster) fn start_evicting(&self, tree: &Tree) {
         // `watch_eviction` retries and reports a failure.
         _ = tree.eviction().set_eviction_terms(self.eviction_terms(tree));
         let (name, evicting) = (&tree.identity().tree, tree.clone());
@@ -43,22 +48,20 @@ impl SiteEviction<'_> {
     }
 
     /// Starts the task that updates the terms of all trees, and reports those that cannot evict.
-    pub(in crate::cluster) fn watch_eviction(self) {
-        let (inner, mut rounds) =
-            (Arc::downgrade(&self.cluster.0), self.cluster.0.context.tasks.background_loop(UPDATE_INTERVAL));
-        self.cluster.0.context.tasks.spawn_until_stopped("eviction terms", async move {
+    pub(in crate::cluster) fn watch_eviction(self: &Arc<Self>) {
+        let (weak, mut rounds) = (Arc::downgrade(self), self.context.tasks.background_loop(UPDATE_INTERVAL));
+        self.context.tasks.spawn_until_stopped("eviction terms", async move {
             // Each blocked tree has a loop that only holds its problem, which ends when the loop is dropped.
             let mut blocked = BTreeMap::new();
-            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
+            while let Some(eviction) = rounds.next_round_with(&weak).await {
                 let mut before = std::mem::take(&mut blocked);
                 // A tree's settings exist before it opens, so they are read after the list of trees.
-                let (trees, config) = (cluster.trees(), cluster.0.context.config());
+                let (trees, config) = (eviction.trees.all(), eviction.context.config());
                 let mut configured = config.all_eviction_terms();
                 for tree in trees {
                     let terms = configured.remove(tree.identity().tree.as_str()).unwrap_or_default();
-                    let shared = tree
-                        .eviction()
-                        .set_eviction_terms(cluster.eviction().with_running_connectors(&tree, terms));
+                    let shared =
+                        tree.eviction().set_eviction_terms(eviction.with_running_connectors(&tree, terms));
                     let Some(problem) = blocked_eviction(&tree, shared) else { continue };
                     let name = tree.identity().tree.clone();
                     let mut holder = before
@@ -72,49 +75,33 @@ impl SiteEviction<'_> {
     }
 
     /// Returns the trees that are caches, with the budget of each site that evicts.
-    pub(in crate::cluster) fn evicting_sites(self) -> BTreeMap<String, BTreeMap<String, u64>> {
+    pub(in crate::cluster) fn evicting_sites(&self) -> BTreeMap<String, BTreeMap<String, u64>> {
         let of_tree = |tree: &Tree| {
             (tree.identity().tree.to_string(), BTreeMap::from_iter(tree.eviction().evicting_sites()))
         };
-        self.cluster.trees().iter().map(of_tree).filter(|(_, sites)| !sites.is_empty()).collect()
+        self.trees.all().iter().map(of_tree).filter(|(_, sites)| !sites.is_empty()).collect()
     }
 
-    fn eviction_terms(self, tree: &Tree) -> EvictionTerms {
+    fn eviction_terms(&self, tree: &Tree) -> EvictionTerms {
         self.with_running_connectors(
             tree,
-            self.cluster.0.context.config().eviction_terms(tree.identity().tree.as_str()),
+            self.context.config().eviction_terms(tree.identity().tree.as_str()),
         )
     }
 
     /// Adds the sources and sinks that commands or the program have created to the configured terms.
-    fn with_running_connectors(self, tree: &Tree, mut terms: EvictionTerms) -> EvictionTerms {
+    fn with_running_connectors(&self, tree: &Tree, mut terms: EvictionTerms) -> EvictionTerms {
         let name = &tree.identity().tree;
-        let consumers =
-            self.cluster.0.trees.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
+        let consumers = self.trees.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
         terms.has_sink |= consumers.iter().any(|consumer| consumer.name.starts_with(SINK));
-        terms.has_source |= !self.cluster.0.sources.of_tree(name).is_empty();
+        terms.has_source |= !self.sources.of_tree(name).is_empty();
         terms
     }
 
-    /// Refuses a new source or sink, which `added` describes, if this site's settings for eviction forbid it.
-    pub(in crate::cluster) fn check_eviction_allows(
-        self,
-        tree: &str,
-        added: &EvictionTerms,
-    ) -> Result<(), Error> {
-        refusal(tree, self.cluster.0.context.config().eviction_terms(tree).conflict_with(added))
-    }
-
     /// Refuses new settings for eviction if a source or a sink of the tree forbids them.
-    pub(super) fn check_eviction_settings(self, tree: &Tree, settings: &TreeConfig) -> Result<(), Error> {
-        refusal(&settings.name, settings.eviction_terms().conflict_with(&self.eviction_terms(tree)))
+    pub(super) fn check_eviction_settings(&self, tree: &Tree, settings: &TreeConfig) -> Result<(), Error> {
+        eviction_refusal(&settings.name, settings.eviction_terms().conflict_with(&self.eviction_terms(tree)))
     }
-}
-
-fn refusal(tree: &str, conflict: Option<&str>) -> Result<(), Error> {
-    conflict.map_or(Ok(()), |why| {
-        Err(Error::new(ErrorKind::Invalid, format!("tree {tree} cannot evict if {why}")))
-    })
 }
 
 fn blocked_eviction(tree: &Tree, shared: Result<(), Error>) -> Option<HealthProblem> {

@@ -7,9 +7,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::{Feature, LogView, Tree};
 
-use super::registry::TreeCatalog;
-
-
+use super::lifecycle::TreeLifecycle;
 
 fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     let parse = |name: &str| {
@@ -24,15 +22,14 @@ fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<Feature>, Error> {
     String::from_utf8_lossy(stored).split_whitespace().map(parse).collect()
 }
 
-
-impl TreeCatalog<'_> {
+impl TreeLifecycle {
     /// Tells a newly opened tree which features it has, how to store them, and how to name the site's other trees.
-    pub(in crate::cluster) async fn load_features(self, tree: &Tree) -> Result<(), Error> {
+    pub(in crate::cluster) async fn load_features(&self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.as_str();
-        let (meta, key) = (self.meta.store(), keys::FEATURES.of(name));
+        let (meta, key) = (self.context.meta.clone(), keys::FEATURES.of(name));
         let stored = parse_features(name, &meta.get(&key).await?.unwrap_or_default())?;
         let (layout, disk, tasks) =
-            (self.directory.layout.clone(), self.cluster.0.context.disk.clone(), self.tasks.clone());
+            (self.context.directory.layout.clone(), self.context.disk.clone(), self.context.tasks.clone());
         let store = move |features: &[Feature]| {
             let (layout, disk, tasks) = (layout.clone(), disk.clone(), tasks.clone());
             let names: Vec<&str> = features.iter().map(|feature| feature.name()).collect();
@@ -46,12 +43,12 @@ impl TreeCatalog<'_> {
         // A tree that was adopted without the metadata or without `VERSION` keeps its features too.
         let used: Vec<Feature> =
             Feature::all().filter(|feature| stored.contains(feature) || tree.has_feature(*feature)).collect();
-        if !used.is_empty() && (used != stored || !self.directory.layout.allows_features()) {
+        if !used.is_empty() && (used != stored || !self.context.directory.layout.allows_features()) {
             store(&used).await?;
         }
         tree.upgrades().declare_feature_store(&used, store);
-        tree.partners().load_partners(self.meta.store()).await?;
-        let trees = Arc::downgrade(&self.cluster.0.trees);
+        tree.partners().load_partners(self.context.meta.clone()).await?;
+        let trees = Arc::downgrade(&self.trees);
         tree.upgrades().declare_tree_names(move |tag| trees.upgrade()?.name_of(tag));
         tree.upgrades().announce_deadline_support()
     }

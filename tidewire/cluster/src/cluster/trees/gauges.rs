@@ -1,13 +1,14 @@
-//! Keeps the gauges of a tree correct when the link or sink that normally updates them is gone.
+//! Reports the saturation and the dead letters of a tree, even if the link that normally updates their gauges is gone.
 
 use std::collections::BTreeMap;
 
-use tidewire_core::cursors::SINK;
-use tidewire_core::id::{SinkName, TreeName};
-use tidewire_core::tree::Tree;
+use tidewire_core::metrics::Metrics;
+use tidewire_core::tree::{ApplyTarget, Tree};
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::context::SiteContext;
 use crate::metrics::TreeSeries;
+use crate::record_text::records;
+use crate::status::{Facts, HealthProblem, ProblemSubject, causes};
 
 /// Counts the dead letters of a tree by the name of their origin.
 pub(in crate::cluster) fn dead_letters_by_origin(tree: &Tree) -> BTreeMap<String, u64> {
@@ -27,25 +28,34 @@ fn all_origins(tree: &Tree) -> BTreeMap<String, u64> {
     counts
 }
 
-impl Cluster {
-    /// Updates the gauges of a tree's write buffer.
-    pub(in crate::cluster) fn show_saturation(&self, tree: &Tree) {
-        let saturation = tree.saturation();
-        let series = TreeSeries::new(&self.0.context.metrics, [tree.identity().tree.as_str()]);
-        series.saturation.set(saturation.percent);
-        series.waiting_writers.set(saturation.waiting_writers);
-    }
+/// Updates the gauges of a tree's write buffer.
+pub(in crate::cluster) fn show_saturation(metrics: &Metrics, tree: &Tree) {
+    let saturation = tree.saturation();
+    let series = TreeSeries::new(metrics, [tree.identity().tree.as_str()]);
+    series.saturation.set(saturation.percent);
+    series.waiting_writers.set(saturation.waiting_writers);
+}
 
-    /// Updates the gauges of a tree's dead letters, including those from origins without a link.
-    pub(in crate::cluster) fn show_dead_letters(&self, tree: &Tree) {
-        let series = TreeSeries::new(&self.0.context.metrics, [tree.identity().tree.as_str()]);
-        for (origin, count) in all_origins(tree) {
-            series.dead_letters.with(&origin).set(count);
-        }
+/// Updates the gauges of a tree's dead letters, including those from origins without a link.
+pub(in crate::cluster) fn show_dead_letters(metrics: &Metrics, tree: &Tree) {
+    let series = TreeSeries::new(metrics, [tree.identity().tree.as_str()]);
+    for (origin, count) in all_origins(tree) {
+        series.dead_letters.with(&origin).set(count);
     }
+}
 
-    /// Removes the buffer gauges of a sink that no longer exists.
-    pub(in crate::cluster) fn forget_sink_gauges(&self, tree: &TreeName, sink: &SinkName) {
-        self.0.context.buffers.forget(tree.as_str(), &format!("{SINK}{sink}"));
-    }
+/// Describes the dead letters of a tree, if it has any.
+pub(in crate::cluster) fn tree_letters_problem(context: &SiteContext, tree: &Tree) -> Option<HealthProblem> {
+    let (name, letters) = (&tree.identity().tree, tree.dead_letters());
+    let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
+    let (cause, stream) = match letters.iter().find_map(Tree::stream_of_letter) {
+        Some(path) => (&causes::links::STREAM_LETTERS, path),
+        None if oldest.hlc <= tree.progress().reaped => (&causes::links::STALE_LETTERS, ""),
+        None => (&causes::links::DEAD_LETTERS, ""),
+    };
+    let seconds = context.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000;
+    let (records, reason) = (records(letters.len() as u64), &oldest.reason);
+    let facts: Facts<'_> =
+        &[("records", &records), ("seconds", &seconds), ("reason", &reason), ("stream", &stream)];
+    Some(cause.problem(ProblemSubject::of_tree(name), facts).since(oldest.first_seen_ms))
 }

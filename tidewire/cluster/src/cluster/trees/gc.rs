@@ -4,62 +4,47 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tidewire_core::cursors::consumer_of_reader;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{self, GcReport, Holder, PassOptions};
 use tidewire_core::id::Lsn;
-use tidewire_core::limits::Limits;
 use tidewire_core::tree::{LogView, Tree};
 
-use crate::cluster::handle::Cluster;
+use super::disk_space::Volume;
+use crate::cluster::context::SiteContext;
 use crate::cluster::log_maintenance::of_consumers;
-use crate::cluster::peers::links::Links;
+use crate::cluster::site_tree::TreeTable;
 use crate::status::{PinnedBy, ReaderStatus};
 
 /// How often the trees with deleted or expired keys are collected while memory is full.
 const FULL_MEMORY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The part of a site that collects its logs, and reports the readers and limits that hold them.
-#[derive(Clone, Copy)]
-pub(crate) struct LogRetention<'a> {
-    pub(super) cluster: &'a Cluster,
-    pub(super) limits: &'a Limits,
-    pub(super) links: &'a Links,
+pub(crate) struct LogRetention {
+    pub(super) context: Arc<SiteContext>,
+    pub(super) trees: Arc<TreeTable>,
+    pub(super) volumes: Mutex<Vec<Volume>>,
 }
 
-impl Cluster {
-    pub(crate) fn retention(&self) -> LogRetention<'_> {
-        LogRetention { cluster: self, limits: &self.0.context.limits, links: &self.0.links }
+impl LogRetention {
+    pub(in crate::cluster) fn new(context: &Arc<SiteContext>, trees: &Arc<TreeTable>) -> Self {
+        Self { context: context.clone(), trees: trees.clone(), volumes: Mutex::default() }
     }
 
-    /// Runs one garbage collection pass on a tree, trimming the log records that neither a consumer nor recovery needs.
-    ///
-    /// The report shows what was removed and what holds the rest. With `dry_run`, nothing is changed and the report
-    /// shows the expected result. This also works while automatic passes are turned off.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if the tree is not open. Returns `Unavailable` or `Corrupt` if the positions of consumers
-    /// cannot be stored or read, or the log cannot be trimmed. Nothing is removed in that case.
-    pub async fn gc(&self, tree: &str, dry_run: bool) -> Result<GcReport, Error> {
-        self.retention().gc_boxed(tree, dry_run).await
-    }
-}
-
-impl<'a> LogRetention<'a> {
     /// Starts the task that asks for passes while memory is nearly full. The collector of a quiet tree may otherwise sleep for
     /// an hour, and its tombstones stay in memory until then.
-    pub(in crate::cluster) fn collect_while_memory_is_full(self) {
-        let (inner, mut rounds) = (
-            Arc::downgrade(&self.cluster.0),
-            self.cluster.0.context.tasks.background_loop(FULL_MEMORY_INTERVAL),
-        );
-        self.cluster.0.context.tasks.spawn_until_stopped("collect while memory is full", async move {
-            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                let memory = &cluster.0.context.limits.memory;
+    pub(in crate::cluster) fn collect_while_memory_is_full(self: &Arc<Self>) {
+        let (weak, mut rounds) =
+            (Arc::downgrade(self), self.context.tasks.background_loop(FULL_MEMORY_INTERVAL));
+        self.context.tasks.spawn_until_stopped("collect while memory is full", async move {
+            while let Some(retention) = rounds.next_round_with(&weak).await {
+                let memory = &retention.context.limits.memory;
                 if memory.refuses(0).is_none() && !memory.is_nearly_full() {
                     continue;
                 }
-                for enrolled in cluster.0.links.enrolled() {
+                for site_tree in retention.trees.open() {
+                    let Some(enrolled) = site_tree.replication.get() else { continue };
                     let tree = &enrolled.tree;
                     // The size does not count expired counters and collections.
                     let may_clean_up = !tree.silent_sites().is_empty() && tree.has_merge_feature();
@@ -73,10 +58,14 @@ impl<'a> LogRetention<'a> {
     }
 
     #[inline(never)]
-    fn gc_boxed(self, tree: &'a str, dry_run: bool) -> BoxFuture<'a, Result<GcReport, Error>> {
+    pub(in crate::cluster) fn gc<'a>(
+        &'a self,
+        tree: &'a str,
+        dry_run: bool,
+    ) -> BoxFuture<'a, Result<GcReport, Error>> {
         Box::pin(async move {
-            let consumers = self.cluster.0.trees.consumers_of(tree).ok_or_else(|| {
-                Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.cluster.id()))
+            let consumers = self.trees.consumers_of(tree).ok_or_else(|| {
+                Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.context.id()))
             })?;
             let _turn = consumers.collecting.lock().await;
             let options = PassOptions { dry_run, may_snapshot: true, wal_retention: consumers.bounds.age() };
@@ -88,13 +77,13 @@ impl<'a> LogRetention<'a> {
     }
 
     /// The named readers of a tree.
-    pub(in crate::cluster) fn reader_statuses(self, tree: &Tree) -> Vec<ReaderStatus> {
+    pub(in crate::cluster) fn reader_statuses(&self, tree: &Tree) -> Vec<ReaderStatus> {
         let readers = tree.named_readers();
         if readers.is_empty() {
             return Vec::new();
         }
         let (name, bounds) = (&tree.identity().tree, tree.bounds());
-        let known = self.cluster.0.trees.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
+        let known = self.trees.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
         let held = of_consumers(tree, known).standings;
         let statuses = readers.into_iter().map(|reader| {
             let consumer = consumer_of_reader(&reader.name);
@@ -115,15 +104,15 @@ impl<'a> LogRetention<'a> {
                 held_entries: from.map_or(0, |from| bounds.next.since(from)),
                 held_bytes: from.map_or(0, |from| tree.bytes_after(from)),
                 held_seconds: written_ms
-                    .map_or(0, |ms| self.cluster.0.context.clock.wall_millis().saturating_sub(ms) / 1_000),
+                    .map_or(0, |ms| self.context.clock.wall_millis().saturating_sub(ms) / 1_000),
             }
         });
         statuses.collect()
     }
 
     /// Returns the consumer that retains the most of a tree's log.
-    pub(in crate::cluster) fn pinned_by(self, tree: &Tree) -> Option<PinnedBy> {
-        let consumers = self.cluster.0.trees.consumers_of(tree.identity().tree.as_str())?;
+    pub(in crate::cluster) fn pinned_by(&self, tree: &Tree) -> Option<PinnedBy> {
+        let consumers = self.trees.consumers_of(tree.identity().tree.as_str())?;
         let mut retention = of_consumers(tree, consumers.registry.consumers());
         retention.keep_unstable(tree, Lsn::ZERO);
         let Holder::Consumer(consumer) = retention.holder else { return None };

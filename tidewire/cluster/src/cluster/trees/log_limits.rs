@@ -9,15 +9,11 @@ use tokio::time::Instant;
 
 use super::gc::LogRetention;
 use crate::cluster::log_maintenance::of_consumers;
+use crate::cluster::site_tree::replicated::LogConsumers;
 use crate::config::HumanDuration;
 use crate::metrics::RetentionSeries;
 use crate::status::causes::trees as causes;
 use crate::status::{Facts, FallOffStatus, HealthProblem, ProblemSubject};
-use crate::cluster::site_tree::replicated::LogConsumers;
-
-
-
-
 
 /// How long a log may be too large before health reports it without waiting for a pass. At the default pace, the collector
 /// has had its turn by then.
@@ -27,20 +23,20 @@ const AGE_GRACE: Duration = Duration::from_mins(10);
 /// A reader that is less far behind is not lagging, and only happens to be at the end of the previous segment.
 const MIN_LAG: Duration = Duration::from_secs(5);
 
-impl LogRetention<'_> {
-    fn log_consumers(self, tree: &Tree) -> Option<LogConsumers> {
-        self.cluster.0.trees.consumers_of(tree.identity().tree.as_str())
+impl LogRetention {
+    fn log_consumers(&self, tree: &Tree) -> Option<LogConsumers> {
+        self.trees.consumers_of(tree.identity().tree.as_str())
     }
 
-    pub(in crate::cluster) fn is_collector_off(self, tree: &Tree) -> bool {
-        self.log_consumers(tree).is_some_and(|log| log.bounds.pass_interval(self.limits).is_none())
+    pub(in crate::cluster) fn is_collector_off(&self, tree: &Tree) -> bool {
+        self.log_consumers(tree).is_some_and(|log| log.bounds.pass_interval(&self.context.limits).is_none())
     }
 
     /// Compares a log with its limits, and wakes its collector if it exceeds one.
-    fn check_limits(self, log: &LogConsumers) -> ExceededLimits {
+    fn check_limits(&self, log: &LogConsumers) -> ExceededLimits {
         let (retained, max_bytes) = (log.tree.bounds().retained_bytes, log.bounds.wal_max_bytes);
         // A running collector raises the alarm itself, after it has tried to trim the log.
-        if log.pressure.is_high() || log.bounds.pass_interval(self.limits).is_none() {
+        if log.pressure.is_high() || log.bounds.pass_interval(&self.context.limits).is_none() {
             log.pressure.look(retained, max_bytes);
         }
         let is_too_large = log.pressure.is_high() || (max_bytes > 0 && retained > max_bytes);
@@ -49,11 +45,11 @@ impl LogRetention<'_> {
     }
 
     /// Checks all logs, and returns a health problem for each limit that stays exceeded.
-    pub(in crate::cluster) fn alarms(self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn alarms(&self) -> Vec<HealthProblem> {
         let mut problems = Vec::new();
-        for log in self.cluster.trees().iter().filter_map(|tree| self.log_consumers(tree)) {
+        for log in self.trees.all().iter().filter_map(|tree| self.log_consumers(tree)) {
             let (name, exceeded) = (&log.tree.identity().tree, self.check_limits(&log));
-            let interval = log.bounds.pass_interval(self.limits);
+            let interval = log.bounds.pass_interval(&self.context.limits);
             let subject = || ProblemSubject::of_tree(name);
             let (too_large, too_old) = match interval {
                 Some(_) => (&causes::LOG_TOO_LARGE, &causes::LOG_TOO_OLD),
@@ -69,14 +65,14 @@ impl LogRetention<'_> {
                     &[("seconds", &log.tree.oldest_record_age().as_secs()), ("limit", &limit)];
                 problems.push(too_old.problem(subject(), facts).lasting(exceeded.age.unwrap_or_default()));
             }
-            if interval.is_none() && self.limits.memory.refuses(0).is_some() {
+            if interval.is_none() && self.context.limits.memory.refuses(0).is_some() {
                 problems.push(causes::TOMBSTONES_KEPT.problem(subject(), &[]));
             }
         }
         problems
     }
 
-    fn describe_size(self, log: &LogConsumers) -> String {
+    fn describe_size(&self, log: &LogConsumers) -> String {
         let (name, retained) = (&log.tree.identity().tree, log.tree.bounds().retained_bytes);
         let max_bytes = log.bounds.wal_max_bytes;
         let relation = if retained > max_bytes { "more than" } else { "still more than 80% of" };
@@ -87,9 +83,9 @@ impl LogRetention<'_> {
     }
 
     /// Updates the gauges for the extent of a log and for its limits.
-    pub(in crate::cluster) fn show_log_limits(self, tree: &Tree) {
+    pub(in crate::cluster) fn show_log_limits(&self, tree: &Tree) {
         let Some(log) = self.log_consumers(tree) else { return };
-        let series = RetentionSeries::new(&self.cluster.0.context.metrics, [tree.identity().tree.as_str()]);
+        let series = RetentionSeries::new(&self.context.metrics, [tree.identity().tree.as_str()]);
         series.records.set(tree.bounds().records);
         series.seconds.set(tree.oldest_record_age().as_secs());
         let exceeded = self.check_limits(&log);
@@ -99,7 +95,7 @@ impl LogRetention<'_> {
     }
 
     /// Returns the lagging readers of a log that its age limit will cut off, the soonest first.
-    pub(in crate::cluster) fn fall_offs(self, tree: &Tree) -> Vec<FallOffStatus> {
+    pub(in crate::cluster) fn fall_offs(&self, tree: &Tree) -> Vec<FallOffStatus> {
         let Some(log) = self.log_consumers(tree) else { return Vec::new() };
         let Some(age) = log.bounds.age() else { return Vec::new() };
         let (bounds, claims) = (tree.bounds(), of_consumers(tree, log.registry.consumers()).standings);

@@ -15,35 +15,34 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::wal::LogSource;
 use tidewire_core::wal::file::FileSource;
 
-use crate::config::{LogSettings, TreeConfig};
 use crate::cluster::context::SiteContext;
 use crate::cluster::site_tree::TreeTable;
-
-
-
-
+use crate::config::{LogSettings, TreeConfig};
 
 /// The file in a tree's directory that names its log provider, unless the log is stored in files.
 pub const PROVIDER_FILE: &str = "LOG_PROVIDER";
 
 /// The providers that are in use, and those that trees were created with.
 pub(in crate::cluster) struct LogProviders {
-context: Arc<SiteContext>,
-trees: Arc<TreeTable>,
+    context: Arc<SiteContext>,
+    trees: Arc<TreeTable>,
     /// One instance of each provider, which all its trees share.
     started: Mutex<SmallMap<String, Arc<dyn LogSource>>>,
 }
 
 impl LogProviders {
-    pub(in crate::cluster) async fn open(context: &Arc<SiteContext>, trees: &Arc<TreeTable>) -> Result<Self, Error> {
-for (key, name) in context.meta.list(keys::LOG_PROVIDER.prefix()).await? {
-let provider = String::from_utf8_lossy(&name).into_owned();
-trees.update(&key[keys::LOG_PROVIDER.prefix().len()..], |entry| entry.log_provider = Some(provider));
-}
-Ok(Self { context: context.clone(), trees: trees.clone(), started: Mutex::default() })
+    pub(in crate::cluster) async fn open(
+        context: &Arc<SiteContext>,
+        trees: &Arc<TreeTable>,
+    ) -> Result<Self, Error> {
+        for (key, name) in context.meta.list(keys::LOG_PROVIDER.prefix()).await? {
+            let provider = String::from_utf8_lossy(&name).into_owned();
+            trees.update(&key[keys::LOG_PROVIDER.prefix().len()..], |entry| {
+                entry.log_provider = Some(provider)
+            });
+        }
+        Ok(Self { context: context.clone(), trees: trees.clone(), started: Mutex::default() })
     }
-
-
 
     /// Takes over the new and changed `[log.NAME]` sections of providers that are not in use, and returns their keys.
     pub(in crate::cluster) fn reload(&self, running: &mut LogSettings, wanted: &LogSettings) -> Vec<String> {
@@ -146,7 +145,7 @@ Ok(Self { context: context.clone(), trees: trees.clone(), started: Mutex::defaul
     /// Drops a provider that no open tree uses, so that a reload can correct its settings.
     fn release_if_unused(&self, name: &str) {
         let users = self.trees.names_where(|entry| entry.log_provider.as_deref() == Some(name));
-if users.iter().all(|tree| self.trees.find(tree).is_none()) {
+        if users.iter().all(|tree| self.trees.find(tree).is_none()) {
             self.started.lock().remove(name);
         }
     }
@@ -218,6 +217,7 @@ mod tests {
     use tidewire_core::wal::{FoundLog, LogIdentity, LogStart, MemSource, Visitor};
 
     use super::*;
+    use std::collections::BTreeMap;
     use crate::config::ClusterConfig;
     use crate::{Cluster, ClusterBuilder};
 

@@ -1,15 +1,16 @@
 //! The trees of a cluster: creating, changing and deleting them, and maintaining their logs and readers.
 
-mod api;
+mod changes;
 mod damage;
-#[cfg(feature = "server")]
-mod dead_letters;
 pub(super) mod disk_space;
-mod eviction;
+mod drills;
+pub(super) mod eviction;
 mod features;
 pub(super) mod gauges;
-mod gc;
+pub(super) mod gc;
 pub(super) mod interest;
+mod last_batches;
+pub(super) mod lifecycle;
 mod log_limits;
 pub(crate) mod log_providers;
 mod opening;
@@ -20,5 +21,4 @@ mod removal;
 mod reseed;
 pub(super) mod rolled_back;
 pub(super) mod stability;
-mod trace;
 pub(super) mod verification;

@@ -11,18 +11,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::meta::{MetaChange, MetaStore, keys};
-use tidewire_core::tasks::Tasks;
 
-use crate::cluster::directory::DataDirectory;
-use crate::cluster::handle::Cluster;
-use crate::cluster::meta_store::Meta;
-use crate::cluster::peers::links::Links;
+use super::lifecycle::TreeLifecycle;
+use crate::cluster::site_tree::EntrySource;
 use crate::config::TreeConfig;
 use crate::status::causes::trees as causes;
 use crate::status::{HealthProblem, ProblemSubject, TreeSource};
-use crate::cluster::site_tree::EntrySource;
-
-
 
 /// The record of a remembered tree. As TOML it is empty, so older releases ignore it.
 const REMEMBERED: &str = "\n";
@@ -37,8 +31,6 @@ pub(in crate::cluster) struct StoredTree {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(in crate::cluster) kept: Option<TreeConfig>,
 }
-
-
 
 /// Stores the facts about a tree durably.
 ///
@@ -74,32 +66,10 @@ pub(super) async fn end_of_deletion(meta: &dyn MetaStore, tree: &str) -> Result<
     change_to(tree, &StoredTree { deleting: false, kept: note.and_then(|note| note.kept) })
 }
 
-/// The part of a site that creates, opens, remembers and deletes its trees.
-#[derive(Clone, Copy)]
-pub(crate) struct TreeCatalog<'a> {
-    pub(super) cluster: &'a Cluster,
-    pub(super) tasks: &'a Tasks,
-    pub(super) directory: &'a DataDirectory,
-    pub(super) meta: &'a Meta,
-    pub(super) links: &'a Links,
-}
-
-impl Cluster {
-    pub(crate) fn catalog(&self) -> TreeCatalog<'_> {
-        TreeCatalog {
-            cluster: self,
-            tasks: &self.0.context.tasks,
-            directory: &self.0.context.directory,
-            meta: &self.0.meta,
-            links: &self.0.links,
-        }
-    }
-}
-
-impl TreeCatalog<'_> {
+impl TreeLifecycle {
     /// Removes the remains of a deleted tree with this name, so that a new tree does not inherit them.
-    pub(in crate::cluster) async fn finish_removal(self, name: &str) -> Result<(), Error> {
-        let Some(note) = self.meta.store().get(&keys::TREE.of(name)).await? else { return Ok(()) };
+    pub(in crate::cluster) async fn finish_removal(&self, name: &str) -> Result<(), Error> {
+        let Some(note) = self.context.meta.get(&keys::TREE.of(name)).await? else { return Ok(()) };
         if decode(&note).is_some_and(|note| note.deleting) {
             self.remove_remains(name).await?;
         }
@@ -107,29 +77,28 @@ impl TreeCatalog<'_> {
     }
 
     /// Makes later starts open a tree, unless it has settings.
-    pub(in crate::cluster) async fn remember_tree(self, name: &str) -> Result<(), Error> {
-        let (meta, key) = (self.meta.store(), keys::TREE.of(name));
-        if self.cluster.0.context.config().trees.iter().all(|tree| tree.name != name)
-            && meta.get(&key).await?.is_none()
+    pub(in crate::cluster) async fn remember_tree(&self, name: &str) -> Result<(), Error> {
+        let (meta, key) = (self.context.meta.clone(), keys::TREE.of(name));
+        if self.context.config().trees.iter().all(|tree| tree.name != name) && meta.get(&key).await?.is_none()
         {
             meta.commit(vec![MetaChange::put(key, REMEMBERED)]).await?;
-            self.cluster.0.trees.set_source(name, EntrySource::Remembered);
+            self.trees.set_source(name, EntrySource::Remembered);
         }
         Ok(())
     }
 
     /// Completes interrupted deletions, and adds the trees created at run time to the configuration.
-    pub(in crate::cluster) async fn recall_trees(self) -> Result<(), Error> {
-        for (key, time) in self.meta.store().list(keys::DELETED.prefix()).await? {
+    pub(in crate::cluster) async fn recall_trees(&self) -> Result<(), Error> {
+        for (key, time) in self.context.meta.list(keys::DELETED.prefix()).await? {
             let time = String::from_utf8_lossy(&time).parse().unwrap_or(0);
-            self.cluster.0.trees.update(&key[keys::DELETED.prefix().len()..], |entry| entry.deleted_ms = Some(time));
+            self.trees.update(&key[keys::DELETED.prefix().len()..], |entry| entry.deleted_ms = Some(time));
         }
-        let listed = self.cluster.0.context.config();
-        for (key, value) in self.meta.store().list(keys::TREE.prefix()).await? {
+        let listed = self.context.config();
+        for (key, value) in self.context.meta.list(keys::TREE.prefix()).await? {
             let name = &key[keys::TREE.prefix().len()..];
             match decode(&value) {
                 None => {
-                    self.cluster.0.trees.update(name, |entry| entry.is_unreadable = true);
+                    self.trees.update(name, |entry| entry.is_unreadable = true);
                     tracing::error!(
                         tree = name,
                         "cannot read the stored settings of a tree, which a newer version may have written; \
@@ -149,11 +118,11 @@ impl TreeCatalog<'_> {
                     self.forget_kept_tree(name).await?;
                 }
                 Some(StoredTree { kept: Some(kept), .. }) => {
-                    self.cluster.0.trees.set_source(name, EntrySource::Kept);
-                    self.cluster.0.context.change_config(|config| config.trees.push(kept));
+                    self.trees.set_source(name, EntrySource::Kept);
+                    self.context.change_config(|config| config.trees.push(kept));
                 }
                 Some(StoredTree { kept: None, .. }) => {
-                    self.cluster.0.trees.set_source(name, EntrySource::Remembered);
+                    self.trees.set_source(name, EntrySource::Remembered);
                 }
             }
         }
@@ -161,31 +130,40 @@ impl TreeCatalog<'_> {
     }
 
     /// Returns a health problem for each tree whose stored settings are unreadable, and have not been replaced.
-    pub(in crate::cluster) fn unreadable_trees(self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn unreadable_trees(&self) -> Vec<HealthProblem> {
         let describe =
             |tree: &String| causes::SETTINGS_UNREADABLE.problem(ProblemSubject::of_tree(tree), &[]);
-        let trees = self.cluster.0.trees.names_where(|entry| entry.is_unreadable);
-        trees.iter().filter(|tree| self.cluster.0.trees.source_of(tree) == TreeSource::None).map(describe).collect()
+        let trees = self.trees.names_where(|entry| entry.is_unreadable);
+        trees.iter().filter(|tree| self.trees.source_of(tree) == TreeSource::None).map(describe).collect()
     }
 
     /// Deletes a tree's stored settings, because the configuration lists it.
-    pub(in crate::cluster) async fn forget_kept_tree(self, name: &str) -> Result<(), Error> {
-        if self.cluster.0.context.is_isolated {
+    pub(in crate::cluster) async fn forget_kept_tree(&self, name: &str) -> Result<(), Error> {
+        if self.context.is_isolated {
             return Ok(());
         }
         tracing::info!(
             tree = name,
             "the configuration lists this tree, which replaces the settings given at run time"
         );
-        store(&self.meta.store(), name, &StoredTree::default()).await?;
-        self.cluster.0.trees.set_source(name, EntrySource::Configuration);
+        store(&self.context.meta, name, &StoredTree::default()).await?;
+        self.trees.set_source(name, EntrySource::Configuration);
+        Ok(())
+    }
+
+    /// Stores that the site has caught up, unless a tree is damaged. That tree catches up at the start after its repair.
+    pub(in crate::cluster) async fn clear_restore_mark(&self) -> Result<(), Error> {
+        if self.trees.damaged_trees().is_empty() {
+            self.context.meta.commit(vec![MetaChange::delete(keys::RESTORED.key())]).await?;
+        }
         Ok(())
     }
 }
 
-
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use tidewire_core::disk::MemDisk;
     use tidewire_core::id::ClusterId;
     use tidewire_core::meta::MemMeta;
@@ -193,6 +171,7 @@ mod tests {
     use tidewire_core::transport::MemNetwork;
 
     use super::*;
+    use crate::cluster::Cluster;
     use crate::config::ClusterConfig;
 
     #[tokio::test(start_paused = true)]

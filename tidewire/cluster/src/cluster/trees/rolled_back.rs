@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{SeedNumber, TreeName};
@@ -17,8 +18,9 @@ use tidewire_core::small_map::SmallMap;
 use tidewire_core::tree::{ChangeView, LogView, Tree};
 use tokio::time::Instant;
 
-use crate::cluster::findings::{Accepting, FindingSource, revision_of, tree_of};
-use crate::cluster::handle::Cluster;
+use crate::cluster::context::SiteContext;
+use crate::cluster::findings::{Accepting, FindingSource, revision_of};
+use crate::cluster::site_tree::TreeTable;
 use crate::status::causes::losses;
 use crate::status::{HealthProblem, ProblemSubject};
 
@@ -50,9 +52,9 @@ impl RolledBack {
     }
 
     /// Like [`of`](Self::of), but leaves out the items that an operator has dismissed.
-    async fn undismissed(cluster: &Cluster, tree: &Tree, path: &str) -> Option<Self> {
+    async fn undismissed(rolled_back: &RolledBackSearch, tree: &Tree, path: &str) -> Option<Self> {
         let dismissed =
-            cluster.0.context.meta.get(&dismissed_key(&tree.identity().tree, path)).await.ok().flatten();
+            rolled_back.context.meta.get(&dismissed_key(&tree.identity().tree, path)).await.ok().flatten();
         Self::of(tree, path).ok()?.filter(|items| dismissed.as_deref() != Some(items.fingerprint.as_bytes()))
     }
 
@@ -64,30 +66,27 @@ impl RolledBack {
         losses::ROLLED_BACK.finding(subject, revision, &[("items", &items), ("stream", &quoted)])
     }
 
-    async fn dismiss(self, cluster: &Cluster, tree: &Tree, path: &str) -> Result<(), Error> {
+    async fn dismiss(self, rolled_back: &RolledBackSearch, tree: &Tree, path: &str) -> Result<(), Error> {
         let (subject, key) = (self.problem(tree, path).subject, dismissed_key(&tree.identity().tree, path));
-        cluster.0.context.meta.commit(vec![MetaChange::put(key, self.fingerprint)]).await?;
-        cluster.0.health.rolled_back.lock().retain(|problem| problem.subject != subject);
+        rolled_back.context.meta.commit(vec![MetaChange::put(key, self.fingerprint)]).await?;
+        rolled_back.problems.lock().retain(|problem| problem.subject != subject);
         Ok(())
     }
 }
 
-/// The streams that the latest step of the search has reported.
-pub(in crate::cluster) struct RolledBackItems;
-
-impl FindingSource for RolledBackItems {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        cluster.0.health.rolled_back.lock().clone()
+impl FindingSource for RolledBackSearch {
+    fn list(&self) -> Vec<HealthProblem> {
+        self.problems.lock().clone()
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
-            let Some(tree) = tree_of(cluster, problem) else { return Ok(false) };
+            let Some(tree) = self.trees.tree_of(problem) else { return Ok(false) };
             let path = problem.subject.stream.as_deref().unwrap_or_default();
             let seen =
                 RolledBack::of(&tree, path)?.filter(|items| items.problem(&tree, path).id == problem.id);
             let Some(seen) = seen else { return Ok(false) };
-            seen.dismiss(cluster, &tree, path).await.map(|()| true)
+            seen.dismiss(self, &tree, path).await.map(|()| true)
         })
     }
 }
@@ -119,10 +118,10 @@ impl Search {
     }
 
     /// Appends the items of rivals to the streams of this home. If that keeps failing, the items are reported.
-    async fn recover_items_of_rivals(&self, cluster: &Cluster, tree: &Tree) {
+    async fn recover_items_of_rivals(&self, rolled_back: &RolledBackSearch, tree: &Tree) {
         for path in self.found.keys() {
             let (stream, name) = (tree.stream(path.as_str()), &tree.identity().tree);
-            if !stream.has_rivals_here() || RolledBack::undismissed(cluster, tree, path).await.is_none() {
+            if !stream.has_rivals_here() || RolledBack::undismissed(rolled_back, tree, path).await.is_none() {
                 continue;
             }
             match stream.append_items_of_rivals().await.map(|positions| positions.len()) {
@@ -138,11 +137,11 @@ impl Search {
     }
 
     /// Describes the first streams that need an operator. Forgets the earlier ones that no longer do.
-    async fn problems(&mut self, cluster: &Cluster, tree: &Tree) -> Vec<HealthProblem> {
+    async fn problems(&mut self, rolled_back: &RolledBackSearch, tree: &Tree) -> Vec<HealthProblem> {
         let mut problems = Vec::new();
         let due = self.found.iter().filter(|(_, since)| since.elapsed() >= REPORT_AFTER);
         for path in due.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
-            match RolledBack::undismissed(cluster, tree, &path).await {
+            match RolledBack::undismissed(rolled_back, tree, &path).await {
                 Some(_) if problems.len() == MAX_REPORTED => break,
                 Some(items) => problems.push(items.problem(tree, &path)),
                 None => _ = self.found.remove(&path),
@@ -152,24 +151,36 @@ impl Search {
     }
 }
 
-impl Cluster {
+/// The streams that the latest step of the search has reported.
+pub(crate) struct RolledBackSearch {
+    pub(super) context: Arc<SiteContext>,
+    pub(super) trees: Arc<TreeTable>,
+    /// The problems that the last step has found.
+    problems: Mutex<Vec<HealthProblem>>,
+}
+
+impl RolledBackSearch {
+    pub(in crate::cluster) fn new(context: &Arc<SiteContext>, trees: &Arc<TreeTable>) -> Self {
+        Self { context: context.clone(), trees: trees.clone(), problems: Mutex::default() }
+    }
+
     /// Starts the task that searches all trees for rolled-back items.
-    pub(in crate::cluster) fn watch_rolled_back_items(&self) {
-        let (inner, mut rounds) = (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(STEP_EVERY));
-        self.0.context.tasks.spawn_until_stopped("search for rolled-back items", async move {
+    pub(in crate::cluster) fn watch_rolled_back_items(self: &Arc<Self>) {
+        let (weak, mut rounds) = (Arc::downgrade(self), self.context.tasks.background_loop(STEP_EVERY));
+        self.context.tasks.spawn_until_stopped("search for rolled-back items", async move {
             let mut searches = SmallMap::<TreeName, Search>::new();
-            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                searches.retain(|name, _| cluster.find_tree(name.as_str()).is_some());
+            while let Some(rolled_back) = rounds.next_round_with(&weak).await {
+                searches.retain(|name, _| rolled_back.trees.find(name.as_str()).is_some());
                 let mut problems = Vec::new();
-                for tree in cluster.trees() {
+                for tree in rolled_back.trees.all() {
                     let search = searches.entry(tree.identity().tree.clone()).or_default();
                     search.step(&tree);
-                    if !cluster.0.context.is_isolated {
-                        search.recover_items_of_rivals(&cluster, &tree).await;
+                    if !rolled_back.context.is_isolated {
+                        search.recover_items_of_rivals(&rolled_back, &tree).await;
                     }
-                    problems.extend(search.problems(&cluster, &tree).await);
+                    problems.extend(search.problems(&rolled_back, &tree).await);
                 }
-                *cluster.0.health.rolled_back.lock() = problems;
+                *rolled_back.problems.lock() = problems;
             }
         });
     }
@@ -179,12 +190,8 @@ impl Cluster {
         RolledBack::undismissed(self, tree, path).await.map(|items| items.total)
     }
 
-    /// Stops reporting the items that are rolled back in a stream now. They stay listed, and can still be appended.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such tree, and `Unavailable` if the decision cannot be stored.
-    pub async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
-        let tree = self.tree_of_streams(tree)?;
+    pub(in crate::cluster) async fn dismiss_rolled_back(&self, tree: &str, path: &str) -> Result<(), Error> {
+        let tree = self.trees.require_open(tree)?;
         let Some(items) = RolledBack::of(&tree, path)? else { return Ok(()) };
         items.dismiss(self, &tree, path).await
     }

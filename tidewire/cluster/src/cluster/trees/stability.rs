@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use tidewire_core::metrics::Metrics;
 use tidewire_core::tree::Tree;
 
-use crate::cluster::handle::Cluster;
 use crate::metrics::StabilitySeries;
 use crate::status::StableStatus;
 
@@ -19,21 +19,19 @@ pub(in crate::cluster) fn sites_without_report(tree: &Tree) -> Vec<String> {
     silent.map(|view| view.site.to_string()).collect()
 }
 
-impl Cluster {
-    /// Updates the gauges of a tree's stable frontier, and removes those of sealed origins.
-    pub(in crate::cluster) fn show_stability(&self, tree: &Tree) {
-        let (metrics, tree_name) = (&self.0.context.metrics, tree.identity().tree.as_str());
-        let origins = tree.stability().by_origin();
-        for (origin, _) in tree.frontier().iter() {
-            let name = tree.origin_name(origin);
-            if origins.iter().all(|shown| shown.origin != name) {
-                StabilitySeries::GROUP.remove(metrics, [tree_name, &name]);
-            }
+/// Updates the gauges of a tree's stable frontier, and removes those of sealed origins.
+pub(in crate::cluster) fn show_stability(metrics: &Metrics, tree: &Tree) {
+    let tree_name = tree.identity().tree.as_str();
+    let origins = tree.stability().by_origin();
+    for (origin, _) in tree.frontier().iter() {
+        let name = tree.origin_name(origin);
+        if origins.iter().all(|shown| shown.origin != name) {
+            StabilitySeries::GROUP.remove(metrics, [tree_name, &name]);
         }
-        for origin in origins {
-            let series = StabilitySeries::new(metrics, [tree_name, &origin.origin]);
-            series.age.set(origin.age.as_secs());
-            series.unconfirmed_age.set(origin.unconfirmed_age.as_secs());
-        }
+    }
+    for origin in origins {
+        let series = StabilitySeries::new(metrics, [tree_name, &origin.origin]);
+        series.age.set(origin.age.as_secs());
+        series.unconfirmed_age.set(origin.unconfirmed_age.as_secs());
     }
 }

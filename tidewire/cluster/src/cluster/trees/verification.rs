@@ -11,46 +11,59 @@ use std::sync::{Arc, Weak};
 use tidewire_applier::KnownLog;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, TreeName};
-use tidewire_core::opaque::Opaque;
 use tidewire_core::record::Interest;
 use tidewire_core::tree::{Replica, Tree, Verified};
 
-pub(in crate::cluster) use self::schedule::ScheduledComparisons;
-use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::context::SiteContext;
 use crate::cluster::peers::links::Links;
+use crate::cluster::recovery_status::RecoveryStatus;
+use crate::cluster::site_tree::TreeTable;
+
+pub(in crate::cluster) use self::schedule::ScheduledComparisons;
 
 /// The part of a site that compares its trees with other sites, and repairs or reseeds them.
-#[derive(Clone, Copy)]
-pub(crate) struct Repairs<'a> {
-    pub(super) cluster: &'a Cluster,
-    pub(super) links: &'a Links,
-    pub(super) comparisons: &'a Arc<ScheduledComparisons>,
+pub(crate) struct Repairs {
+    pub(super) context: Arc<SiteContext>,
+    pub(super) recovery_status: Arc<RecoveryStatus>,
+    pub(super) trees: Arc<TreeTable>,
+    pub(super) links: Arc<Links>,
+    pub(in crate::cluster) comparisons: Arc<ScheduledComparisons>,
 }
 
-impl Cluster {
-    pub(crate) fn repairs(&self) -> Repairs<'_> {
-        Repairs { cluster: self, links: &self.0.links, comparisons: &self.0.comparisons }
+impl Repairs {
+    pub(in crate::cluster) fn new(
+        context: &Arc<SiteContext>,
+        recovery_status: &Arc<RecoveryStatus>,
+        trees: &Arc<TreeTable>,
+        links: &Arc<Links>,
+    ) -> Self {
+        Self {
+            context: context.clone(),
+            recovery_status: recovery_status.clone(),
+            trees: trees.clone(),
+            links: links.clone(),
+            comparisons: Arc::default(),
+        }
     }
-}
 
-impl Repairs<'_> {
     /// Lets a tree be compared with its peers' copies, in both directions.
-    pub(in crate::cluster) fn let_compare(self, tree: &Tree) {
-        let (cluster, name) = (Arc::downgrade(&self.cluster.0), tree.identity().tree.clone());
-        tree.comparisons().declare_replicas(move |peer| running(&cluster)?.links.replica(peer, &name));
-        let (cluster, name) = (Arc::downgrade(&self.cluster.0), tree.identity().tree.clone());
+    pub(in crate::cluster) fn let_compare(self: &Arc<Self>, tree: &Tree) {
+        let (repairs, name) = (Arc::downgrade(self), tree.identity().tree.clone());
+        tree.comparisons().declare_replicas(move |peer| running(&repairs)?.links.replica(peer, &name));
+        let (repairs, name) = (Arc::downgrade(self), tree.identity().tree.clone());
         tree.comparisons().declare_barred_origins(move || {
-            running(&cluster).map(|cluster| cluster.links.barred_origins(&name)).unwrap_or_default()
+            running(&repairs).map(|repairs| repairs.links.barred_origins(&name)).unwrap_or_default()
         });
         let Some(server) = self.links.server() else { return };
-        let cluster = Arc::downgrade(&self.cluster.0);
+        let repairs = Arc::downgrade(self);
         server.let_compare(Arc::new(move |peer, name, keys| {
-            let cluster = running(&cluster)?;
-            cluster.links.check_reader(peer, name)?;
-            cluster.links.check_read_prefixes(peer, name, keys)?;
-            cluster.trees.check_intact(name.as_str())?;
-            let missing = || KnownLog::no_tree(&cluster.context.id, name, cluster.trees.deleted_at(name.as_str()));
-cluster.trees.find(name.as_str()).ok_or_else(missing)
+            let repairs = running(&repairs)?;
+            repairs.links.check_reader(peer, name)?;
+            repairs.links.check_read_prefixes(peer, name, keys)?;
+            repairs.trees.check_intact(name.as_str())?;
+            let missing =
+                || KnownLog::no_tree(&repairs.context.id, name, repairs.trees.deleted_at(name.as_str()));
+            repairs.trees.find(name.as_str()).ok_or_else(missing)
         }));
     }
 }
@@ -60,8 +73,8 @@ fn uncompared(found: &Verified) -> u64 {
     found.left_out + found.on_their_way.len() as u64
 }
 
-fn running(cluster: &Weak<Opaque<Inner>>) -> Result<Arc<Opaque<Inner>>, Error> {
-    cluster.upgrade().ok_or_else(Error::shutting_down)
+fn running(repairs: &Weak<Repairs>) -> Result<Arc<Repairs>, Error> {
+    repairs.upgrade().ok_or_else(Error::shutting_down)
 }
 
 impl Links {
@@ -94,11 +107,6 @@ impl Links {
                 || !has_relay && !peer.brings(tree)
         });
         barred.map(|(id, _)| id.tag()).collect()
-    }
-
-    /// Whether a cluster was sealed out.
-    pub(in crate::cluster) fn is_sealed(&self, cluster: &str) -> bool {
-        self.state.lock().roll.sealed().any(|sealed| sealed.as_str() == cluster)
     }
 
     /// Checks that a peer may read all of `keys`.

@@ -3,13 +3,13 @@
 //! A mailbox sender contains an ordinary shipper, which is listed with all others. A mailbox receiver passes its
 //! bundles to the receiving side as an ordinary link. So rights, pauses and log retention need nothing special.
 
-mod api;
 mod delays;
 mod health;
 mod held_logs;
 mod links;
 mod metrics;
 mod opening;
+mod resending;
 mod status;
 pub(in crate::cluster) mod stranded;
 

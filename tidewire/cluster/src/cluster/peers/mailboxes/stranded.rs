@@ -10,7 +10,6 @@ use tidewire_mailbox::{TreeReading, UnreadMail};
 use tokio::time::Instant;
 
 use crate::cluster::findings::{Accepting, FindingSource, revision_of};
-use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 use crate::config::Peer;
 use crate::status::causes::links as causes;
@@ -24,35 +23,33 @@ const POLLS_PER_SEARCH: u32 = 20;
 /// The search of each peer's inbox, and when it is next due.
 type Searches = SmallMap<ClusterId, (UnreadMail, Instant)>;
 
-impl Cluster {
+impl Links {
     /// Starts the task that searches the inboxes for bundles that nothing reads. It also passes the times in
     /// bundles on to the clock.
-    pub(in crate::cluster) fn watch_unread_mail(&self) {
+    pub(in crate::cluster) fn watch_unread_mail(self: &Arc<Self>) {
         // A site may run only until it has read its mail, so the clock must not wait for the first search.
-        let (inner, mut rounds) =
-            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(Duration::from_secs(1)));
-        self.0.context.tasks.spawn("times in the first mail", async move {
+        let (weak, mut rounds) =
+            (Arc::downgrade(self), self.context.tasks.background_loop(Duration::from_secs(1)));
+        self.context.tasks.spawn("times in the first mail", async move {
             for _ in 1..SEARCH_EVERY.as_secs() {
-                let Some(site) = rounds.next_round_with(&inner).await else { return };
-                site.context.clock.note_reached(site.links.mailboxes.latest_peer_clock());
+                let Some(site) = rounds.next_round_with(&weak).await else { return };
+                site.context.clock.note_reached(site.mailboxes.latest_peer_clock());
             }
         });
-        let (inner, mut rounds) =
-            (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(SEARCH_EVERY));
-        self.0.context.tasks.spawn("unread mail", async move {
+        let (weak, mut rounds) = (Arc::downgrade(self), self.context.tasks.background_loop(SEARCH_EVERY));
+        self.context.tasks.spawn("unread mail", async move {
             let mut searches = Searches::new();
-            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                cluster.0.context.clock.note_reached(cluster.0.links.mailboxes.latest_peer_clock());
-                rounds.unless_stopped(cluster.search_inboxes(&mut searches)).await;
+            while let Some(links) = rounds.next_round_with(&weak).await {
+                links.context.clock.note_reached(links.mailboxes.latest_peer_clock());
+                rounds.unless_stopped(links.search_inboxes(&mut searches)).await;
             }
         });
     }
 
     async fn search_inboxes(&self, searches: &mut Searches) {
-        let links = &self.0.links;
-        let peers = links.peers_with_inbox();
+        let peers = self.peers_with_inbox();
         searches.retain(|id, _| peers.contains_key(id));
-        links.mailboxes.state.lock().unsearched.retain(|id, _| peers.contains_key(id));
+        self.mailboxes.state.lock().unsearched.retain(|id, _| peers.contains_key(id));
         for (id, peer) in peers {
             let (mail, due) =
                 searches.entry(id.clone()).or_insert_with(|| (UnreadMail::default(), Instant::now()));
@@ -60,12 +57,13 @@ impl Cluster {
                 continue;
             }
             // The links of a peer report a mailbox that cannot be opened or read.
-            let Ok(mailboxes) = links.mailbox_peer(&id, &peer) else { continue };
+            let Ok(mailboxes) = self.mailbox_peer(&id, &peer) else { continue };
             *due = Instant::now() + mailboxes.settings.poll_every * POLLS_PER_SEARCH;
-            let reading = |tree: &TreeName| links.reading(&id, tree);
-            let own_trees: Vec<TreeName> = links.state.lock().trees.keys().cloned().collect();
-            let found = mail.search(&self.0.context.tasks, &mailboxes, self.id(), &own_trees, &reading).await;
-            let mut state = links.mailboxes.state.lock();
+            let reading = |tree: &TreeName| self.reading(&id, tree);
+            let own_trees: Vec<TreeName> = self.state.lock().trees.keys().cloned().collect();
+            let found =
+                mail.search(&self.context.tasks, &mailboxes, self.context.id(), &own_trees, &reading).await;
+            let mut state = self.mailboxes.state.lock();
             let obstacle = match found {
                 Ok(trees) => {
                     state.unread.insert(id.clone(), trees);
@@ -77,9 +75,7 @@ impl Cluster {
             state.unsearched.extend(obstacle.map(|reason| (id.clone(), reason)));
         }
     }
-}
 
-impl Links {
     /// Returns the peers that write to a mailbox of this site, including sealed ones.
     fn peers_with_inbox(&self) -> SmallMap<ClusterId, Peer> {
         let state = self.state.lock();
@@ -138,12 +134,9 @@ impl Links {
     }
 }
 
-/// The late bundles that receivers have kept, because they may be the only copy of their writes.
-pub(in crate::cluster) struct KeptBundles;
-
-impl FindingSource for KeptBundles {
-    fn list(&self, cluster: &Cluster) -> Vec<HealthProblem> {
-        let state = cluster.0.links.mailboxes.state.lock();
+impl FindingSource for Links {
+    fn list(&self) -> Vec<HealthProblem> {
+        let state = self.mailboxes.state.lock();
         let problems = state.receivers.iter().filter_map(|((peer, tree), receiver)| {
             let (kept, subject) =
                 (receiver.status().kept?.to_string(), ProblemSubject::of_tree(tree).peer(peer));
@@ -152,21 +145,21 @@ impl FindingSource for KeptBundles {
         problems.collect()
     }
 
-    fn accept<'a>(&'a self, cluster: &'a Cluster, problem: &'a HealthProblem) -> Accepting<'a> {
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
-            let (links, subject) = (&cluster.0.links, &problem.subject);
+            let subject = &problem.subject;
             let tree = TreeName::new(subject.tree.as_deref().unwrap_or_default())?;
             let peer = ClusterId::new(subject.peer.as_deref().unwrap_or_default())?;
-            let changing = links.changing.lock().await;
-            if self.list(cluster).iter().all(|current| current.id != problem.id) {
+            let changing = self.changing.lock().await;
+            if FindingSource::list(self).iter().all(|current| current.id != problem.id) {
                 return Ok(false);
             }
             // A running receiver would overwrite the stored decision.
-            links.end_shippers(&peer).await;
+            self.end_shippers(&peer).await;
             let dismissed =
-                tidewire_mailbox::dismiss_kept_bundles(links.context.meta.as_ref(), &tree, &peer).await;
+                tidewire_mailbox::dismiss_kept_bundles(self.context.meta.as_ref(), &tree, &peer).await;
             drop(changing);
-            links.connect().await.and(dismissed).map(|()| true)
+            self.connect().await.and(dismissed).map(|()| true)
         })
     }
 }

@@ -1,4 +1,4 @@
-//! [`Cluster::complete_return`]: asks all sites for their next steps, lets them take those, and judges the answers.
+//! Completes the return of a site: asks all sites for their next steps, lets them take those, and judges the answers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,13 +6,12 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{Saga, Tree};
 use tokio::time::{Instant, sleep};
 
 use super::exchange::OpenRequest;
 use super::messages::{Findings, Request, RequestKind, Wait};
-use crate::cluster::handle::Cluster;
-use crate::cluster::retirement::driver::RetirementDriver;
+use crate::cluster::retirement::driver::Retirements;
 use crate::retirement::{RetirementState, ReturnMode, ReturnSummary};
 
 /// How long a return may make no progress before the command calls it blocked.
@@ -47,41 +46,24 @@ impl Patience {
     }
 }
 
-impl Cluster {
-    /// Brings a paused, sealed or retired site back, and makes all sites recover the writes that only it had.
-    ///
-    /// The sites resume it, wait for its writes, append its rolled-back stream items, request the seeds that they need, and
-    /// settle their stale dead letters. They stop before a step that could discard data.
-    ///
-    /// One call starts the next steps and returns within seconds. Begin with [`ReturnMode::Begin`], and repeat the call with
-    /// [`ReturnMode::Continue`] while its state is `InProgress`. It is safe to start over at any time.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if the site is unknown, `Conflict` if this site is retired or the other one was retired again, and
-    /// `Unavailable` if the readmission cannot be stored or this site is stopping.
-    pub async fn complete_return(&self, id: &str, mode: ReturnMode) -> Result<ReturnSummary, Error> {
-        self.retirement().complete_return_boxed(id, mode).await
-    }
-}
-
-impl<'a> RetirementDriver<'a> {
+impl Retirements {
     #[inline(never)]
-    fn complete_return_boxed(
-        self,
+    pub(in crate::cluster) fn complete_return<'a>(
+        &'a self,
         id: &'a str,
         mode: ReturnMode,
     ) -> BoxFuture<'a, Result<ReturnSummary, Error>> {
         Box::pin(async move {
             let site = ClusterId::new(id)?;
             self.check_not_retired()?;
-            self.cluster.0.trees.check_all_intact("complete the return of a site from here")?;
-            let is_retired = self.state.table().is_retired(&site);
-            if !is_retired && site != *self.cluster.id() && !self.read_inbox().knows(&site) {
+            self.trees.check_all_intact("complete the return of a site from here")?;
+            let is_retired = self.table().is_retired(&site);
+            if !is_retired && site != *self.context.id() && !self.read_inbox().knows(&site) {
                 let message =
                     format!("this site knows no site {site}; `tidewire peers list` shows its peers");
                 return Err(Error::new(ErrorKind::NotFound, message));
             }
-            let mut patience = self.state.exchange.asking.lock().await;
+            let mut patience = self.exchange.asking.lock().await;
             if mode == ReturnMode::Begin {
                 *patience = Patience::default();
             }
@@ -89,7 +71,7 @@ impl<'a> RetirementDriver<'a> {
                 return self.readmit_for_return(&site, mode).await;
             }
             let kind = if mode == ReturnMode::DryRun { RequestKind::Plan } else { RequestKind::Check };
-            let (open, check) = (OpenRequest(self.cluster), self.new_request(kind, &site));
+            let (open, check) = (OpenRequest(self), self.new_request(kind, &site));
             let (mut findings, silent) = open.ask(&check, |tree| self.awaited_sites(tree)).await?;
             findings.waits.extend(silent.iter().map(|other| no_answer(other, &site)));
             findings.warnings.extend(findings.mailbox_peers.iter().map(|other| not_asked(other, &site)));
@@ -113,9 +95,9 @@ impl<'a> RetirementDriver<'a> {
     }
 
     /// Takes the first step for a retired site. The others depend on its writes, which no site accepts before this.
-    async fn readmit_for_return(self, site: &ClusterId, mode: ReturnMode) -> Result<ReturnSummary, Error> {
+    async fn readmit_for_return(&self, site: &ClusterId, mode: ReturnMode) -> Result<ReturnSummary, Error> {
         let mut findings = Findings::default();
-        if self.cluster.open_sagas().iter().any(|saga| saga.site == site.as_str()) {
+        if Saga::list(&self.trees.all()).iter().any(|saga| saga.site == site.as_str()) {
             findings.obstacles.push(format!(
                 "{site} has open sagas, which can only expire once it is readmitted; commit or abort them on its \
                  heir (see `tidewire sagas list`), or give them up with `tidewire peers resume {site}`"
@@ -124,7 +106,7 @@ impl<'a> RetirementDriver<'a> {
         findings.warnings.push(format!(
             "commits of sagas that only {site} had are added, although its heir may have repeated them"
         ));
-        findings.warnings.extend(self.cluster.0.homes.readmission_warning(site.as_str()));
+        findings.warnings.extend(self.homes.readmission_warning(site.as_str()));
         let state = match mode {
             ReturnMode::DryRun => {
                 findings.planned.push(format!("readmit {site} on all sites"));
@@ -141,7 +123,7 @@ impl<'a> RetirementDriver<'a> {
             }
             ReturnMode::Begin if !findings.obstacles.is_empty() => RetirementState::Blocked,
             ReturnMode::Begin => {
-                self.cluster.resume_peer(site.as_str()).await?;
+                self.resume_peer(site.as_str()).await?;
                 findings.done.push(format!("readmitted {site} on all sites"));
                 return Ok(ReturnSummary {
                     warnings: findings.warnings.clone(),
@@ -152,34 +134,34 @@ impl<'a> RetirementDriver<'a> {
         Ok(summary(state, findings))
     }
 
-    fn new_request(self, kind: RequestKind, site: &ClusterId) -> Request {
-        Request { id: self.cluster.0.context.random.next_u64() as u32, kind, site: site.to_string() }
+    fn new_request(&self, kind: RequestKind, site: &ClusterId) -> Request {
+        Request { id: self.context.random.next_u64() as u32, kind, site: site.to_string() }
     }
 
-    pub(super) fn has_paused_or_sealed(self, site: &ClusterId) -> bool {
-        self.cluster
-            .peers()
+    pub(super) fn has_paused_or_sealed(&self, site: &ClusterId) -> bool {
+        self.links
+            .members()
             .iter()
             .any(|member| member.id == site.as_str() && (member.paused || member.sealed))
     }
 
     /// Returns the sites that have a tree and can answer in time, including this one.
-    fn awaited_sites(self, tree: &Tree) -> BTreeSet<ClusterId> {
-        let late = self.cluster.0.homes.late_copies(self.cluster, tree);
+    fn awaited_sites(&self, tree: &Tree) -> BTreeSet<ClusterId> {
+        let late = self.homes.late_copies(tree);
         let is_linked =
-            |site: &ClusterId| late.iter().all(|(late, _)| late != site && late != self.cluster.id());
+            |site: &ClusterId| late.iter().all(|(late, _)| late != site && late != self.context.id());
         let others = tree.reports().sites().into_iter().map(|view| view.site).filter(is_linked);
-        others.filter(|site| !self.links.is_mailbox_peer(site)).chain([self.cluster.id().clone()]).collect()
+        others.filter(|site| !self.links.is_mailbox_peer(site)).chain([self.context.id().clone()]).collect()
     }
 
     /// Asks the heir of a retired site which of the inherited consumers, sinks and sources do not work there.
     pub(in crate::cluster::retirement) async fn ask_heir(
-        self,
+        &self,
         lost: &ClusterId,
         heir: &ClusterId,
     ) -> Result<Vec<String>, Error> {
-        let _one = self.state.exchange.asking.lock().await;
-        let (open, request) = (OpenRequest(self.cluster), self.new_request(RequestKind::InheritedWork, lost));
+        let _one = self.exchange.asking.lock().await;
+        let (open, request) = (OpenRequest(self), self.new_request(RequestKind::InheritedWork, lost));
         let awaited =
             |tree: &Tree| self.awaited_sites(tree).into_iter().filter(|site| site == heir).collect();
         let (mut findings, silent) = open.ask(&request, awaited).await?;

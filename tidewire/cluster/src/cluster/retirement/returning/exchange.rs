@@ -19,8 +19,8 @@ use super::messages::{
     encode,
 };
 use super::planning::{Planner, SiteState};
-use crate::cluster::handle::Cluster;
-use crate::cluster::retirement::driver::RetirementDriver;
+use crate::cluster::findings::ProblemReader;
+use crate::cluster::retirement::driver::Retirements;
 
 /// How long the sites have to answer. A report takes up to a second for each link.
 const ANSWER_TIME: Duration = Duration::from_secs(8);
@@ -61,13 +61,13 @@ struct Job {
 }
 
 /// Withdraws this site's request when it is dropped.
-pub(super) struct OpenRequest<'a>(pub(super) &'a Cluster);
+pub(super) struct OpenRequest<'a>(pub(super) &'a Retirements);
 
 impl OpenRequest<'_> {
     fn publish(&self, request: Option<&Request>) {
         let bytes = request.map_or_else(Bytes::new, encode);
-        self.0.trees().iter().for_each(|tree| attach(tree, REQUEST_ATTACHMENT, bytes.clone()));
-        let retirements = &self.0.0.retirements;
+        self.0.trees.all().iter().for_each(|tree| attach(tree, REQUEST_ATTACHMENT, bytes.clone()));
+        let retirements = self.0;
         *retirements.exchange.own.lock() = request.cloned();
         retirements.changed.set(());
     }
@@ -79,15 +79,15 @@ impl OpenRequest<'_> {
         request: &Request,
         awaited: impl Fn(&Tree) -> BTreeSet<ClusterId>,
     ) -> Result<(Findings, BTreeSet<ClusterId>), Error> {
-        let cluster = self.0;
-        let deadline = Instant::now() + cluster.0.links.timeout_for_all(ANSWER_TIME);
+        let retirements = self.0;
+        let deadline = Instant::now() + retirements.links.timeout_for_all(ANSWER_TIME);
         self.publish(Some(request));
         loop {
-            cluster.retirement().pause_command().await?;
+            retirements.pause_command().await?;
             let (mut all, mut silent) = (Findings::default(), BTreeSet::new());
-            for tree in cluster.trees() {
+            for tree in retirements.trees.all() {
                 for site in awaited(&tree) {
-                    match cluster.retirement().answer_of(&tree, &site, request) {
+                    match retirements.answer_of(&tree, &site, request) {
                         Some(findings) => all.merge(findings),
                         None => _ = silent.insert(site),
                     }
@@ -95,8 +95,7 @@ impl OpenRequest<'_> {
             }
             // The reports of a site behind another site's mailbox arrive too, but only with the next delivery.
             silent.retain(|site| {
-                !all.mailbox_peers.iter().any(|peer| peer == site.as_str())
-                    || cluster.retirement().dials(site)
+                !all.mailbox_peers.iter().any(|peer| peer == site.as_str()) || retirements.dials(site)
             });
             if silent.is_empty() || Instant::now() >= deadline {
                 return Ok((all, silent));
@@ -141,14 +140,14 @@ impl TreeWork {
     }
 }
 
-impl RetirementDriver<'_> {
-    fn dials(self, site: &ClusterId) -> bool {
+impl Retirements {
+    fn dials(&self, site: &ClusterId) -> bool {
         self.links.state.lock().roll.peer(site).is_ok_and(|peer| peer.send && peer.mailbox.is_none())
     }
 
-    fn answer_of(self, tree: &Tree, site: &ClusterId, request: &Request) -> Option<Findings> {
-        if site == self.cluster.id() {
-            let trees = self.state.exchange.trees.lock();
+    fn answer_of(&self, tree: &Tree, site: &ClusterId, request: &Request) -> Option<Findings> {
+        if site == self.context.id() {
+            let trees = self.exchange.trees.lock();
             let (answered, findings) = trees.get(&tree.identity().tree)?.requests.get(site)?;
             return findings.clone().filter(|_| answered == request);
         }
@@ -158,7 +157,7 @@ impl RetirementDriver<'_> {
     }
 
     /// Returns the open requests about a tree, each with whether its site is authorized.
-    fn requests_about(self, tree: &Tree) -> SmallMap<ClusterId, (Request, bool)> {
+    fn requests_about(&self, tree: &Tree) -> SmallMap<ClusterId, (Request, bool)> {
         let mut requests = SmallMap::new();
         for ReceivedReport { report, via } in tree.reports().received() {
             let Some(request) = decode::<Request>(&report, REQUEST_ATTACHMENT) else { continue };
@@ -168,17 +167,17 @@ impl RetirementDriver<'_> {
                 may_seed(&report.site) != Some(false) && via.iter().any(|peer| may_seed(peer) == Some(true));
             requests.insert(report.site.clone(), (request, is_authorized));
         }
-        let own = self.state.exchange.own.lock().clone();
-        requests.extend(own.map(|request| (self.cluster.id().clone(), (request, true))));
+        let own = self.exchange.own.lock().clone();
+        requests.extend(own.map(|request| (self.context.id().clone(), (request, true))));
         requests
     }
 
     /// Starts a task for each new request, and withdraws the answers to those that have ended.
-    pub(in crate::cluster::retirement) fn answer_requests(self) {
+    pub(in crate::cluster::retirement) fn answer_requests(self: &Arc<Self>, problems: &ProblemReader) {
         let mut jobs = Vec::new();
-        for tree in self.cluster.trees() {
+        for tree in self.trees.all() {
             let (requests, name) = (self.requests_about(&tree), &tree.identity().tree);
-            let mut trees = self.state.exchange.trees.lock();
+            let mut trees = self.exchange.trees.lock();
             if requests.is_empty() && trees.get(name).is_none_or(|work| work.requests.is_empty()) {
                 continue;
             }
@@ -194,19 +193,19 @@ impl RetirementDriver<'_> {
         if jobs.is_empty() {
             return;
         }
-        let state = Arc::new(SiteState::of(self.cluster));
+        let state = Arc::new(SiteState::of(self, problems()));
         for job in jobs {
-            let (cluster, state) = (self.cluster.clone(), state.clone());
-            self.cluster.0.context.tasks.spawn_until_stopped("return of a site", async move {
-                cluster.retirement().run_job(job, &state).await
+            let (retirements, state) = (self.clone(), state.clone());
+            self.context.tasks.spawn_until_stopped("return of a site", async move {
+                retirements.run_job(job, &state).await
             });
         }
     }
 
-    async fn run_job(self, job: Job, state: &SiteState) {
-        let (me, name) = (self.cluster.id(), &job.tree.identity().tree);
+    async fn run_job(&self, job: Job, state: &SiteState) {
+        let (me, name) = (self.context.id(), &job.tree.identity().tree);
         let planner = ClusterId::new(&job.request.site).ok().map(|site| Planner {
-            cluster: self.cluster,
+            retirements: self,
             state,
             tree: &job.tree,
             requester: &job.requester,
@@ -248,8 +247,8 @@ impl RetirementDriver<'_> {
         }
     }
 
-    pub(super) fn with_work<T>(self, tree: &TreeName, change: impl FnOnce(&mut TreeWork) -> T) -> T {
-        change(self.state.exchange.trees.lock().entry(tree.clone()).or_default())
+    pub(super) fn with_work<T>(&self, tree: &TreeName, change: impl FnOnce(&mut TreeWork) -> T) -> T {
+        change(self.exchange.trees.lock().entry(tree.clone()).or_default())
     }
 }
 

@@ -10,10 +10,11 @@ use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::tree::{ApplyTarget, LogView, Tree};
 
 use super::messages::{Findings, Wait};
-use crate::cluster::handle::Cluster;
+use crate::cluster::retirement::driver::Retirements;
 use crate::cluster::retirement::notice::Notice;
 use crate::cluster::retirement::obstacle::writes;
 use crate::cluster::retirement::survey::writes_of;
+use crate::cluster::trees::gauges::tree_letters_problem;
 use crate::config::Peer;
 use crate::status::{
     Direction, HealthProblem, Member, PeerState, PeerStatus, ProblemSeverity, problem_kinds,
@@ -60,17 +61,12 @@ pub(super) struct SiteState {
 }
 
 impl SiteState {
-    pub(super) fn of(cluster: &Cluster) -> Self {
+    pub(super) fn of(retirements: &Retirements, problems: Vec<HealthProblem>) -> Self {
         let reporters = |tree: &Tree| {
             tree.reports().received().iter().map(|received| received.report.site.clone()).collect()
         };
-        let reporters = cluster.trees().iter().map(reporters).collect();
-        Self {
-            problems: cluster.problems_by_tree(),
-            links: cluster.0.links.status(),
-            members: cluster.peers(),
-            reporters,
-        }
+        let reporters = retirements.trees.all().iter().map(reporters).collect();
+        Self { problems, links: retirements.links.status(), members: retirements.links.members(), reporters }
     }
 
     pub(super) fn mailbox_peers(&self, tree: &TreeName) -> Vec<String> {
@@ -107,7 +103,7 @@ pub(super) enum Step {
 
 /// Examines one tree for one request.
 pub(super) struct Planner<'a> {
-    pub(super) cluster: &'a Cluster,
+    pub(super) retirements: &'a Retirements,
     pub(super) state: &'a SiteState,
     pub(super) tree: &'a Tree,
     pub(super) requester: &'a ClusterId,
@@ -123,14 +119,14 @@ impl Planner<'_> {
         self.check_other_trees(&mut findings);
         findings.planned = steps.iter().map(|step| self.describe(step)).collect();
         if steps.is_empty() && findings.waits.is_empty() {
-            self.cluster.retirement().with_work(&self.tree.identity().tree, |work| work.reseeds = 0);
+            self.retirements.with_work(&self.tree.identity().tree, |work| work.reseeds = 0);
         }
         (steps, findings)
     }
 
     /// Warns if this site shares a tree with the returning one that the request does not cover.
     fn check_other_trees(&self, findings: &mut Findings) {
-        let (me, Self { site, requester, .. }) = (self.cluster.id(), self);
+        let (me, Self { site, requester, .. }) = (self.retirements.context.id(), self);
         let is_uncovered =
             |others: &BTreeSet<ClusterId>| others.contains(site) && !others.contains(*requester);
         if *requester != me && self.state.reporters.iter().any(is_uncovered) {
@@ -141,7 +137,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn describe(&self, step: &Step) -> String {
-        let (me, name) = (self.cluster.id(), &self.tree.identity().tree);
+        let (me, name) = (self.retirements.context.id(), &self.tree.identity().tree);
         match step {
             Step::Resume => format!("{me}: resume {}", self.site),
             Step::Reseed(giver) | Step::ReseedOverflow(giver) => {
@@ -158,8 +154,8 @@ impl Planner<'_> {
     }
 
     async fn find_steps(&self, findings: &mut Findings) -> Vec<Step> {
-        let (me, site, name) = (self.cluster.id(), &self.site, &self.tree.identity().tree);
-        if site != me && self.cluster.0.retirements.table().is_retired(site) {
+        let (me, site, name) = (self.retirements.context.id(), &self.site, &self.tree.identity().tree);
+        if site != me && self.retirements.table().is_retired(site) {
             let advice = format!("run `tidewire peers resume {site}` on {me}");
             findings.waits.push(Wait::new(format!("{me} has not readmitted {site}"), advice));
             return Vec::new();
@@ -174,15 +170,15 @@ impl Planner<'_> {
             ));
             return Vec::new();
         }
-        let late = self.cluster.0.homes.late_copies(self.cluster, self.tree);
+        let late = self.retirements.homes.late_copies(self.tree);
         if !late.is_empty() {
             // The refusal may be from before a rejoin.
-            self.cluster.0.links.greet_again(name);
+            self.retirements.links.greet_again(name);
             findings.late_copies.extend(late.into_iter().map(|(_, remedy)| remedy));
             return Vec::new();
         }
         let giver = self.sort_problems(findings);
-        if let Some((giver, bytes)) = self.cluster.0.links.seed_of(name) {
+        if let Some((giver, bytes)) = self.retirements.links.seed_of(name) {
             let text = format!("{me} has received {bytes} bytes of a snapshot of tree {name} from {giver}");
             findings.waits.push(Wait::active(text));
             return Vec::new();
@@ -247,14 +243,14 @@ impl Planner<'_> {
 
     /// A pause or a seal applies to all trees, so lifting it takes the same rights as a readmission.
     fn may_resume(&self) -> bool {
-        let (me, notice) = (self.cluster.id(), Notice::readmission(1, self.requester, &self.site));
-        self.requester == me
-            || self.cluster.retirement().read_inbox().is_authorized(me, &notice, &[self.requester])
+        let (me, notice) =
+            (self.retirements.context.id(), Notice::readmission(1, self.requester, &self.site));
+        self.requester == me || self.retirements.read_inbox().is_authorized(me, &notice, &[self.requester])
     }
 
     /// Adds the health problems of the tree to `findings`. Returns the peer from which one of them asks for a seed.
     fn sort_problems(&self, findings: &mut Findings) -> Option<ClusterId> {
-        let (me, name, mut giver) = (self.cluster.id(), self.tree.identity().tree.as_str(), None);
+        let (me, name, mut giver) = (self.retirements.context.id(), self.tree.identity().tree.as_str(), None);
         for problem in &self.state.problems {
             let tree = problem.subject.tree.as_deref();
             if problem.is(problem_kinds::TREE_DAMAGED) {
@@ -280,7 +276,7 @@ impl Planner<'_> {
 
     /// Waits until the links between the returning site and the others work, and their writes have arrived.
     fn check_links(&self, findings: &mut Findings) {
-        let (me, name) = (self.cluster.id(), &self.tree.identity().tree);
+        let (me, name) = (self.retirements.context.id(), &self.tree.identity().tree);
         let is_involved = |other: &str| *me == self.site || other == self.site.as_str();
         let links =
             self.state.links.iter().filter(|link| link.tree == name.as_str() && link.mailbox.is_none());
@@ -320,7 +316,7 @@ impl Planner<'_> {
         loop {
             let (found, next) = self.tree.stream_admin().find_rolled_back(after.as_deref(), EPOCHS_AT_ONCE);
             for path in found {
-                if self.cluster.undismissed_items(self.tree, &path).await.is_some() {
+                if self.retirements.rolled_back.undismissed_items(self.tree, &path).await.is_some() {
                     paths.insert(path);
                 }
             }
@@ -334,12 +330,13 @@ impl Planner<'_> {
 
     /// Plans the recovery of the stale dead letters of one origin. Other dead letters have a cause that needs an operator.
     fn plan_letters(&self, findings: &mut Findings) -> Option<Step> {
-        let (me, name) = (self.cluster.id(), &self.tree.identity().tree);
+        let (me, name) = (self.retirements.context.id(), &self.tree.identity().tree);
         let (mut letters, reaped) = (self.tree.dead_letters(), self.tree.progress().reaped);
         letters.retain(|letter| Tree::stream_of_letter(letter).is_none());
         let is_stale = |letter: &Letter| letter.hlc <= reaped && letter.parsed().next().is_some();
         let Some(origin) = letters.iter().find(|letter| is_stale(letter)).map(|letter| letter.origin) else {
-            let problem = self.cluster.tree_letters_problem(self.tree).filter(|_| !letters.is_empty());
+            let problem =
+                tree_letters_problem(&self.retirements.context, self.tree).filter(|_| !letters.is_empty());
             findings.obstacles.extend(problem.map(|problem| format!("{me}: {problem}")));
             return None;
         };
@@ -369,7 +366,7 @@ impl Planner<'_> {
 
     /// Describes the consumers, sinks and sources that this site has inherited and that do not work here.
     pub(super) fn inherited_problems(&self) -> Vec<String> {
-        let (table, name) = (self.cluster.0.retirements.table(), self.tree.identity().tree.as_str());
+        let (table, name) = (self.retirements.table(), self.tree.identity().tree.as_str());
         let Some(estate) = table.retirement(&self.site).and_then(|record| record.estates.get(name)) else {
             return Vec::new();
         };
@@ -388,6 +385,6 @@ impl Planner<'_> {
                     .any(|(item, list)| item.as_ref().is_some_and(|item| list.names.contains(item)))
         };
         let problems = self.state.problems.iter().filter(is_inherited);
-        problems.map(|problem| format!("on the heir {}: {problem}", self.cluster.id())).collect()
+        problems.map(|problem| format!("on the heir {}: {problem}", self.retirements.context.id())).collect()
     }
 }

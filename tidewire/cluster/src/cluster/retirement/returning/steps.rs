@@ -31,7 +31,7 @@ enum Outcome {
 impl Planner<'_> {
     /// Takes the next steps, and returns their outcome.
     pub(super) async fn take_steps(&self) -> Findings {
-        let (me, mut outcome) = (self.cluster.id(), Findings::default());
+        let (me, mut outcome) = (self.retirements.context.id(), Findings::default());
         for step in self.plan().await.0 {
             let taken = match &step {
                 Step::Resume => self.resume().await,
@@ -59,13 +59,12 @@ impl Planner<'_> {
     }
 
     async fn resume(&self) -> Result<Outcome, Error> {
-        let (cluster, site) = (self.cluster, &self.site);
-        let _one = cluster.0.retirements.exchange.resuming.lock().await;
-        if !cluster.retirement().has_paused_or_sealed(site) || cluster.0.retirements.table().is_retired(site)
-        {
+        let (retirements, site) = (self.retirements, &self.site);
+        let _one = retirements.exchange.resuming.lock().await;
+        if !retirements.has_paused_or_sealed(site) || retirements.table().is_retired(site) {
             return Ok(Outcome::Unneeded);
         }
-        cluster.resume_peer(site.as_str()).await?;
+        retirements.resume_peer(site.as_str()).await?;
         Ok(Outcome::Done(format!("resumed {site}")))
     }
 
@@ -74,15 +73,15 @@ impl Planner<'_> {
         if self.tree.seed_wish().is_some() {
             return Ok(Outcome::Unneeded);
         }
-        let earlier = self.cluster.retirement().with_work(name, |work| std::mem::take(&mut work.reseeds));
+        let earlier = self.retirements.with_work(name, |work| std::mem::take(&mut work.reseeds));
         if earlier >= MAX_RESEEDS {
             return Ok(Outcome::Refused(format!(
                 "tree {name} still lacks writes after {earlier} seeds; see `tidewire verify {name} --peer {giver}`"
             )));
         }
-        self.cluster.retirement().with_work(name, |work| work.reseeds = earlier);
-        self.cluster.reseed(giver.as_str(), Some(name.as_str())).await?;
-        self.cluster.retirement().with_work(name, |work| work.reseeds += 1);
+        self.retirements.with_work(name, |work| work.reseeds = earlier);
+        self.retirements.repairs.reseed(giver.as_str(), Some(name.as_str())).await?;
+        self.retirements.with_work(name, |work| work.reseeds += 1);
         Ok(Outcome::Done(format!("requested a snapshot of tree {name} from {giver}")))
     }
 
@@ -97,7 +96,7 @@ impl Planner<'_> {
         let mut missing = MissingDeletes::between(&found.here, &found.there, reaped);
         if self.is_older_copy() {
             missing = missing.on_older_copy(
-                self.cluster.id().tag(),
+                self.retirements.context.id().tag(),
                 ApplyTarget::progress(self.tree).reaped,
                 reaped,
             );

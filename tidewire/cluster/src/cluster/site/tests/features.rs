@@ -126,12 +126,12 @@ async fn a_seed_and_a_retirement_survive_a_takeover() {
     put(&us, "seeded").await;
     eventually(30, || has(&a, "seeded")).await;
     a.reseed("us", None).await.expect("a seed is requested");
-    assert!(!a.repairs().seeding().is_empty());
-    eventually(60, || a.repairs().seeding().is_empty()).await;
+    assert!(!a.0.repairs.seeding().is_empty());
+    eventually(60, || a.0.repairs.seeding().is_empty()).await;
     us.abort().await;
 
     let b = crash(&rig, a, with_peer(config("b"), "us")).await;
-    assert!(has(&b, "seeded") && b.repairs().seeding().is_empty(), "the request for the seed is fulfilled");
+    assert!(has(&b, "seeded") && b.0.repairs.seeding().is_empty(), "the request for the seed is fulfilled");
     sleep(Duration::from_secs(60)).await;
     within(120, b.retire_peers(&["us"], &RetireOptions::default())).await.expect("retired");
     let c = crash(&rig, b, with_peer(config("c"), "us")).await;

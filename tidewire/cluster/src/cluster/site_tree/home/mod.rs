@@ -5,13 +5,12 @@ pub(in crate::cluster) mod starts;
 pub(in crate::cluster) mod takeovers;
 pub(in crate::cluster) mod wait;
 
-
-use tokio::time::Instant;
+use parking_lot::Mutex;
+use tidewire_core::error::Error;
 use tidewire_core::id::Hlc;
 use tidewire_core::logging::RetryLog;
-use tidewire_core::error::Error;
-use parking_lot::Mutex;
 use tidewire_core::tree::Tree;
+use tokio::time::Instant;
 
 use self::messages::{HomeTerm, SiteTime, StoredHome};
 use self::wait::HomeWait;
@@ -58,5 +57,4 @@ impl HomeKeeper {
     pub(in crate::cluster) fn stored(&self) -> StoredHome {
         self.state.lock().stored.clone()
     }
-
 }

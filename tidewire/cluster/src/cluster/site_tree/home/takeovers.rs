@@ -4,11 +4,11 @@
 //! own. A former home therefore hears of the takeover from any site that has the heir's later writes.
 
 use prost::Message;
-use xxhash_rust::xxh3::xxh3_64;
 use tidewire_core::tree::Tree;
+use xxhash_rust::xxh3::xxh3_64;
 
-use super::starts::{offered_bytes, version};
 use super::messages::SiteTime;
+use super::starts::{offered_bytes, version};
 
 /// The number of takeovers that are remembered. The list must fit into a Hello.
 const MAX_TAKEOVERS: usize = 64;
@@ -87,4 +87,3 @@ impl Takeovers {
         self.list.iter().any(|it| (it.at.origin, it.last_write.origin) == reversed && it.at > takeover.at)
     }
 }
-

@@ -1,19 +1,15 @@
 //! Tracks named change readers, and expires those that have been inactive for too long.
 
-#[cfg(feature = "server")]
-mod commands;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tidewire_core::cursors::{ReaderInfo, Readers, Registry, consumer_of_reader};
+use tidewire_core::cursors::{Readers, Registry, consumer_of_reader};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ReaderName;
 use tidewire_core::tree::Tree;
 
 use super::gc::LogRetention;
-use crate::cluster::handle::Cluster;
 use crate::cluster::log_maintenance::release;
 use crate::metrics::TreeSeries;
 
@@ -44,40 +40,19 @@ impl ReaderExpiry {
     }
 }
 
-impl Cluster {
-    /// Returns all named readers, each with the name of its tree.
-    pub fn readers(&self) -> Vec<(String, ReaderInfo)> {
-        let of = |tree: &Tree| {
-            let name = tree.identity().tree.to_string();
-            tree.named_readers().into_iter().map(move |reader| (name.clone(), reader)).collect::<Vec<_>>()
-        };
-        self.trees().iter().flat_map(of).collect()
-    }
-
-    /// Removes a named reader and stops retaining the log for it. Returns the number of log bytes that were retained
-    /// only for this reader.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no such reader.
-    pub async fn remove_reader(&self, tree: &str, name: &str) -> Result<u64, Error> {
-        self.retention().remove_reader_boxed(tree, name).await
-    }
-}
-
-impl<'a> LogRetention<'a> {
+impl LogRetention {
     /// Retains a tree's log for its named readers, and expires those that are idle for too long.
-    pub(in crate::cluster) async fn keep_readers(self, tree: &Tree) -> Result<(), Error> {
+    pub(in crate::cluster) async fn keep_readers(&self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.clone();
-        let cursors = self.cluster.0.trees.cursors(&name)?;
-        let readers =
-            Arc::new(Readers::open(self.cluster.0.context.meta.clone(), &name, cursors.clone()).await?);
+        let cursors = self.trees.cursors(&name)?;
+        let readers = Arc::new(Readers::open(self.context.meta.clone(), &name, cursors.clone()).await?);
         // The readers of the real site cannot reach an isolated one, so they must not expire there.
-        if !tree.know_readers(&readers) || self.cluster.0.context.is_isolated {
+        if !tree.know_readers(&readers) || self.context.is_isolated {
             return Ok(());
         }
-        let ended = TreeSeries::new(&self.cluster.0.context.metrics, [name.as_str()]).readers_fell_off;
+        let ended = TreeSeries::new(&self.context.metrics, [name.as_str()]).readers_fell_off;
         let keeper =
-            ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.cluster.0.trees.collecting(tree) };
+            ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.trees.collecting(tree) };
         let stop = tree.tasks().stop_token();
         tree.tasks().spawn(format!("readers of {name}"), async move {
             loop {
@@ -107,17 +82,19 @@ impl<'a> LogRetention<'a> {
     }
 
     #[inline(never)]
-    fn remove_reader_boxed(self, tree: &'a str, name: &'a str) -> BoxFuture<'a, Result<u64, Error>> {
+    pub(in crate::cluster) fn remove_reader<'a>(
+        &'a self,
+        tree: &'a str,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<u64, Error>> {
         Box::pin(async move {
             let name = ReaderName::new(name)?;
             let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
-            let tree = self.cluster.find_tree(tree).ok_or_else(nothing)?;
-            let cursors = self.cluster.0.trees.cursors(&tree.identity().tree)?;
-            let collecting = self.cluster.0.trees.collecting(&tree);
+            let tree = self.trees.find(tree).ok_or_else(nothing)?;
+            let cursors = self.trees.cursors(&tree.identity().tree)?;
+            let collecting = self.trees.collecting(&tree);
             let keeper = ReaderExpiry { readers: tree.readers()?, tree, cursors, collecting };
-            self.cluster
-                .0
-                .context
+            self.context
                 .tasks
                 .finish(format!("removing reader {name}"), async move { keeper.forget(&name).await })
                 .await

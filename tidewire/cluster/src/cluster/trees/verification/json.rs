@@ -15,12 +15,12 @@ use crate::admin::maintenance::{
 };
 use crate::record_text::version_text;
 
-impl Repairs<'_> {
+impl Repairs {
     /// Compares a tree with a peer's copy.
-    pub(crate) async fn verify_by_command(self, tree: &str, peer: &str) -> Result<TreeComparison, Error> {
+    pub(crate) async fn verify_by_command(&self, tree: &str, peer: &str) -> Result<TreeComparison, Error> {
         let there_is_none =
-            || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.cluster.id()));
-        let open = self.cluster.find_tree(tree).ok_or_else(there_is_none)?;
+            || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.context.id()));
+        let open = self.trees.find(tree).ok_or_else(there_is_none)?;
         let comparison = open.comparisons().verify_in_detail(peer).await?;
         let found = &comparison.verified;
         self.comparisons.record(tree, peer, found.differences.len(), super::uncompared(found));
@@ -36,19 +36,19 @@ impl Repairs<'_> {
 
     /// Repairs a tree with a peer's data.
     pub(crate) async fn repair_by_command(
-        self,
+        &self,
         tree: &str,
         peer: &str,
         options: &RepairOptions,
     ) -> Result<TreeRepair, Error> {
-        let open = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.0.trees.no_tree(tree))?;
-        let report = self.cluster.repair(tree, peer, options).await?;
+        let open = self.trees.find(tree).ok_or_else(|| self.trees.no_tree(tree))?;
+        let report = self.repair(tree, peer, options).await?;
         let with_outcome = |key: &KeyRepair| KeyOutcome {
             found: shown_key(&open, &key.found, key.outcome == RepairOutcome::Refused),
             outcome: key.outcome.name().to_owned(),
         };
         Ok(TreeRepair {
-            site: self.cluster.id().to_string(),
+            site: self.context.id().to_string(),
             tree: tree.to_owned(),
             peer: peer.to_owned(),
             dry_run: report.dry_run,

@@ -1,4 +1,4 @@
-//! [`Cluster::repair`]: repairs a tree with the data of a peer that has the right to provide it.
+//! Repairs a tree with the data of a peer that has the right to provide it.
 
 use std::collections::BTreeSet;
 
@@ -8,56 +8,18 @@ use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::tree::{RepairOptions, RepairOutcome, RepairReport, Tree};
 
 use super::Repairs;
-use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 
-impl Cluster {
-    /// Compares a tree with a peer's copy, and repairs the keys that are wrong on this site.
-    ///
-    /// Both sites keep accepting writes. A repaired key gets the origin and version of the original write, so any newer
-    /// write wins. The peer is never changed, and the report lists the keys that need a repair there. Sinks and change
-    /// readers receive the repaired keys as snapshot rows.
-    ///
-    /// All keys are repaired together or not at all, even if the site crashes or the future is dropped.
-    ///
-    /// # Errors
-    /// - Any error of [`Tree::verify`].
-    /// - `Refused` if this site does not accept the peer's writes to the tree, or the writes that it forwards.
-    /// - `Conflict` if more than 1,000 keys would change and [`force`](RepairOptions::force) is not set.
-    /// - `Unavailable` if memory is full, the tree accepts no writes, or the snapshot cannot be written.
-    ///
-    /// # Examples
-    ///
-    /// ```no_run
-    /// # extern crate tidewire_cluster as tidewire;
-    /// use tidewire::{Cluster, Error, RepairOptions, RepairOutcome};
-    ///
-    /// # async fn example(cluster: &Cluster) -> Result<(), Error> {
-    /// let report = cluster.repair("orders", "us-east", &RepairOptions::default()).await?;
-    /// println!("{} repaired, {} still differ", report.count(RepairOutcome::Repaired), report.remaining());
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub async fn repair(
-        &self,
-        tree: &str,
-        peer: &str,
-        options: &RepairOptions,
-    ) -> Result<RepairReport, Error> {
-        self.repairs().repair_boxed(tree, peer, options).await
-    }
-}
-
-impl<'a> Repairs<'a> {
+impl Repairs {
     #[inline(never)]
-    fn repair_boxed(
-        self,
+    pub(in crate::cluster) fn repair<'a>(
+        &'a self,
         tree: &'a str,
         peer: &'a str,
         options: &'a RepairOptions,
     ) -> BoxFuture<'a, Result<RepairReport, Error>> {
         Box::pin(async move {
-            let open: Tree = self.cluster.find_tree(tree).ok_or_else(|| self.cluster.0.trees.no_tree(tree))?;
+            let open: Tree = self.trees.find(tree).ok_or_else(|| self.trees.no_tree(tree))?;
             let name = &open.identity().tree;
             let replica = self.links.replica(peer, name)?;
             let barred = self.links.check_repair_source(replica.site(), name)?;

@@ -19,7 +19,6 @@ use tidewire_core::tree::Tree;
 use tokio::time::{Instant, sleep};
 
 use super::Repairs;
-use crate::cluster::handle::Cluster;
 use crate::metrics::ComparisonSeries;
 use crate::status::causes::links as causes;
 use crate::status::{ComparisonStatus, Facts, HealthProblem, ProblemSubject};
@@ -209,12 +208,12 @@ fn first_daily_delay(site: &str, pair: &TreeAndPeer) -> Duration {
     FIRST_DAILY_DELAY + Duration::from_secs(hash % (DAY.as_secs() - FIRST_DAILY_DELAY.as_secs()))
 }
 
-impl Repairs<'_> {
+impl Repairs {
     /// Durably requests a comparison of each of `trees` with its peers, which starts a minute after any pending seed.
     ///
     /// # Errors
     /// Returns `Unavailable` if the request cannot be stored.
-    pub(in crate::cluster) async fn request_comparisons(self, trees: &[Tree]) -> Result<(), Error> {
+    pub(in crate::cluster) async fn request_comparisons(&self, trees: &[Tree]) -> Result<(), Error> {
         let mut names: BTreeSet<String> = trees.iter().map(|tree| tree.identity().tree.to_string()).collect();
         names.retain(|name| self.verify_every(name).is_none());
         if names.is_empty() {
@@ -222,7 +221,7 @@ impl Repairs<'_> {
         }
         let _one = self.comparisons.storing.lock().await;
         let requests = names.iter().map(|name| MetaChange::put(keys::COMPARISON_REQUEST.of(name), ""));
-        self.cluster.0.context.meta.commit(requests.collect()).await?;
+        self.context.meta.commit(requests.collect()).await?;
         // An earlier result says nothing about this event.
         for (_, schedule) in
             self.comparisons.schedules.lock().iter_mut().filter(|(pair, _)| names.contains(&pair.0))
@@ -235,16 +234,16 @@ impl Repairs<'_> {
     }
 
     /// Reads the requests that earlier runs have stored.
-    async fn recall_requests(self) -> Result<(), Error> {
-        let requests = self.cluster.0.context.meta.list(keys::COMPARISON_REQUEST.prefix()).await?;
+    async fn recall_requests(&self) -> Result<(), Error> {
+        let requests = self.context.meta.list(keys::COMPARISON_REQUEST.prefix()).await?;
         let names = requests.iter().map(|(key, _)| key[keys::COMPARISON_REQUEST.prefix().len()..].to_owned());
         self.comparisons.requested.lock().extend(names);
         Ok(())
     }
 
     /// Removes the requests of the trees that have agreed with all their peers.
-    async fn finish_requests(self) {
-        let comparisons = self.comparisons;
+    async fn finish_requests(&self) {
+        let comparisons = &self.comparisons;
         let _one = comparisons.storing.lock().await;
         let mut finished = comparisons.requested.lock().clone();
         finished.retain(|name| {
@@ -255,8 +254,6 @@ impl Repairs<'_> {
         for name in finished {
             // After a failure, the next tick tries again.
             if self
-                .cluster
-                .0
                 .context
                 .meta
                 .commit(vec![MetaChange::delete(keys::COMPARISON_REQUEST.of(&name))])
@@ -270,7 +267,7 @@ impl Repairs<'_> {
 
     /// Reads or chooses the due time of each new daily comparison, and stores the next one after a result without
     /// differences. Any other outcome leaves the comparison due, so it is repeated soon after a restart.
-    async fn store_due_times(self) -> Result<(), Error> {
+    async fn store_due_times(&self) -> Result<(), Error> {
         let changed = |(pair, schedule): (&TreeAndPeer, &Schedule)| {
             let next = schedule.is_settled().then(|| schedule.due_at());
             let is_current = schedule.stored_due.is_some() && (next.is_none() || next == schedule.stored_due);
@@ -278,7 +275,7 @@ impl Repairs<'_> {
         };
         let changed: Vec<_> = self.comparisons.schedules.lock().iter().filter_map(changed).collect();
         let (meta, now, now_ms) =
-            (self.cluster.0.context.meta.clone(), Instant::now(), self.cluster.0.context.clock.wall_millis());
+            (self.context.meta.clone(), Instant::now(), self.context.clock.wall_millis());
         let (mut puts, mut due_times) = (Vec::new(), Vec::new());
         for (pair, next) in changed {
             let key = keys::COMPARISON_DUE.of_pair(&pair.0, &pair.1);
@@ -289,7 +286,7 @@ impl Repairs<'_> {
             let due = if let Some(left) = left.filter(|left| *left <= DAY) {
                 now + left
             } else {
-                let due = next.unwrap_or_else(|| now + first_daily_delay(self.cluster.id().as_str(), &pair));
+                let due = next.unwrap_or_else(|| now + first_daily_delay(self.context.id().as_str(), &pair));
                 let due_ms = u128::from(now_ms) + due.saturating_duration_since(now).as_millis();
                 puts.push(MetaChange::put(key, due_ms.to_string()));
                 due
@@ -308,30 +305,30 @@ impl Repairs<'_> {
     }
 
     /// Returns the `verify_every` of a tree, if it is set. Zero turns requested comparisons off too.
-    fn verify_every(self, tree: &str) -> Option<Duration> {
-        let config = self.cluster.0.context.config();
+    fn verify_every(&self, tree: &str) -> Option<Duration> {
+        let config = self.context.config();
         Some(config.trees.iter().find(|settings| settings.name == tree)?.verify_every?.get())
     }
 
     /// Starts the task that runs the scheduled comparisons, one at a time.
-    pub(in crate::cluster) fn start_scheduled_comparisons(self) {
-        let inner = Arc::downgrade(&self.cluster.0);
+    pub(in crate::cluster) fn start_scheduled_comparisons(self: &Arc<Self>) {
+        let weak = Arc::downgrade(self);
         let comparing = async move {
             let mut is_recalled = false;
             loop {
                 sleep(TICK).await;
-                while let Some(cluster) = inner.upgrade().map(Cluster) {
-                    is_recalled = is_recalled || cluster.repairs().recall_requests().await.is_ok();
-                    cluster.repairs().update_schedules();
-                    cluster.repairs().finish_requests().await;
-                    if let Err(error) = cluster.repairs().store_due_times().await {
+                while let Some(repairs) = weak.upgrade() {
+                    is_recalled = is_recalled || repairs.recall_requests().await.is_ok();
+                    repairs.update_schedules();
+                    repairs.finish_requests().await;
+                    if let Err(error) = repairs.store_due_times().await {
                         tracing::debug!(%error, "cannot store when comparisons are due; the next tick tries again");
                     }
-                    let Some(((name, peer), occasion)) = cluster.0.comparisons.next_due() else { break };
-                    let Some(tree) = cluster.find_tree(&name) else { break };
+                    let Some(((name, peer), occasion)) = repairs.comparisons.next_due() else { break };
+                    let Some(tree) = repairs.trees.find(&name) else { break };
                     // A comparison takes a while, and must not keep a dropped cluster alive.
-                    let comparisons = cluster.0.comparisons.clone();
-                    drop(cluster);
+                    let comparisons = repairs.comparisons.clone();
+                    drop(repairs);
                     match tree.comparisons().verify_in_detail(&peer).await {
                         Ok(comparison) => {
                             // Sites that accept the writes of different origins are meant to differ.
@@ -350,21 +347,20 @@ impl Repairs<'_> {
                             comparisons.record_result(&name, &peer, differences, super::uncompared(&found));
                         }
                         Err(error) => {
-                            let is_absent = inner.upgrade().is_some_and(|site| site.links.is_absent(&peer));
+                            let is_absent = weak.upgrade().is_some_and(|site| site.links.is_absent(&peer));
                             comparisons.record_failure(&name, &peer, error.to_string(), is_absent);
                         }
                     }
                 }
             }
         };
-        self.cluster.0.context.tasks.spawn_until_stopped("scheduled comparisons", comparing);
+        self.context.tasks.spawn_until_stopped("scheduled comparisons", comparing);
     }
 
     /// Schedules each open tree with each peer that exchanges it in both directions. A peer that is reached through a
     /// mailbox cannot answer a comparison.
-    fn update_schedules(self) {
-        let (config, requested) =
-            (self.cluster.0.context.config(), self.comparisons.requested.lock().clone());
+    fn update_schedules(&self) {
+        let (config, requested) = (self.context.config(), self.comparisons.requested.lock().clone());
         let configured: SmallMap<&str, Duration> = config
             .trees
             .iter()
@@ -379,7 +375,7 @@ impl Repairs<'_> {
             comparable.map(|(id, name)| (name.to_string(), id.to_string())).collect();
         drop(state);
         let occasion = |name: &str| {
-            let tree = self.cluster.find_tree(name)?;
+            let tree = self.trees.find(name)?;
             match configured.get(name) {
                 Some(interval) => (!interval.is_zero()).then_some(Occasion::Configured(*interval)),
                 None if requested.contains(name) => tree.seed_wish().is_none().then_some(Occasion::Requested),
@@ -388,18 +384,18 @@ impl Repairs<'_> {
         };
         let occasions =
             pairs.into_iter().filter_map(|pair| occasion(&pair.0).map(|occasion| (pair, occasion)));
-        self.comparisons.update(occasions.collect(), &self.cluster.0.context.metrics);
+        self.comparisons.update(occasions.collect(), &self.context.metrics);
     }
 
     /// Updates the gauges of the scheduled comparisons.
-    pub(in crate::cluster) fn show_comparisons(self) {
+    pub(in crate::cluster) fn show_comparisons(&self) {
         self.update_schedules();
-        self.comparisons.show(&self.cluster.0.context.metrics);
+        self.comparisons.show(&self.context.metrics);
     }
 
     /// Returns a health problem for each tree and peer whose last comparison found differences, or whose comparisons
     /// keep failing.
-    pub(in crate::cluster) fn comparison_problems(self) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn comparison_problems(&self) -> Vec<HealthProblem> {
         self.update_schedules();
         let schedules = self.comparisons.schedules.lock();
         let differing = schedules.iter().filter(|(_, schedule)| schedule.differences > 0);

@@ -4,7 +4,7 @@ use tidewire_core::cross_tree::CommittedBatch;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::Batch;
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 
 impl Cluster {
     /// Commits a batch in several trees atomically, if the conditions of all its parts hold. Each part is the name of

@@ -14,8 +14,8 @@ use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::ShipError;
 use tokio::time::{Instant, sleep};
 
+use super::FirstCatchUp;
 use super::completeness::{Completeness, Origin, Sender, TreeFacts, Verdict};
-use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::config::Dial;
 
@@ -25,7 +25,7 @@ const WHILE_CLOSED: Duration = Duration::from_millis(50);
 const WHILE_AWAITING: Duration = Duration::from_secs(1);
 
 /// The trees whose gates may still close.
-pub(in crate::cluster::peers) struct NewTrees {
+pub(super) struct NewTrees {
     state: Mutex<NewTreesState>,
     /// Signalled when a peer has connected.
     links: Arc<Latest<()>>,
@@ -57,12 +57,12 @@ fn is_empty(tree: &Tree) -> bool {
     LogView::standing(tree).progress.watermarks.iter().all(|(_, marks)| marks.covered() == 0)
 }
 
-impl Cluster {
+impl FirstCatchUp {
     /// Reads which trees are incomplete. Must run before they are enrolled.
     pub(in crate::cluster) async fn recall_new_trees(&self, is_site_invited: bool) -> Result<(), Error> {
-        let stored = self.0.context.meta.list(keys::INCOMPLETE.prefix()).await?;
+        let stored = self.context.meta.list(keys::INCOMPLETE.prefix()).await?;
         let names = stored.iter().filter_map(|(key, _)| key.strip_prefix(keys::INCOMPLETE.prefix()));
-        let mut state = self.0.links.new_trees.state.lock();
+        let mut state = self.new_trees.state.lock();
         state.stored = names.filter_map(|name| TreeName::new(name).ok()).collect();
         state.is_site_invited = is_site_invited;
         Ok(())
@@ -76,34 +76,34 @@ impl Cluster {
             completeness: None,
             verdict: Verdict::Open,
         };
-        self.0.links.new_trees.state.lock().trees.entry(tree.identity().tree.clone()).or_insert(new);
+        self.new_trees.state.lock().trees.entry(tree.identity().tree.clone()).or_insert(new);
     }
 
     /// Forgets a tree that was deleted together with its metadata.
     pub(in crate::cluster) fn forget_new_tree(&self, name: &str) {
-        let mut state = self.0.links.new_trees.state.lock();
+        let mut state = self.new_trees.state.lock();
         state.trees.retain(|tree, _| tree.as_str() != name);
         state.stored.retain(|tree| tree.as_str() != name);
     }
 
     /// Returns whether a tree refuses reads because it is in its first catch-up.
     pub(super) fn is_tree_catching_up(&self, name: &TreeName) -> bool {
-        let state = self.0.links.new_trees.state.lock();
+        let state = self.new_trees.state.lock();
         state.trees.get(name).is_some_and(|new| matches!(new.verdict, Verdict::CatchingUp(_)))
     }
 
     /// Sets the gates, and starts the task that keeps them current. Call it once the links have started.
-    pub(in crate::cluster) fn watch_new_trees(&self) {
+    pub(in crate::cluster) fn watch_new_trees(self: &Arc<Self>) {
         self.update_new_trees();
-        let inner = Arc::downgrade(&self.0);
+        let weak = Arc::downgrade(self);
         let rounds = async move {
-            while let Some(cluster) = inner.upgrade().map(Cluster) {
+            while let Some(first_catch_up) = weak.upgrade() {
                 let (changes, links) =
-                    (cluster.0.links.changes.follow(), cluster.0.links.new_trees.links.follow());
-                let mut pause = cluster.update_new_trees();
-                let unstored = cluster.unstored_incomplete_trees();
-                let meta = cluster.0.context.meta.clone();
-                drop(cluster);
+                    (first_catch_up.links.changes.follow(), first_catch_up.new_trees.links.follow());
+                let mut pause = first_catch_up.update_new_trees();
+                let unstored = first_catch_up.unstored_incomplete_trees();
+                let meta = first_catch_up.context.meta.clone();
+                drop(first_catch_up);
                 if !unstored.is_empty() {
                     let change = |(name, is_incomplete): &(TreeName, bool)| match is_incomplete {
                         true => MetaChange::put(keys::INCOMPLETE.of(name), ""),
@@ -111,8 +111,8 @@ impl Cluster {
                     };
                     // The gate does not wait for the disk, and a failed attempt is repeated in the next round.
                     let stored = meta.commit(unstored.iter().map(change).collect()).await;
-                    match inner.upgrade().filter(|_| stored.is_ok()) {
-                        Some(inner) => inner.links.new_trees.note_stored(unstored),
+                    match weak.upgrade().filter(|_| stored.is_ok()) {
+                        Some(weak) => weak.new_trees.note_stored(unstored),
                         None => pause = pause.or(Some(WHILE_AWAITING)),
                     }
                 }
@@ -123,11 +123,11 @@ impl Cluster {
                 }
             }
         };
-        self.0.context.tasks.spawn_until_stopped("new trees", rounds);
+        self.context.tasks.spawn_until_stopped("new trees", rounds);
     }
 
     fn unstored_incomplete_trees(&self) -> Vec<(TreeName, bool)> {
-        let state = self.0.links.new_trees.state.lock();
+        let state = self.new_trees.state.lock();
         let known = state.trees.iter().filter_map(|(name, new)| Some((name, new.completeness.as_ref()?)));
         let differing = known.filter(|(name, tree)| tree.is_incomplete() != state.stored.contains(*name));
         differing.map(|(name, tree)| (name.clone(), tree.is_incomplete())).collect()
@@ -135,17 +135,17 @@ impl Cluster {
 
     /// Sets the gates from the current state of the links. Returns when to look again, unless only a change can matter.
     pub(in crate::cluster) fn update_new_trees(&self) -> Option<Duration> {
-        if !self.0.links.state.lock().complete {
+        if !self.links.state.lock().complete {
             return None;
         }
-        let (mut state, now) = (self.0.links.new_trees.state.lock(), Instant::now());
+        let (mut state, now) = (self.new_trees.state.lock(), Instant::now());
         let NewTreesState { trees, stored, is_site_invited } = &mut *state;
         let mut pauses = Vec::new();
         trees.retain(|name, NewTree { tree, was_empty, completeness, verdict }| {
-            let Some(facts) = self.0.links.facts_of(tree) else { return true };
+            let Some(facts) = self.links.facts_of(tree, &self.new_trees.links) else { return true };
             let completeness = completeness.get_or_insert_with(|| {
                 let is_known_to_lack =
-                    *is_site_invited && self.is_new() || self.0.recovery_status.is_rejoining(name);
+                    *is_site_invited && self.is_new() || self.recovery_status.is_rejoining(name);
                 let peers = facts.senders.iter().map(|sender| &sender.peer);
                 let origin = Origin {
                     is_incomplete: stored.contains(name) || *was_empty && is_known_to_lack,
@@ -219,10 +219,10 @@ fn set_gate(tree: &Tree, verdict: &Verdict, is_incomplete: bool) {
 
 impl Links {
     /// Returns the facts about an enrolled tree, and has its new links announced.
-    fn facts_of(&self, tree: &Tree) -> Option<TreeFacts> {
+    fn facts_of(&self, tree: &Tree, link_changes: &Arc<Latest<()>>) -> Option<TreeFacts> {
         let (name, state) = (&tree.identity().tree, self.state.lock());
         let enrolled = state.trees.get(name)?;
-        enrolled.applier.announce_links_to(self.new_trees.links.clone());
+        enrolled.applier.announce_links_to(link_changes.clone());
         let holders = enrolled.cursors.consumers().into_iter();
         let mut holders = holders.filter_map(|holder| ClusterId::new(holder.name.strip_prefix(PEER)?).ok());
         let unlisted = holders.find(|id| state.roll.peer(id).is_err());

@@ -11,7 +11,7 @@ use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Version};
 use tidewire_core::tree::{Saga, SagaHost, SagaInfo, SagaLocks, SagaPart, Tree};
 
-use super::handle::Cluster;
+use crate::cluster::Cluster;
 
 impl Cluster {
     /// Returns this site's saga with this name, or a new one that expires after `timeout`.
@@ -69,18 +69,6 @@ impl Cluster {
     /// Returns the open sagas of all sites, as far as they have been replicated here, sorted by name.
     pub fn open_sagas(&self) -> Vec<SagaInfo> {
         Saga::list(&self.trees())
-    }
-
-    /// Returns the warning for a retirement if the lost site has open sagas.
-    pub(super) fn open_saga_advice(&self, lost: &ClusterId, heir: &ClusterId) -> Option<String> {
-        let count = self.open_sagas().iter().filter(|saga| saga.site == lost.as_str()).count();
-        let sagas = if count == 1 { "saga" } else { "sagas" };
-        (count > 0).then(|| {
-            format!(
-                "{lost} has {count} open {sagas}, which {heir} can commit or abort once the retirement is complete; \
-                 see `tidewire sagas list`"
-            )
-        })
     }
 
     /// Returns the site as sagas need it.

@@ -5,14 +5,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use futures::FutureExt;
 use futures::future::BoxFuture;
+use serde_json::Value;
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::cross_tree::CommittedBatch;
 use tidewire_core::error::Error;
 use tidewire_core::tree::Batch;
 
-use super::handle::Cluster;
-use super::redis_port::RedisPort;
+use crate::admin::maintenance::BackupProgress;
+use crate::cluster::Cluster;
+use crate::cluster::redis_port::RedisPort;
 use crate::frontend::latency::RequestLatencies;
 use crate::trace::KeyTrace;
 
@@ -99,5 +102,32 @@ impl Cluster {
     #[doc(hidden)]
     pub fn count_abandoned_connection(&self, has_request: bool) {
         self.0.shutdowns.clients.count_connection(has_request);
+    }
+
+    /// Creates a backup called `name` under `backup.dir` or in `backup.store`. It contains every write that was
+    /// acknowledged before the call. If a backup of that name is in progress, this one starts after it.
+    ///
+    /// A later backup with the same name copies only new files, and replaces the earlier one once it is complete. If
+    /// the backup takes longer than 20 seconds, the result contains `"done": false`; call again to keep waiting.
+    /// The result of such a repeated call contains `"resumed": true`.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
+    /// of another site, by one with a tree that this site lacks, or by one with data that a restore or a rejoin has
+    /// not brought back,
+    /// `Refused` if the log of a tree is not stored in files, and `Unavailable` if the backup cannot be
+    /// written, for example because the disk is full, or would replace one while this site knows that it has lost
+    /// data. Returns `Corrupt` if a value file is damaged. The previous backup stays intact.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn backup<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Value, Error>> {
+        self.request_backup(Some(name)).map(|progress| Ok(serde_json::json!(progress?))).boxed()
+    }
+
+    pub(crate) fn request_backup<'a>(
+        &'a self,
+        name: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<BackupProgress, Error>> {
+        self.0.backups.request(name, self.problem_reader())
     }
 }

@@ -3,7 +3,7 @@
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::config::Peer;
 use crate::status::Member;
 
@@ -74,15 +74,7 @@ impl Cluster {
     /// Returns `NotFound` if the site is unknown, `Conflict` if a site that is retired itself is asked to readmit one,
     /// and `Unavailable` if the change cannot be stored.
     pub async fn resume_peer(&self, id: &str) -> Result<(), Error> {
-        let id = ClusterId::new(id)?;
-        if !self.retirement().readmit_site(&id).await? {
-            if self.0.links.note(&id).sealed {
-                self.repairs().request_comparisons(&self.trees()).await?;
-            }
-            self.0.links.resume(&id).await?;
-            self.0.recovery_status.unchecked_seals.remove(self.0.context.meta.as_ref(), &id).await?;
-        }
-        self.0.links.connect().await
+        self.0.retirements.resume_peer(id).await
     }
 
     /// Closes the links to and from a peer, clears its recorded refusals, and reconnects immediately.
@@ -136,5 +128,35 @@ impl Cluster {
             return Ok(0);
         }
         self.0.links.release_unlisted().await
+    }
+
+    /// Replaces the settings of a peer that was added with [`keep_peer`](Self::keep_peer), and restarts its links.
+    ///
+    /// The peer keeps its position in the logs. The logs of trees that it no longer receives are released.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such peer, `Conflict` if it is listed in the configuration, `Invalid` if the
+    /// settings are invalid, and `Unavailable` if they cannot be stored.
+    pub async fn set_peer(&self, peer: Peer) -> Result<(), Error> {
+        let (id, links) = (ClusterId::new(&peer.id)?, &self.0.links);
+        let replaced = links.replace_kept(&id, peer).await;
+        // Reconnect even after a failure, which may have come after the links were closed.
+        links.connect().await?;
+        replaced
+    }
+
+    /// Sends a mailbox peer everything from the bundle `from` onwards again. Returns the name of the tree.
+    ///
+    /// Use this if the peer has no way back and reports a missing or damaged bundle. Each tree numbers its own bundles,
+    /// so `tree` is required if the peer receives several. The contents are written under new numbers. If the log no
+    /// longer contains them, or if `from` is 0, the peer gets a seed.
+    ///
+    /// # Errors
+    /// - `NotFound` if there is no such peer, or the tree is not sent to it.
+    /// - `Invalid` if the peer has no mailbox, `tree` is required, or no bundle has that number yet.
+    /// - `Conflict` if the peer is paused or sealed.
+    /// - `Corrupt` if no tree is given and one is damaged.
+    pub async fn resend_bundles(&self, peer: &str, tree: Option<&str>, from: u64) -> Result<String, Error> {
+        self.0.links.resend_bundles(peer, tree, from).await
     }
 }

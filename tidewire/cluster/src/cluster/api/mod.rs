@@ -1,80 +1,49 @@
-//! [`Cluster`], the handle to a running site.
+//! [`Cluster`], the handle to a running site, and its public methods. They pass the work on to the parts.
+
+// Rustdoc lists methods in the order of their modules, so the everyday ones come first. Blank lines keep rustfmt from sorting.
+mod peers;
+
+mod sinks;
+
+mod trees;
+
+mod batch;
+#[cfg(feature = "server")]
+mod client_links;
+#[cfg(feature = "server")]
+mod dead_letters;
+mod homes;
+#[cfg(feature = "server")]
+mod peer_commands;
+#[cfg(feature = "server")]
+mod reader_commands;
+mod retirements;
+mod sagas;
+#[cfg(feature = "server")]
+mod servers;
+mod sources;
+mod trace;
 
 use std::sync::Arc;
-use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::metrics::Metrics;
-use tidewire_core::opaque::{Opaque, self};
+use tidewire_core::opaque::Opaque;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, WebhookService};
+use tidewire_core::tree::{SnapshotReport, Tree, WebhookAllowList, WebhookSender};
 use tokio_util::sync::CancellationToken;
 
-#[cfg(feature = "server")]
-use super::backup::BackupJobs;
-use super::certificates::CertificateWatch;
-use super::context::SiteContext;
-use super::directory::DirectoryAccess;
-use super::health::HealthMemory;
-use super::homes::TreeHomes;
-use super::log_ends::LogEnds;
-use super::meta_store::Meta;
-use super::peers::first_catch_up::FirstCatchUp;
+use super::findings::ProblemReader;
 use super::peers::flow_control::show_freshness;
-use super::peers::links::Links;
-use super::recovery::rejoin::Rejoin;
-use super::recovery_status::RecoveryStatus;
-use super::retirement::Retirements;
-use super::shutdowns::ShutdownHistory;
-use super::sinks::Sinks;
-use super::site::{ClusterBuilder, Tenure};
-use super::sources::Sources;
+use super::site::parts::Inner;
 use super::sources::metrics::show_sources;
-use super::stopping::StopState;
-use super::trees::log_providers::LogProviders;
-use super::trees::verification::ScheduledComparisons;
-use crate::config::{ClusterConfig, self};
-use crate::memory;
-use super::site_tree::{EntrySource, TreeTable};
-
-
-
-pub(super) struct Inner {
-    pub(super) context: Arc<SiteContext>,
-    pub(super) directory_access: Arc<DirectoryAccess>,
-    pub(super) health: HealthMemory,
-    pub(super) meta: Meta,
-    pub(super) saga_locks: SagaLocks,
-    pub(super) trees: Arc<TreeTable>,
-/// The trees that other settings of the configuration name.
-pub(super) named_trees: Mutex<BTreeSet<String>>,
-    pub(super) logs: LogProviders,
-    pub(super) links: Links,
-    pub(super) sinks: Sinks,
-    pub(super) sources: Sources,
-    pub(super) certificates: CertificateWatch,
-    #[cfg(feature = "server")]
-    pub(super) backups: BackupJobs,
-    #[cfg(feature = "server")]
-    pub(super) latencies: crate::frontend::latency::RequestLatencies,
-    pub(super) recovery_status: Arc<RecoveryStatus>,
-    pub(super) rejoin: Rejoin,
-    pub(super) retirements: Retirements,
-    pub(super) homes: TreeHomes,
-    pub(super) first_catch_up: FirstCatchUp,
-    pub(super) comparisons: Arc<ScheduledComparisons>,
-    pub(super) stopping: StopState,
-    pub(super) shutdowns: ShutdownHistory,
-    pub(super) log_ends: LogEnds,
-    pub(super) volumes: Mutex<Vec<super::trees::disk_space::Volume>>,
-    
-    pub(super) webhooks: Mutex<Option<Arc<WebhookService>>>,
-    /// The ownership under which the cluster runs, if the site is kept in a store.
-    pub(super) tenure: Option<Tenure>,
-}
+use super::trees::gauges::{show_dead_letters, show_saturation};
+use super::trees::stability::show_stability;
+use crate::config::ClusterConfig;
+use crate::status::ShutdownReport;
+use crate::{ClusterBuilder, memory};
 
 /// A handle to a running site, with its trees, peers and sinks.
 ///
@@ -158,111 +127,6 @@ impl Cluster {
         ClusterBuilder::new(config)
     }
 
-    pub(super) async fn start(inner: Inner) -> Result<Self, Error> {
-        let cluster = Self(opaque::share(inner));
-        cluster.close_with_runtime();
-        let opened = cluster.open_everything().await;
-        if let Err(error) = opened {
-            cluster.stop_now().await;
-            return Err(error);
-        }
-        Ok(cluster)
-    }
-
-    #[inline(never)]
-    fn open_everything(&self) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            self.recall_shutdowns().await?;
-            self.catalog().recall_trees().await?;
-            self.0.health.notices.load(self.0.context.meta.as_ref()).await?;
-            self.restoration().look_if_restored().await?;
-            self.retirement().recall_retirements().await?;
-            
-            self.check_trees_of_last_batches()?;
-            if self.0.context.is_isolated {
-                return self.open_isolated().await;
-            }
-            let members = self.restoration().rejoin().await?;
-            self.restoration().adopt_named_trees().await?;
-            self.recall_new_trees(self.restoration().is_invited()).await?;
-            self.recover_sinks(&members).await?;
-            self.restoration().find_lost_trees().await?;
-            self.0.links.end_early_offers().await;
-            let config = self.0.context.config();
-            self.catalog().open_trees(&config).await?;
-            self.catalog().open_remembered_trees().await?;
-            self.complete_last_batches().await?;
-            self.guard_against_drills(&self.trees()).await?;
-            let remembered = self.0.trees.names_from(EntrySource::Remembered);
-for name in self.0.trees.stored_trees() {
-                let is_remembered = remembered.contains(&name);
-                if !is_remembered && !config.trees.iter().any(|tree| tree.name == name) {
-                    tracing::warn!(
-                        tree = name,
-                        "a tree on disk is not configured; it is not served, and its files are kept"
-                    );
-                }
-            }
-            self.0.links.listen(&self.0.context.tasks, &config.peers).await?;
-            self.damage().announce_damage();
-            self.retirement().enforce_retirements().await;
-            for tree in self.trees() {
-                self.enroll(&tree).await?;
-            }
-            self.retention().watch_disk_space().await?;
-            self.0.context.partners.introduce(None).await?;
-            self.recall_first_catch_up().await?;
-            #[cfg(feature = "server")]
-            self.recall_last_backup().await?;
-            self.0.links.recall(&config.peers).await?;
-            for peer in &config.peers {
-                self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
-            }
-            self.0.links.complete_roll();
-            self.0.links.connect().await?;
-            self.watch_new_trees();
-            for tree in self.trees() {
-                self.0.homes.start(self, &tree).await;
-            }
-            self.remove_former_sinks(&members).await?;
-            self.restoration().catch_up();
-            self.watch_refused_logs();
-            self.restoration().recover_older_logs();
-            self.watch_unread_mail();
-            self.watch_first_catch_up();
-            self.watch_directory();
-            self.watch_progress();
-            self.watch_log_ends();
-            self.retention().collect_while_memory_is_full();
-            self.eviction().watch_eviction();
-            self.start_sinks_and_sources().await?;
-            self.retirement().watch_retirements();
-            self.repairs().start_scheduled_comparisons();
-            self.interests().apply_pending_interests().await;
-            Ok(())
-        })
-    }
-
-    pub(super) async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
-        let name = &tree.identity().tree;
-let deleted = || Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted"));
-let site_tree = self.0.trees.get(name.as_str()).ok_or_else(deleted)?;
-        self.note_new_tree(tree);
-        self.0.links.enroll_tree(&site_tree).await?;
-        site_tree.apply_settings();
-        if !self.0.context.is_isolated {
-            self.eviction().start_evicting(tree);
-        }
-        self.retention().keep_readers(tree).await?;
-        self.accept_destinations(tree);
-        self.repairs().let_compare(tree);
-        self.guard_creation(tree);
-        self.update_new_trees();
-        self.0.recovery_status.hold_writes(tree);
-        self.start_webhooks(tree);
-        Ok(())
-    }
-
     /// Returns the site's id (`cluster.id`).
     pub fn id(&self) -> &ClusterId {
         &self.0.context.id
@@ -286,27 +150,27 @@ let site_tree = self.0.trees.get(name.as_str()).ok_or_else(deleted)?;
         for tree in self.trees() {
             tree.size();
             tree.consumer_admin().show_consumers();
-            self.show_dead_letters(&tree);
-            self.show_stability(&tree);
-            self.retention().show_log_limits(&tree);
-            self.show_saturation(&tree);
+            show_dead_letters(&self.0.context.metrics, &tree);
+            show_stability(&self.0.context.metrics, &tree);
+            self.0.retention.show_log_limits(&tree);
+            show_saturation(&self.0.context.metrics, &tree);
             self.show_values(&tree);
             tree.show_buffers(&self.0.context.buffers);
             show_freshness(&self.0.context.metrics, &tree, &self.0.links, self.0.context.clock.wall_millis());
         }
         self.0.tenure.iter().for_each(|tenure| _ = tenure.node_metrics());
         memory::show(&self.0.context.limits.memory, &self.0.context.metrics);
-        self.retention().show_disk_space();
+        self.0.retention.show_disk_space();
         self.0.links.show_buffers(&self.0.context.buffers);
         self.show_certificates();
-        self.repairs().show_comparisons();
+        self.0.repairs.show_comparisons();
         self.0.context.redis.lock().iter().for_each(|port| port.show(&self.0.context.metrics));
         self.0.links.show_mailboxes(&self.0.context.metrics);
         self.0.links.show_unknown(&self.0.context.metrics);
         self.0.sinks.show_buffers(&self.0.context.buffers);
         show_sources(&self.0.context.metrics, &self.sources());
         #[cfg(feature = "server")]
-        self.show_backups();
+        self.0.backups.show_backups();
         self.show_health();
         &self.0.context.metrics
     }
@@ -340,40 +204,16 @@ let site_tree = self.0.trees.get(name.as_str()).ok_or_else(deleted)?;
             if let Some(tree) = self.find_tree(name) {
                 return Ok(tree);
             }
-            let configured = self.0.context.config().trees.iter().find(|tree| tree.name == name).cloned();
-            let (cluster, settings) =
-                (self.clone(), configured.unwrap_or_else(|| config::TreeConfig::new(name)));
+            let (cluster, settings) = (self.clone(), self.0.context.tree_settings(name));
             // Run to completion even if the caller is gone, or the tree could stay open without being replicated.
             let work = async move {
                 if cluster.0.recovery_status.catching_up().is_some() {
-                    cluster.restoration().prepare_opening(&settings, &cluster.peers()).await?;
+                    cluster.0.recovery.prepare_opening(&settings, &cluster.peers()).await?;
                 }
-                cluster.start_tree(settings).await
+                cluster.0.lifecycle.start_tree(settings).await
             };
             self.0.context.tasks.finish(format!("opening tree {name}"), work).await
         })
-    }
-
-    /// Opens a tree while the site runs, and starts to replicate it.
-    pub(super) fn start_tree(&self, settings: config::TreeConfig) -> BoxFuture<'_, Result<Tree, Error>> {
-        Box::pin(async move {
-            let started = self.open_and_connect(&settings).await;
-            self.0.recovery_status.note_opening(settings, started.is_err());
-            started
-        })
-    }
-
-    async fn open_and_connect(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
-        let tree = self.catalog().open_tree(settings).await?;
-        self.guard_against_drills(std::slice::from_ref(&tree)).await?;
-        self.enroll(&tree).await?;
-        self.0.homes.start(self, &tree).await;
-        self.0.trees.publish();
-        self.0.context.partners.introduce(Some(&tree.identity().tree)).await?;
-        self.0.links.connect().await?;
-        self.interests().watch_pending_interest(&tree.identity().tree);
-        self.list_removed_sinks(&tree.identity().tree).await;
-        Ok(tree)
     }
 
     /// Returns the tree called `name` if it is open.
@@ -434,5 +274,31 @@ let site_tree = self.0.trees.get(name.as_str()).ok_or_else(deleted)?;
             Some(tenure) => tenure.abort().await,
             None => self.stop_now().await,
         }
+    }
+
+    #[cfg(feature = "server")]
+    pub(crate) fn parts(&self) -> &Inner {
+        &self.0
+    }
+
+    /// Lets a part read the site's problems when it needs them. The reader keeps the site open.
+    fn problem_reader(&self) -> ProblemReader {
+        let site = self.clone();
+        Arc::new(move || site.problems())
+    }
+
+    /// Returns what the last [`shutdown`](Self::shutdown) of this site had to abandon, or `None` if it finished
+    /// everything.
+    ///
+    /// The report is available once `shutdown` has returned, and again after the next start. A crash leaves the
+    /// previous report in place.
+    pub fn last_shutdown(&self) -> Option<ShutdownReport> {
+        self.0.shutdowns.stored.lock().last
+    }
+
+    /// Starts to send the webhooks of all trees, including those that are opened later.
+    #[doc(hidden)]
+    pub fn send_webhooks(&self, allowed: WebhookAllowList, sender: Arc<dyn WebhookSender>) {
+        self.0.lifecycle.send_webhooks(allowed, sender)
     }
 }

@@ -1,17 +1,11 @@
-//! The certificate watch of a build without the `grpc` and `server` features, which loads no certificates.
+//! Reports the certificate of the transport in a build without the `grpc` and `server` features, which loads no others.
 
-use crate::cluster::handle::Cluster;
-use crate::config::SinkConfig;
+use crate::cluster::Cluster;
+use crate::cluster::certificates::CertificateWatch;
 use crate::metrics::CertificateSeries;
 use crate::status::HealthProblem;
 
-/// Has no state in this build.
-#[derive(Default)]
-pub(in crate::cluster) struct CertificateWatch {}
-
 impl Cluster {
-    pub(in crate::cluster) async fn watch_sink_files(&self, _sink: &SinkConfig) {}
-
     pub(crate) async fn reread_certificates(&self) {}
 
     pub(in crate::cluster) fn certificate_troubles(&self) -> Vec<HealthProblem> {

@@ -1,19 +1,21 @@
 //! Applies a changed configuration while the cluster runs.
 
+mod connectors;
+
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
 
-use super::context::SiteContext;
-use super::handle::{Cluster, Inner};
-use super::reloaded::Reloaded;
+use super::site::parts::Inner;
+use crate::cluster::Cluster;
+use crate::cluster::context::SiteContext;
+use crate::cluster::reloaded::Reloaded;
+use crate::cluster::site_tree::EntrySource;
 use crate::config::members::UnlistedTrees;
 use crate::config::{ClusterConfig, Peer, TreeConfig, needs_restart};
-use super::site_tree::EntrySource;
-
 
 impl Cluster {
     /// Applies a new configuration to the running site.
@@ -56,7 +58,7 @@ impl Cluster {
             }
             let mut config = self.with_created_trees(config)?;
             self.check_unlisted_sinks(&config).await?;
-            self.check_no_slot_is_abandoned(&config.sources)?;
+            self.0.sources.check_no_slot_is_abandoned(&config.sources)?;
             self.reload_node(&config).await?;
             let settings = self.reload_limits(&config);
             self.take_over_list(&mut config).await?;
@@ -104,7 +106,8 @@ impl Cluster {
         if config.unlisted == UnlistedTrees::default() {
             return Ok(config);
         }
-        let (kept, mut trees) = (self.0.trees.names_from(EntrySource::Kept), self.0.context.config().trees.clone());
+        let (kept, mut trees) =
+            (self.0.trees.names_from(EntrySource::Kept), self.0.context.config().trees.clone());
         trees.retain(|tree| kept.contains(&tree.name));
         (config.unlisted.recorded, config.unlisted.stored) = (trees, Vec::new());
         if let Some(name) = config
@@ -125,11 +128,12 @@ impl Cluster {
 
     /// Applies `[limits]` and `[log]`, and returns the keys that have changed.
     fn reload_limits(&self, wanted: &ClusterConfig) -> Vec<String> {
-        let (SiteContext { limits, clock, .. }, Inner { logs, links, .. }) = (&*self.0.context, &**self.0);
+        let (SiteContext { limits, clock, .. }, Inner { lifecycle, links, .. }) =
+            (&*self.0.context, &**self.0);
         let mut next = ClusterConfig::clone(&self.0.context.config());
         let mut changed = next.reload_limits(wanted, limits);
         if self.0.tenure.is_none() {
-            changed.extend(logs.reload(&mut next.log, &wanted.log));
+            changed.extend(lifecycle.logs.reload(&mut next.log, &wanted.log));
         }
         self.0.context.set_config(next);
         if limits.memory.most() == 0 && changed.iter().any(|key| key == "limits.max_memory_bytes") {
@@ -173,15 +177,19 @@ impl Cluster {
         let kept = self.0.trees.names_from(EntrySource::Kept);
         let remembered = self.0.trees.names_from(EntrySource::Remembered);
         for name in kept.union(&remembered).filter(|name| lists(name)) {
-            self.catalog().forget_kept_tree(name).await?;
+            self.0.lifecycle.forget_kept_tree(name).await?;
         }
         let running = self.0.context.config();
         let others: Vec<TreeConfig> =
             running.trees.iter().filter(|tree| !lists(&tree.name)).cloned().collect();
         let unlisted = self.0.trees.names_from(EntrySource::Unlisted);
-for name in unlisted.iter().filter(|name| lists(name)) { self.0.trees.set_source(name, EntrySource::Configuration); }
-for tree in others.iter().filter(|tree| !kept.contains(&tree.name)) { self.0.trees.set_source(&tree.name, EntrySource::Unlisted); }
-*self.0.named_trees.lock() = config.named_trees();
+        for name in unlisted.iter().filter(|name| lists(name)) {
+            self.0.trees.set_source(name, EntrySource::Configuration);
+        }
+        for tree in others.iter().filter(|tree| !kept.contains(&tree.name)) {
+            self.0.trees.set_source(&tree.name, EntrySource::Unlisted);
+        }
+        *self.0.lifecycle.named_trees.lock() = config.named_trees();
         config.trees.extend(others);
         Ok(())
     }
@@ -247,8 +255,9 @@ for tree in others.iter().filter(|tree| !kept.contains(&tree.name)) { self.0.tre
     ) -> Result<(), Error> {
         let mut attempts = FuturesOrdered::new();
         for tree in wanted {
-            if !self.0.trees.is_damaged(&tree.name) && next.trees.iter().any(|known| known.name == tree.name) {
-                attempts.push_back(async move { (tree, self.interests().hold_listed(tree).await) });
+            if !self.0.trees.is_damaged(&tree.name) && next.trees.iter().any(|known| known.name == tree.name)
+            {
+                attempts.push_back(async move { (tree, self.0.interests.hold_listed(tree).await) });
             }
         }
         let mut first = Ok(());
@@ -264,24 +273,6 @@ for tree in others.iter().filter(|tree| !kept.contains(&tree.name)) { self.0.tre
             }
         }
         first
-    }
-
-    /// Applies a tree's interest. Runs to completion even if the caller is gone, because links are paused until then.
-    pub(super) async fn hold(&self, tree: &TreeConfig) -> Result<bool, Error> {
-        let interest = tree
-            .interest()
-            .map_err(|error| Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", tree.name)))?;
-        let (name, cluster) = (TreeName::new(&tree.name)?, self.clone());
-        let what = format!("holding keys of {name}");
-        let hold = async move {
-            cluster
-                .0
-                .links
-                .hold(&name, interest)
-                .await
-                .inspect(|_| cluster.interests().forget_pending_interest(&name))
-        };
-        self.0.context.tasks.finish(what, hold).await
     }
 
     async fn reload_peers(&self, before: &[Peer], wanted: &[Peer], done: &mut Reloaded) -> Result<(), Error> {

@@ -7,8 +7,8 @@ use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{LastWrite, Tree, ValueType, visible_kind};
 
+use crate::cluster::Cluster;
 use crate::cluster::consumers::trace_consumers;
-use crate::cluster::handle::Cluster;
 use crate::record_text::{dot_text, op_name, version_text};
 use crate::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, TracedWrite, WaitingWrite};
 
@@ -79,8 +79,8 @@ impl Cluster {
             waiting_complete: searched_queues && excess == 0,
         };
         if let Some(write) = &write {
-            trace.sites = self.trace_sites(&tree, item_key.as_deref().unwrap_or(key), write.version);
-            trace.sinks = self.trace_sinks(&tree, (key, item_key.is_some()), write).await?;
+            trace.sites = self.0.links.trace_sites(&tree, item_key.as_deref().unwrap_or(key), write.version);
+            trace.sinks = self.0.sinks.trace_sinks(&tree, (key, item_key.is_some()), write).await?;
         }
         if let Some(write) = write.as_ref().filter(|_| item_key.is_none()) {
             trace.readers =
@@ -92,8 +92,7 @@ impl Cluster {
     /// Returns the writes of a key in the receive queues and among the dead letters, and whether the queues could be
     /// searched.
     async fn waiting_writes(&self, tree: &Tree, key: &[u8]) -> (Vec<(Version, WaitingWrite)>, bool) {
-        let applier =
-            self.0.trees.applier(&tree.identity().tree);
+        let applier = self.0.trees.applier(&tree.identity().tree);
         let queued = match applier {
             Some(applier) => applier.queued_writes(key).await,
             None => Some(Vec::new()),

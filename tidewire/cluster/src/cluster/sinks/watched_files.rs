@@ -10,7 +10,7 @@ use crate::config::SinkFiles;
 
 /// Which files of a sink to read again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reread {
+pub(in crate::cluster) enum Reread {
     /// Certificates are renewed by other programs, so they are polled.
     Certificates,
     /// A new secret may not be valid at the destination yet, so it waits for the operator's reload. So does a schema.

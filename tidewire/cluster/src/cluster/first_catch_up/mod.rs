@@ -25,9 +25,10 @@ use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
 use self::completeness::CatchUpStage;
-pub(super) use self::new_trees::NewTrees;
-use super::links::Links;
-use crate::cluster::handle::Cluster;
+use self::new_trees::NewTrees;
+use super::context::SiteContext;
+use super::recovery_status::RecoveryStatus;
+use crate::cluster::peers::links::Links;
 use crate::config::Dial;
 use crate::status::{Direction, HealthProblem, PeerState, PeerStatus, ProblemSubject, causes};
 
@@ -37,10 +38,6 @@ const UNREACHABLE_AFTER: Duration = Duration::from_secs(30);
 const REPLY_WAIT: Duration = Duration::from_secs(2);
 /// The time between two checks at first. It grows with the time since the start, up to the second value.
 const CHECK_EVERY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
-
-/// The progress of the first catch-up, or `None` if it is complete.
-#[derive(Default)]
-pub(in crate::cluster) struct FirstCatchUp(Mutex<Option<CatchUpState>>);
 
 struct CatchUpState {
     /// The peers in the marker. The site is unready while there are none.
@@ -69,42 +66,66 @@ struct IncomingTree {
     unreachable_after: Duration,
 }
 
-impl Cluster {
+/// The progress of the first catch-up, or `None` if it is complete.
+pub(crate) struct FirstCatchUp {
+    context: Arc<SiteContext>,
+    recovery_status: Arc<RecoveryStatus>,
+    links: Arc<Links>,
+    state: Mutex<Option<CatchUpState>>,
+    new_trees: NewTrees,
+}
+
+impl FirstCatchUp {
+    pub(in crate::cluster) fn new(
+        context: &Arc<SiteContext>,
+        recovery_status: &Arc<RecoveryStatus>,
+        links: &Arc<Links>,
+    ) -> Self {
+        Self {
+            context: context.clone(),
+            recovery_status: recovery_status.clone(),
+            links: links.clone(),
+            state: Mutex::default(),
+            new_trees: NewTrees::default(),
+        }
+    }
+
     /// Reads the marker. Must run after the trees are enrolled and before any peer is admitted.
     pub(in crate::cluster) async fn recall_first_catch_up(&self) -> Result<(), Error> {
-        let Some(marker) = self.0.context.meta.get(keys::CATCHING_UP.key()).await? else { return Ok(()) };
+        let Some(marker) = self.context.meta.get(keys::CATCHING_UP.key()).await? else { return Ok(()) };
         let names = String::from_utf8_lossy(&marker);
         let given_up = names.split_whitespace().filter_map(|name| ClusterId::new(name).ok()).collect();
-        *self.0.first_catch_up.0.lock() = Some(CatchUpState { given_up, timers: SmallMap::new() });
+        *self.state.lock() = Some(CatchUpState { given_up, timers: SmallMap::new() });
         self.mark_appliers();
         Ok(())
     }
 
     fn is_in_first_catch_up(&self) -> bool {
-        self.0.first_catch_up.0.lock().is_some()
+        self.state.lock().is_some()
     }
 
     /// Returns whether the site may never have caught up with a peer.
     fn may_await(&self, peer: &ClusterId) -> bool {
-        let state = self.0.first_catch_up.0.lock();
+        let state = self.state.lock();
         state.as_ref().is_some_and(|state| state.given_up.is_empty() || state.given_up.contains(peer))
     }
 
     pub(in crate::cluster) fn is_new(&self) -> bool {
-        self.0.first_catch_up.0.lock().as_ref().is_some_and(|state| state.given_up.is_empty())
+        self.state.lock().as_ref().is_some_and(|state| state.given_up.is_empty())
     }
 
     /// Tells the appliers whether the site is new, in which case they fetch everything that the peers have.
     fn mark_appliers(&self) {
         let is_new = self.is_new();
-        self.0.links.enrolled().iter().for_each(|enrolled| enrolled.applier.set_site_is_new(is_new));
+        self.links.enrolled().iter().for_each(|enrolled| enrolled.applier.set_site_is_new(is_new));
     }
 
     /// Keeps a tree from creating streams and consumers while it may lack those that its peers have.
-    pub(in crate::cluster) fn guard_creation(&self, tree: &Tree) {
-        let (inner, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
+    pub(in crate::cluster) fn guard_creation(self: &Arc<Self>, tree: &Tree) {
+        let (weak, name) = (Arc::downgrade(self), tree.identity().tree.clone());
         tree.stream_admin().set_catch_up_check(move || {
-            inner.upgrade().map(Cluster).is_some_and(|cluster| cluster.is_new() && cluster.lacks_data(&name))
+            weak.upgrade()
+                .is_some_and(|first_catch_up| first_catch_up.is_new() && first_catch_up.lacks_data(&name))
         });
     }
 
@@ -112,12 +133,12 @@ impl Cluster {
     /// wait for an unreachable peer once another peer has sent everything.
     fn lacks_data(&self, tree: &TreeName) -> bool {
         let was_caught_up = |link: &IncomingTree| {
-            let (state, key) = (self.0.first_catch_up.0.lock(), (link.peer.clone(), link.tree.clone()));
+            let (state, key) = (self.state.lock(), (link.peer.clone(), link.tree.clone()));
             state
                 .as_ref()
                 .is_some_and(|state| state.timers.get(&key).is_some_and(|it| it.caught_up_at.is_some()))
         };
-        let incoming = self.0.links.incoming_trees_where(|name| name == tree).into_iter();
+        let incoming = self.links.incoming_trees_where(|name| name == tree).into_iter();
         let (done, open): (Vec<IncomingTree>, Vec<IncomingTree>) =
             incoming.partition(|link| was_caught_up(link) || link.is_caught_up());
         open.iter().any(|link| done.is_empty() || link.has_heard_from_peer())
@@ -131,13 +152,13 @@ impl Cluster {
             return None;
         }
         let is_awaited = |link: &IncomingTree| {
-            let (state, key) = (self.0.first_catch_up.0.lock(), (link.peer.clone(), link.tree.clone()));
+            let (state, key) = (self.state.lock(), (link.peer.clone(), link.tree.clone()));
             state.as_ref().is_some_and(|CatchUpState { given_up, timers }| {
                 (given_up.is_empty() || given_up.contains(&link.peer))
                     && timers.get(&key).is_none_or(|timers| timers.caught_up_at.is_none())
             })
         };
-        let incoming = self.0.links.incoming_trees_where(|name| *name == tree.identity().tree).into_iter();
+        let incoming = self.links.incoming_trees_where(|name| *name == tree.identity().tree).into_iter();
         let (open, done): (Vec<IncomingTree>, Vec<IncomingTree>) =
             incoming.partition(|link| is_awaited(link) && !link.is_caught_up());
         if open.is_empty() {
@@ -149,15 +170,15 @@ impl Cluster {
     }
 
     /// Starts a task that updates the marker, and ends when the site has caught up with every peer.
-    pub(in crate::cluster) fn watch_first_catch_up(&self) {
-        if self.0.first_catch_up.0.lock().is_none() {
+    pub(in crate::cluster) fn watch_first_catch_up(self: &Arc<Self>) {
+        if self.state.lock().is_none() {
             return;
         }
-        let (inner, began) = (Arc::downgrade(&self.0), Instant::now());
-        let mut rounds = self.0.context.tasks.background_loop(CHECK_EVERY.0);
-        self.0.context.tasks.spawn("first catch-up", async move {
-            while let Some(cluster) = rounds.next_round_with(&inner).await.map(Cluster) {
-                match cluster.update_marker().await {
+        let (weak, began) = (Arc::downgrade(self), Instant::now());
+        let mut rounds = self.context.tasks.background_loop(CHECK_EVERY.0);
+        self.context.tasks.spawn("first catch-up", async move {
+            while let Some(first_catch_up) = rounds.next_round_with(&weak).await {
+                match first_catch_up.update_marker().await {
                     Ok(true) => return,
                     Err(error) => {
                         log_at!(
@@ -181,8 +202,7 @@ impl Cluster {
         }
         let given_up: BTreeSet<ClusterId> = awaited.into_keys().collect();
         let is_complete = given_up.is_empty();
-        let is_stored =
-            self.0.first_catch_up.0.lock().as_ref().is_some_and(|state| state.given_up == given_up);
+        let is_stored = self.state.lock().as_ref().is_some_and(|state| state.given_up == given_up);
         if is_stored && !is_complete {
             return Ok(false);
         }
@@ -192,9 +212,9 @@ impl Cluster {
         } else {
             MetaChange::put(keys::CATCHING_UP.key(), names.clone().into_bytes())
         };
-        self.0.context.meta.commit(vec![change]).await?;
+        self.context.meta.commit(vec![change]).await?;
         {
-            let mut state = self.0.first_catch_up.0.lock();
+            let mut state = self.state.lock();
             *state = state.take().filter(|_| !is_complete).map(|state| CatchUpState { given_up, ..state });
         }
         self.mark_appliers();
@@ -210,12 +230,11 @@ impl Cluster {
     /// Returns a health problem for each peer that the site has never caught up with. While the site is new, at least
     /// one of the problems keeps it from being ready.
     pub(in crate::cluster) fn first_catch_up_problems(&self) -> Vec<HealthProblem> {
-        let is_unready = self.is_new() && !self.0.links.incoming_trees().is_empty();
+        let is_unready = self.is_new() && !self.links.incoming_trees().is_empty();
         let mut problems: Vec<HealthProblem> = self.awaited_peers().into_values().collect();
         // Whatever an absent edge site has is its own, and health reports it once it is overdue.
-        problems.retain(|problem| {
-            problem.blocks_readiness || !self.0.links.is_expected_to_call(&problem.subject)
-        });
+        problems
+            .retain(|problem| problem.blocks_readiness || !self.links.is_expected_to_call(&problem.subject));
         if is_unready && !problems.iter().any(|problem| problem.blocks_readiness) {
             problems.push(causes::site::FINISHING_CATCH_UP.problem(ProblemSubject::site(), &[]));
         }
@@ -225,17 +244,17 @@ impl Cluster {
     /// Returns the peers that the site has not caught up with, each with its most pressing tree.
     fn awaited_peers(&self) -> SmallMap<ClusterId, HealthProblem> {
         let mut awaited: SmallMap<ClusterId, HealthProblem> = SmallMap::new();
-        if self.0.first_catch_up.0.lock().is_none() {
+        if self.state.lock().is_none() {
             return awaited;
         }
-        let (incoming, links, now) = (self.0.links.incoming_trees(), self.0.links.status(), Instant::now());
+        let (incoming, links, now) = (self.links.incoming_trees(), self.links.status(), Instant::now());
         let links: SmallMap<_, _> = links
             .iter()
             .map(|link| ((link.id.as_str(), link.tree.as_str(), link.direction == Direction::Send), link))
             .collect();
         let closed: BTreeSet<&TreeName> =
             incoming.iter().map(|link| &link.tree).filter(|name| self.is_tree_catching_up(name)).collect();
-        let mut state = self.0.first_catch_up.0.lock();
+        let mut state = self.state.lock();
         let Some(CatchUpState { given_up, timers }) = state.as_mut() else { return awaited };
         for tree in incoming.iter().filter(|tree| given_up.is_empty() || given_up.contains(&tree.peer)) {
             let link = |sends| links.get(&(tree.peer.as_str(), tree.tree.as_str(), sends)).copied();

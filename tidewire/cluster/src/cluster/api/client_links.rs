@@ -8,12 +8,13 @@ use bytes::Bytes;
 use tidewire_applier::REDIS_CONNECTION;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::transport::wire::{self, Frame, frame::Body};
+use tidewire_core::transport::wire::frame::Body;
+use tidewire_core::transport::wire::{self, Frame};
 use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Transport, upgrade_advice};
 use tidewire_shipper::ShipError;
 
-use super::links::Links;
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
+use crate::cluster::peers::links::Links;
 use crate::frontend::client_links::{ClientLinks, RedisFrontend};
 
 /// How a peer is dialled.

@@ -3,22 +3,22 @@
 use tidewire_core::error::{Error, ErrorKind};
 
 use crate::admin::readers::ReaderList;
-use crate::cluster::trees::gc::LogRetention;
+use crate::cluster::Cluster;
 
-impl LogRetention<'_> {
+impl Cluster {
     /// Returns every named reader with the amount of log retained for it.
-    pub(crate) fn reader_list(self) -> ReaderList {
+    pub(crate) fn reader_list(&self) -> ReaderList {
         let readers: Vec<_> =
-            self.cluster.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
+            self.trees().iter().flat_map(|tree| self.0.retention.reader_statuses(tree)).collect();
         ReaderList { readers }
     }
 
     /// Returns `tree`, or else the only tree that has a reader called `name`.
-    pub(crate) fn tree_or_that_of_reader(self, tree: Option<String>, name: &str) -> Result<String, Error> {
+    pub(crate) fn tree_or_that_of_reader(&self, tree: Option<String>, name: &str) -> Result<String, Error> {
         if let Some(tree) = tree {
             return Ok(tree);
         }
-        let named = self.cluster.readers().into_iter().filter(|(_, reader)| reader.name.as_str() == name);
+        let named = self.readers().into_iter().filter(|(_, reader)| reader.name.as_str() == name);
         let trees: Vec<String> = named.map(|(tree, _)| tree).collect();
         match trees.as_slice() {
             [tree] => Ok(tree.clone()),

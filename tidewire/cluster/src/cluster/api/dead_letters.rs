@@ -11,7 +11,7 @@ use tidewire_core::tree::{MergedChange, Tree, ValueType, visible_kind};
 use crate::admin::dead_letters::{
     DeadLetterContents, DeadLetters, DroppedDeadLetter, ReplayedDeadLetter, TreeDeadLetter,
 };
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::record_text::{dot_text, op_name};
 
 impl Cluster {

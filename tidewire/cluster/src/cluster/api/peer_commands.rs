@@ -7,7 +7,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 
 use crate::admin::peers::{AffectedPeer, ConfiguredPeer};
-use crate::cluster::handle::Cluster;
+use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, mailbox_of_command, peer_with};
 use crate::status::{Member, PeerSource};
 

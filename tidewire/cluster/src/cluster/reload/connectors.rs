@@ -3,10 +3,10 @@
 //! A sink or source that leaves the configuration stops. As long as it holds the log or a replication slot, it is listed
 //! with the state `removed`, and it resumes from its position if it returns.
 
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 
-use super::handle::Cluster;
-use super::reloaded::Reloaded;
+use crate::cluster::Cluster;
+use crate::cluster::reloaded::Reloaded;
 use crate::config::{ClusterConfig, SinkConfig, SourceConfig};
 
 /// Some sinks and sources of a configuration.
@@ -38,11 +38,11 @@ fn plan<'a>(running: Sections<'a>, wanted: Sections<'a>) -> Vec<Step<'a>> {
 
 impl Cluster {
     /// Starts the stored sinks, and the sinks and sources of the configuration.
-    pub(super) async fn start_sinks_and_sources(&self) -> Result<(), Error> {
-        self.recall_sinks().await?;
-        self.recall_sources().await?;
+    pub(in crate::cluster) async fn start_sinks_and_sources(&self) -> Result<(), Error> {
+        self.0.sinks.recall_sinks().await?;
+        self.0.sources.recall_sources().await?;
         self.apply_sinks_and_sources(&self.0.context.config(), &mut Reloaded::default()).await?;
-        self.watch_missed_deletes();
+        self.0.sinks.watch_missed_deletes();
         Ok(())
     }
 
@@ -52,7 +52,8 @@ impl Cluster {
         wanted: &ClusterConfig,
         done: &mut Reloaded,
     ) -> Result<(), Error> {
-        let (sinks, sources) = (self.running_listed_sinks().await?, self.running_listed_sources());
+        let (sinks, sources) =
+            (self.0.sinks.running_listed_sinks().await?, self.0.sources.running_listed_sources());
         let running = Sections { sinks: &sinks, sources: &sources };
         for step in plan(running, Sections { sinks: &wanted.sinks, sources: &wanted.sources }) {
             if self.take_step(&step).await? {
@@ -73,18 +74,18 @@ impl Cluster {
             config.sources.clone_from(&wanted.sources);
         });
         for tree in self.trees() {
-            self.list_removed_sinks(&tree.identity().tree).await;
+            self.0.sinks.list_removed_sinks(&tree.identity().tree).await;
         }
-        self.list_removed_sources().await
+        self.0.sources.list_removed_sources().await
     }
 
     /// Takes a step, and notes it in the running configuration. Returns `false` if a sink or source has to wait instead.
     async fn take_step(&self, step: &Step<'_>) -> Result<bool, Error> {
         let is_done = match *step {
-            Step::StopSource(source) => self.stop_listed_source(source).await.map(|()| true),
-            Step::StopSink(sink) => self.stop_listed_sink(sink).await.map(|()| true),
-            Step::StartSink(sink) => self.start_listed_sink(sink).await,
-            Step::StartSource(source) => self.start_listed_source(source).await,
+            Step::StopSource(source) => self.0.sources.stop_listed_source(source).await.map(|()| true),
+            Step::StopSink(sink) => self.0.sinks.stop_listed_sink(sink).await.map(|()| true),
+            Step::StartSink(sink) => self.0.sinks.start_listed_sink(sink).await,
+            Step::StartSource(source) => self.0.sources.start_listed_source(source).await,
         }?;
         self.0.context.change_config(|config| match *step {
             Step::StopSource(source) => config.sources.retain(|known| known != source),
@@ -99,6 +100,26 @@ impl Cluster {
             }
         });
         Ok(is_done)
+    }
+
+    /// Refuses sources that would form a loop with a sink that a command has added, and sources or sinks whose
+    /// mode conflicts with one. Validation has checked the listed ones.
+    pub(super) async fn check_unlisted_sinks(&self, wanted: &ClusterConfig) -> Result<(), Error> {
+        if wanted.sources.is_empty() && wanted.sinks.is_empty() {
+            return Ok(());
+        }
+        let mut sinks = self.0.sinks.kept_sinks().await?;
+        sinks.retain(|sink| {
+            !wanted.sinks.iter().any(|new| (&new.tree, &new.name) == (&sink.tree, &sink.name))
+        });
+        sinks.extend_from_slice(&wanted.sinks);
+        let circle = wanted.source_loops(&sinks, &self.0.context.types).first().map(ToString::to_string);
+        let mismatch = || Some(wanted.mode_mismatches(&sinks, &self.0.context.types).pop()?.message);
+        let Some(problem) = circle.or_else(mismatch) else {
+            return Ok(());
+        };
+        let advice = "a sink that was added by command runs until `tidewire sinks remove`";
+        Err(Error::new(ErrorKind::Invalid, format!("{problem}; {advice}")))
     }
 }
 
