@@ -132,6 +132,11 @@ impl SiteContext {
     pub(super) fn id(&self) -> &ClusterId {
         &self.id
     }
+
+    /// Changes the settings of a tree, if the running configuration has it.
+    pub(super) fn change_tree_settings(&self, name: &str, change: impl FnOnce(&mut TreeConfig)) {
+        self.change_config(|config| _ = config.trees.iter_mut().find(|tree| tree.name == name).map(change));
+    }
 }
 
 pub(super) fn eviction_refusal(tree: &str, conflict: Option<&str>) -> Result<(), Error> {

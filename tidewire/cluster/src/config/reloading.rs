@@ -68,6 +68,30 @@ impl ClusterConfig {
     }
 }
 
+impl TreeConfig {
+    /// Takes the reloadable settings that `is_due` selects from `wanted`, and returns the names of those that differed.
+    pub(crate) fn reload(&mut self, wanted: &Self, is_due: impl Fn(&str) -> bool) -> Vec<&'static str> {
+        self.copy_where(wanted, |setting| setting.is_reloadable && is_due(setting.name))
+    }
+
+    /// Returns the settings that differ in `wanted`, and that only a restart applies. One that explains why it cannot be
+    /// reloaded is fixed when the tree is created.
+    pub(crate) fn waits_for_restart(&self, wanted: &Self) -> Vec<String> {
+        let waits = |setting: &SettingDeclaration| !setting.is_reloadable && setting.restart_reason.is_none();
+        self.clone().copy_where(wanted, waits).into_iter().map(str::to_owned).collect()
+    }
+
+    fn copy_where(
+        &mut self,
+        wanted: &Self,
+        selects: impl Fn(&SettingDeclaration) -> bool,
+    ) -> Vec<&'static str> {
+        let mut settings: Vec<SettingDeclaration> = Self::declare();
+        settings.retain(|setting| selects(setting) && self.copy_setting(setting.name, wanted));
+        settings.iter().map(|setting| setting.name).collect()
+    }
+}
+
 #[cfg(all(test, feature = "server"))]
 mod tests {
     use std::sync::Arc;

@@ -25,9 +25,6 @@ use super::writer::BackupWriter;
 use super::{BackupList, StoreBackup, check, restore};
 use crate::cluster::Cluster;
 use crate::config::ClusterConfig;
-use crate::cluster::Cluster;
-
-
 
 fn daily(store: impl Store, seed: u64) -> StoreBackup {
     StoreBackup::new(Arc::new(store), "a", "daily", Random::from_seed(seed), CancellationToken::new())

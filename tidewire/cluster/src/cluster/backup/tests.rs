@@ -26,9 +26,6 @@ use super::writer::BackupWriter;
 use super::{DirectoryBackup, check, restore};
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, TreeConfig};
-use crate::cluster::Cluster;
-
-
 
 fn directory(disk: Arc<dyn Disk>, path: &Path) -> DirectoryBackup {
     DirectoryBackup::new(disk, Tasks::new(Threads::Inline), path.to_owned())

@@ -9,7 +9,6 @@ use tidewire_shipper::ShipperState;
 
 use super::links::Links;
 use crate::cluster::log_maintenance::flush;
-use crate::config::TreeConfig;
 
 /// How long a stopping site waits for peers to acknowledge the remaining writes.
 const FAREWELL: Duration = Duration::from_secs(5);
@@ -74,11 +73,10 @@ impl Links {
         }
     }
 
-    /// Restarts a tree's shippers with its new latency probe interval.
-    pub(in crate::cluster) async fn probe(&self, settings: &TreeConfig) -> Result<(), Error> {
-        let name = TreeName::new(&settings.name)?;
+    /// Restarts a tree's shippers, so that they use its current settings.
+    pub(in crate::cluster) async fn restart_shippers(&self, tree: &TreeName) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        self.end_shippers_of(&name).await;
+        self.end_shippers_of(tree).await;
         self.start_missing().await
     }
 

@@ -14,6 +14,7 @@ use crate::cluster::Cluster;
 use crate::cluster::context::SiteContext;
 use crate::cluster::reloaded::Reloaded;
 use crate::cluster::site_tree::EntrySource;
+use crate::cluster::trees::changes::ChangePhase;
 use crate::config::members::UnlistedTrees;
 use crate::config::{ClusterConfig, Peer, TreeConfig, needs_restart};
 
@@ -67,36 +68,17 @@ impl Cluster {
                 Reloaded { needs_restart: needs_restart(&running, &config), settings, ..Reloaded::default() };
             let unlisted = self.0.trees.names_from(EntrySource::Unlisted);
             done.needs_restart.extend(unlisted.iter().map(|tree| format!("trees[{tree}]")));
-            let mut next = ClusterConfig::clone(&running);
-            self.start_transports(&config, &mut next, &mut done).await?;
+            self.start_transports(&config, &mut done).await?;
             self.0.links.mailboxes.add_stores(&config);
             // Before there are new trees: a peer may have no right to them.
             self.reload_peers(&running.peers, &config.peers, &mut done).await?;
-            next.peers.clone_from(&config.peers);
+            self.0.context.change_config(|running| running.peers.clone_from(&config.peers));
             // Before there are new sources and sinks, which the old settings may forbid.
-            reload_eviction(&config.trees, &mut next.trees, &mut done);
-            self.0.context.set_config(next.clone());
-            for tree in &config.trees {
-                if !running.trees.iter().any(|known| known.name == tree.name) {
-                    next.trees.push(tree.clone());
-                    self.0.context.set_config(next.clone());
-                    if let Err(error) = self.tree(&tree.name).await {
-                        // Health reports a damaged tree, which must not hold up the other changes.
-                        if self.0.trees.is_damaged(&tree.name) {
-                            continue;
-                        }
-                        // The next reload must treat it as new again.
-                        next.trees.pop();
-                        self.0.context.set_config(next);
-                        return Err(error);
-                    }
-                    done.trees.push(tree.name.clone());
-                }
-            }
+            self.change_trees(&config.trees, ChangePhase::Early, &mut done).await?;
+            self.open_new_trees(&running.trees, &config.trees, &mut done).await?;
             self.apply_sinks_and_sources(&config, &mut done).await?;
-            let mut next = ClusterConfig::clone(&self.0.context.config());
-            self.reload_flows(&config, &mut next, &mut done).await?;
-            self.reload_interests(&config.trees, next, &mut done).await?;
+            self.change_trees(&config.trees, ChangePhase::Late, &mut done).await?;
+            self.reload_interests(&config.trees, &mut done).await?;
             Ok(done)
         })
     }
@@ -152,20 +134,14 @@ impl Cluster {
     }
 
     /// Starts the transports that are new, before there are peers that need them.
-    async fn start_transports(
-        &self,
-        wanted: &ClusterConfig,
-        next: &mut ClusterConfig,
-        done: &mut Reloaded,
-    ) -> Result<(), Error> {
+    async fn start_transports(&self, wanted: &ClusterConfig, done: &mut Reloaded) -> Result<(), Error> {
         let mut new = wanted.named_transports();
-        new.retain(|name, _| !next.transports.contains_key(name));
+        new.retain(|name, _| !self.0.context.config().transports.contains_key(name));
         for (name, settings) in new {
             let transport = self.0.context.types.transport(&name, &settings)?;
             self.0.links.start_transport(&name, transport).await?;
             done.settings.push(format!("transports.{name}"));
-            next.transports.insert(name, settings);
-            self.0.context.set_config(next.clone());
+            self.0.context.change_config(|running| _ = running.transports.insert(name, settings));
         }
         Ok(())
     }
@@ -194,79 +170,23 @@ impl Cluster {
         Ok(())
     }
 
-    /// Applies the log bounds and the latency probe intervals.
-    async fn reload_flows(
-        &self,
-        wanted: &ClusterConfig,
-        next: &mut ClusterConfig,
-        done: &mut Reloaded,
-    ) -> Result<(), Error> {
-        let mut probed = Vec::new();
-        for tree in &wanted.trees {
-            let Some(known) = next.trees.iter_mut().find(|known| known.name == tree.name) else { continue };
-            let mut set = |key: &str| done.settings.push(format!("trees[{}].{key}", tree.name));
-            if std::mem::replace(&mut known.wal_retention, tree.wal_retention) != tree.wal_retention {
-                set("wal_retention");
-            }
-            if std::mem::replace(&mut known.wal_max_bytes, tree.wal_max_bytes) != tree.wal_max_bytes {
-                set("wal_max_bytes");
-            }
-            if std::mem::replace(&mut known.home, tree.home.clone()) != tree.home {
-                set("home");
-            }
-            if std::mem::replace(&mut known.local_conditions, tree.local_conditions) != tree.local_conditions
-            {
-                set("local_conditions");
-            }
-            if std::mem::replace(&mut known.verify_every, tree.verify_every) != tree.verify_every {
-                set("verify_every");
-            }
-            if std::mem::replace(&mut known.gc_interval, tree.gc_interval) != tree.gc_interval {
-                set("gc_interval");
-            }
-            if std::mem::replace(&mut known.snapshot_interval, tree.snapshot_interval)
-                != tree.snapshot_interval
-            {
-                set("snapshot_interval");
-            }
-            if std::mem::replace(&mut known.snapshot_records, tree.snapshot_records) != tree.snapshot_records
-            {
-                set("snapshot_records");
-            }
-            if std::mem::replace(&mut known.canary, tree.canary) != tree.canary {
-                set("canary");
-                probed.push(tree);
-            }
-        }
-        self.0.context.set_config(next.clone());
-        self.0.trees.open().iter().for_each(|site_tree| site_tree.apply_settings());
-        for tree in probed {
-            self.0.links.probe(tree).await?;
-        }
-        Ok(())
-    }
-
     /// Applies each tree's interest. The trees wait for other sites together, and a failure in one does not stop the others.
-    async fn reload_interests(
-        &self,
-        wanted: &[TreeConfig],
-        mut next: ClusterConfig,
-        done: &mut Reloaded,
-    ) -> Result<(), Error> {
-        let mut attempts = FuturesOrdered::new();
+    async fn reload_interests(&self, wanted: &[TreeConfig], done: &mut Reloaded) -> Result<(), Error> {
+        let (mut attempts, running) = (FuturesOrdered::new(), self.0.context.config());
         for tree in wanted {
-            if !self.0.trees.is_damaged(&tree.name) && next.trees.iter().any(|known| known.name == tree.name)
+            if !self.0.trees.is_damaged(&tree.name)
+                && running.trees.iter().any(|known| known.name == tree.name)
             {
                 attempts.push_back(async move { (tree, self.0.interests.hold_listed(tree).await) });
             }
         }
         let mut first = Ok(());
         while let Some((tree, held)) = attempts.next().await {
-            let Some(known) = next.trees.iter_mut().find(|known| known.name == tree.name) else { continue };
             match held {
                 Ok(changed) => {
-                    known.interest.clone_from(&tree.interest);
-                    self.0.context.set_config(next.clone());
+                    self.0
+                        .context
+                        .change_tree_settings(&tree.name, |known| known.interest.clone_from(&tree.interest));
                     done.interests.extend(changed.then(|| tree.name.clone()));
                 }
                 Err(error) => first = first.and(Err(error)),
@@ -313,16 +233,41 @@ impl Cluster {
         }
         Ok(())
     }
-}
 
-fn reload_eviction(wanted: &[TreeConfig], running: &mut [TreeConfig], done: &mut Reloaded) {
-    for tree in wanted {
-        let Some(known) = running.iter_mut().find(|known| known.name == tree.name) else { continue };
-        if std::mem::replace(&mut known.evict_above, tree.evict_above) != tree.evict_above {
-            done.settings.push(format!("trees[{}].evict_above", tree.name));
+    async fn open_new_trees(
+        &self,
+        before: &[TreeConfig],
+        wanted: &[TreeConfig],
+        done: &mut Reloaded,
+    ) -> Result<(), Error> {
+        for tree in wanted.iter().filter(|tree| before.iter().all(|known| known.name != tree.name)) {
+            self.0.context.change_config(|running| running.trees.push(tree.clone()));
+            match self.tree(&tree.name).await {
+                Ok(_) => done.trees.push(tree.name.clone()),
+                // Health reports a damaged tree, which must not hold up the other changes.
+                Err(_) if self.0.trees.is_damaged(&tree.name) => {}
+                Err(error) => {
+                    // The next reload must treat it as new again.
+                    self.0
+                        .context
+                        .change_config(|running| running.trees.retain(|known| known.name != tree.name));
+                    return Err(error);
+                }
+            }
         }
-        if std::mem::replace(&mut known.evict_from_sinks, tree.evict_from_sinks) != tree.evict_from_sinks {
-            done.settings.push(format!("trees[{}].evict_from_sinks", tree.name));
+        Ok(())
+    }
+
+    async fn change_trees(
+        &self,
+        wanted: &[TreeConfig],
+        phase: ChangePhase,
+        done: &mut Reloaded,
+    ) -> Result<(), Error> {
+        for tree in wanted {
+            let changed = self.0.lifecycle.change(tree, phase).await?;
+            done.settings.extend(changed.iter().map(|key| format!("trees[{}].{key}", tree.name)));
         }
+        Ok(())
     }
 }

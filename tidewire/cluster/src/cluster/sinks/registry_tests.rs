@@ -16,9 +16,6 @@ use tidewire_core::tree::LogView;
 use super::*;
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, OnPoison};
-use crate::cluster::Cluster;
-
-
 
 /// A process with its disk.
 struct Bench {
@@ -38,7 +35,7 @@ impl Bench {
         cluster.tree("t").await.expect("created");
         let settings = [("name", "out"), ("tree", "t"), ("type", "http"), ("url", "http://127.0.0.1:7639/")];
         let settings = settings.map(|(key, value)| (key.to_owned(), json!(value)));
-        cluster.keep_sink(settings.into()).await.expect("added");
+        cluster.0.sinks.keep_sink(settings.into()).await.expect("added");
         Self { disk, store, meta, cluster }
     }
 
@@ -78,7 +75,7 @@ async fn a_sink_gets_its_new_settings_or_goes_on_with_those_that_it_has() {
         tokio::time::sleep(Duration::from_secs(5)).await;
         bench.meta.fail_commits_after(transactions);
         let settings = [("on_poison".to_owned(), json!("dead_letter"))];
-        let changed = bench.cluster.change_sink("t", "out", settings.into()).await;
+        let changed = bench.cluster.0.sinks.change_sink("t", "out", settings.into()).await;
         let expected = if changed.is_ok() { OnPoison::DeadLetter } else { OnPoison::Stop };
         *(if changed.is_ok() { &mut done } else { &mut refused }) += 1;
         bench.meta.heal();
@@ -215,7 +212,7 @@ async fn the_status_names_the_topic_of_a_kafka_sink_and_not_its_template() {
     bench.meta.commit(vec![MetaChange::put("paused/t/kafka", "")]).await.expect("stored");
     let settings = [("name", "kafka"), ("tree", "t"), ("type", "kafka"), ("brokers", "127.0.0.1:7639")];
     let settings = settings.map(|(key, value)| (key.to_owned(), json!(value)));
-    bench.cluster.keep_sink(settings.into()).await.expect("added");
+    bench.cluster.0.sinks.keep_sink(settings.into()).await.expect("added");
     let sink =
         bench.cluster.status().sinks.into_iter().find(|sink| sink.name == "kafka").expect("it is shown");
     assert_eq!(sink.destination.as_deref(), Some("topic t at 127.0.0.1:7639"));

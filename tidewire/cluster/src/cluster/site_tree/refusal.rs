@@ -40,7 +40,7 @@ impl RefusedLog {
         format!("{:016x} {} {cause}", self.incarnation.get(), self.peer).into_bytes()
     }
 
-    pub(in crate::cluster) pub(in crate::cluster) fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(in crate::cluster) fn decode(bytes: &[u8]) -> Option<Self> {
         let mut words = std::str::from_utf8(bytes).ok()?.split(' ');
         let incarnation = Incarnation::new(u64::from_str_radix(words.next()?, 16).ok()?);
         let (peer, cause) = (ClusterId::new(words.next()?).ok()?, words.next()?);

@@ -11,6 +11,24 @@ use crate::cluster::site_tree::EntrySource;
 use crate::config::{ClusterConfig, Problem, TreeConfig};
 use crate::status::TreeSource;
 
+/// When a reload applies a setting of a tree. The interest comes after both phases, because it may have to wait for peers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::cluster) enum ChangePhase {
+    /// Before new sinks and sources start, which the old settings for eviction may forbid.
+    Early,
+    Late,
+}
+
+impl ChangePhase {
+    fn of(setting: &str) -> Option<Self> {
+        match setting {
+            "interest" => None,
+            _ if setting.starts_with("evict_") => Some(Self::Early),
+            _ => Some(Self::Late),
+        }
+    }
+}
+
 impl TreeLifecycle {
     /// Creates a tree, and stores its settings. A tree that `is_rejoining` has them stored already, with its former log.
     /// The caller must hold the lock of the settings.
@@ -30,7 +48,7 @@ impl TreeLifecycle {
                 self.context.change_config(|config| config.trees.clone_from(&before.trees));
             })?
         };
-        self.trees.open().iter().for_each(|site_tree| site_tree.apply_settings());
+        self.trees.get(&name).inspect(|site_tree| site_tree.apply_settings());
         self.trees.await_published(&name).await;
         tracing::info!(tree = name, "tree created");
         Ok(tree)
@@ -104,14 +122,11 @@ impl TreeLifecycle {
             }
             let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
             store(&self.context.meta, &settings.name, &note).await?;
-            self.context.change_config(|config| {
-                let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
-                of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
-            });
-            self.trees.open().iter().for_each(|site_tree| site_tree.apply_settings());
-            if before.canary != settings.canary {
-                self.links.probe(&settings).await?;
+            for phase in [ChangePhase::Early, ChangePhase::Late] {
+                self.change(&settings, phase).await?;
             }
+            // The next command starts from the stored settings, including those that wait for a restart.
+            self.context.change_tree_settings(&settings.name, |running| running.clone_from(&settings));
             self.interests.hold(&settings).await?;
             Ok(before.waits_for_restart(&settings))
         })
@@ -164,6 +179,30 @@ impl TreeLifecycle {
         }
         Err(Error::new(ErrorKind::Invalid, format!("tree {}: {}", tree.name, said.join("; "))))
     }
+
+    /// Applies the settings of `phase` that are declared as `reloadable`, and returns the names of those that have changed.
+    /// The caller must hold the lock of the settings.
+    pub(in crate::cluster) async fn change(
+        &self,
+        wanted: &TreeConfig,
+        phase: ChangePhase,
+    ) -> Result<Vec<&'static str>, Error> {
+        let before = self.context.tree_settings(&wanted.name);
+        let mut changed = Vec::new();
+        if before == *wanted {
+            return Ok(changed);
+        }
+        self.context.change_tree_settings(&wanted.name, |running| {
+            changed = running.reload(wanted, |setting| ChangePhase::of(setting) == Some(phase));
+        });
+        let Some(site_tree) = self.trees.get(&wanted.name) else { return Ok(changed) };
+        site_tree.apply_settings();
+        // Shippers read this setting when they start.
+        if site_tree.settings().canary != before.canary {
+            self.links.restart_shippers(site_tree.name()).await?;
+        }
+        Ok(changed)
+    }
 }
 
 /// Rejects a change to a setting that is fixed at creation.
@@ -191,19 +230,4 @@ fn check_kept(tree: &Tree, wanted: &Interest) -> Result<(), Error> {
          tidewire trees set {name} interest=... --force (force=true)"
     );
     Err(Error::new(ErrorKind::Conflict, said))
-}
-
-impl TreeConfig {
-    /// The names of the settings that differ and that an open tree cannot take over.
-    fn waits_for_restart(&self, wanted: &Self) -> Vec<String> {
-        let differs = [
-            ("consistency", self.consistency != wanted.consistency),
-            ("on_stall", self.on_stall != wanted.on_stall),
-            ("apply_after", self.apply_after != wanted.apply_after),
-            ("dead_letter_bytes", self.dead_letter_bytes != wanted.dead_letter_bytes),
-            ("values", self.values != wanted.values),
-            ("value_buffer_bytes", self.value_buffer_bytes != wanted.value_buffer_bytes),
-        ];
-        differs.into_iter().filter(|(_, differs)| *differs).map(|(key, _)| key.to_owned()).collect()
-    }
 }

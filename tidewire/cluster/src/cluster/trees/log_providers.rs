@@ -217,9 +217,9 @@ mod tests {
     use tidewire_core::wal::{FoundLog, LogIdentity, LogStart, MemSource, Visitor};
 
     use super::*;
-    use std::collections::BTreeMap;
     use crate::config::ClusterConfig;
     use crate::{Cluster, ClusterBuilder};
+    use std::collections::BTreeMap;
 
     /// A provider at a wrong address.
     struct Unreachable;

@@ -1,6 +1,6 @@
 //! The trees of a cluster: creating, changing and deleting them, and maintaining their logs and readers.
 
-mod changes;
+pub(super) mod changes;
 mod damage;
 pub(super) mod disk_space;
 mod drills;
@@ -21,4 +21,6 @@ mod removal;
 mod reseed;
 pub(super) mod rolled_back;
 pub(super) mod stability;
+#[cfg(all(test, feature = "server"))]
+mod tests;
 pub(super) mod verification;
