@@ -14,6 +14,7 @@ mod messages;
 mod metrics;
 mod order;
 mod packages;
+mod parts;
 mod profiles;
 mod proto;
 mod releases;

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::parts;
 use super::source::{Source, words};
 
 /// The source folders of the three crates that make up core.
@@ -61,6 +62,8 @@ struct Building {
     floors: &'static [&'static str],
     /// The submodules outside the order, which every floor may use.
     shared: &'static [&'static str],
+    /// The submodules that see the whole building. They may use everything, and no floor may use them.
+    whole: &'static [&'static str],
 }
 
 const TREE: Building = Building {
@@ -85,6 +88,7 @@ const TREE: Building = Building {
         "typed",
     ],
     shared: &["handle", "decoders", "metrics", "sources"],
+    whole: &[],
 };
 
 const CLUSTER: Building = Building {
@@ -96,32 +100,32 @@ const CLUSTER: Building = Building {
         "reloaded",
         "owned_work",
         "log_maintenance",
+        "consumers",
         "directory",
-        "directory_watch",
+        "site_files",
         "reserve_file",
         "certificates",
         "redis_port",
+        "node_ownership",
+        "context",
+        "recovery_status",
+        "site_tree",
         "shutdowns",
-        "consumers",
-        "sagas",
+        "clock_upkeep",
         "cross_tree",
         "log_ends",
         "peers",
-        "homes",
-        "trees",
+        "first_catch_up",
         "sinks",
         "sources",
-        "backup",
+        "homes",
+        "trees",
         "retirement",
-        "isolation",
-        "lifecycle",
-        "reload",
-        "stopping",
-        "site",
-        "health",
-        "api",
+        "recovery",
+        "backup",
     ],
-    shared: &["handle"],
+    shared: &[],
+    whole: &["api", "site", "health", "reload", "isolation", "stopping"],
 };
 
 const KAFKA: Building = Building {
@@ -129,6 +133,7 @@ const KAFKA: Building = Building {
     folder: "connectors/kafka/src/",
     floors: &["partitioner", "causes", "config", "client", "audit", "sink", "source", "mailbox"],
     shared: &[],
+    whole: &[],
 };
 
 const KAFKA_SINK: Building = Building {
@@ -136,6 +141,7 @@ const KAFKA_SINK: Building = Building {
     folder: "connectors/kafka/src/sink/",
     floors: &["delivery", "context", "topics", "output", "progress", "guarantee", "messages", "watch", "run"],
     shared: &[],
+    whole: &[],
 };
 
 /// The crate that the tests of every crate depend on.
@@ -317,11 +323,13 @@ fn floors_of(building: &Building, files: &[(String, String)]) -> Vec<String> {
                 let name = used.rsplit([':', ' ']).next().unwrap_or_default();
                 exports.insert(name.to_owned(), head(used.trim_start_matches("self::")));
             }
-        } else if !building.shared.contains(&module[0]) && !is_test {
+        } else if ![building.shared, building.whole].concat().contains(&module[0]) && !is_test {
             sources.push((module, Source::new(path, text)));
         }
     }
-    sources.iter().flat_map(|(module, source)| upward_paths(building, source, module, &exports)).collect()
+    let paths = sources.iter().flat_map(|(module, source)| upward_paths(building, source, module, &exports));
+    let parts = if building.whole.is_empty() { Vec::new() } else { parts::findings(&sources) };
+    paths.chain(parts).collect()
 }
 
 /// `module` is the path of `source` within the building, and `exports` has the floor of each name in its `mod.rs`.
@@ -352,7 +360,7 @@ fn upward_paths(
         let used = exports.get(&first).unwrap_or(&first);
         if first.is_empty() {
             findings.insert(source.finding(at, "an import of the whole module hides which floors are used"));
-        } else if level(used) > level(own) {
+        } else if level(used) > level(own) || building.whole.contains(&used.as_str()) {
             findings.insert(source.finding(at, &format!("{own} uses {used}, which is a higher floor")));
         }
     }
@@ -559,8 +567,12 @@ mod tests {
             ("directory.rs", "use super::peers::links::Links;", 1),
             ("peers/links.rs", "use crate::cluster::reload::apply;", 1),
             ("attic.rs", "", 1),
-            ("peers/links.rs", "use crate::cluster::{directory::Layout, handle::Cluster};", 0),
-            ("handle.rs", "use super::health::stalls::Delivery;", 0),
+            ("peers/links.rs", "use crate::cluster::{directory::Layout, context::SiteContext};", 0),
+            ("sinks/mod.rs", "use crate::cluster::homes::TreeHomes;", 1),
+            ("sinks/mod.rs", "use crate::cluster::site::parts::SiteResources;", 1),
+            ("sinks/mod.rs", "fn f(site: &crate::Cluster) {}", 1),
+            ("sinks/mod.rs", "fn f(id: ClusterId) {} // Cluster", 0),
+            ("stopping.rs", "use super::health::stalls::Delivery; impl Cluster {}", 0),
         ] {
             let files = [(format!("{}{inside}", CLUSTER.folder), text.to_owned())];
             assert_eq!(floors(&files).len(), expected, "{inside}: {text}");

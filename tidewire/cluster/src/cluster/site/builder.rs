@@ -362,6 +362,15 @@ impl ClusterBuilder {
 
     /// Opens the data directory as it is. On a node, the disk and the metadata store must be those of `tenure`.
     pub(super) async fn open_with(self, tenure: Option<Tenure>) -> Result<Cluster, Error> {
+        let (links, resources) = self.open_components(tenure).await?;
+        Cluster::start(Inner::new(links, resources).await?).await
+    }
+
+    /// Opens what the parts of a site build on: its files, its context, an empty table of trees, and links that do not run.
+    pub(super) async fn open_components(
+        self,
+        tenure: Option<Tenure>,
+    ) -> Result<(Arc<Links>, SiteResources), Error> {
         let (tasks, types, node) = (self.new_tasks(), with_log(self.types, self.log), tenure.as_ref());
         let config = checked(self.config, &types)?;
         let (id, limits) = (ClusterId::new(&config.cluster.id)?, site_limits(self.limits, &config, node));
@@ -409,7 +418,6 @@ impl ClusterBuilder {
         let trees = Arc::new(TreeTable::new(&context));
         let links = Arc::new(Links::new(&context, &trees, link_boot, transports, dials_urls));
         let rejoin = Rejoin::new(self.rejoin && tenure.is_none(), self.members_file);
-        let resources = SiteResources { directory_access, meta, certificates, rejoin, tenure };
-        Cluster::start(Inner::new(links, resources).await?).await
+        Ok((links, SiteResources { directory_access, meta, certificates, rejoin, tenure }))
     }
 }

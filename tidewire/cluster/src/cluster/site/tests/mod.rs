@@ -5,6 +5,7 @@ mod lifecycle;
 mod limits;
 mod notices;
 mod operations;
+mod parts;
 mod rig;
 #[cfg(feature = "server")]
 mod sources;
