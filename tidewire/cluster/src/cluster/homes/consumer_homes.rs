@@ -7,7 +7,9 @@ use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::small_map::SmallMap;
-use tidewire_core::tree::{Consumer, ConsumerState, Source, Tree};
+#[cfg(feature = "server")]
+use tidewire_core::tree::Source;
+use tidewire_core::tree::{Consumer, ConsumerState, Tree};
 
 use super::registry::TreeHomes;
 #[cfg(feature = "server")]

@@ -9,7 +9,9 @@ use tidewire_core::latest::Latest;
 
 use super::links::Links;
 use crate::cluster::certificates::{expiry_phrase, seconds_left};
-use crate::config::{Dial, Peer, certificate_names, mistakable};
+#[cfg(any(feature = "grpc", feature = "server"))]
+use crate::config::Dial;
+use crate::config::{Peer, certificate_names, mistakable};
 use crate::status::causes::site as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 

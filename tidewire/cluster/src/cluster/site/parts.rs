@@ -6,6 +6,7 @@ use tidewire_core::error::Error;
 use tidewire_core::tree::SagaLocks;
 
 use super::tenure::Tenure;
+#[cfg(feature = "server")]
 use crate::cluster::backup::Backups;
 use crate::cluster::certificates::CertificateWatch;
 use crate::cluster::context::SiteContext;
@@ -32,6 +33,7 @@ use crate::cluster::trees::interest::Interests;
 use crate::cluster::trees::lifecycle::TreeLifecycle;
 use crate::cluster::trees::rolled_back::RolledBackSearch;
 use crate::cluster::trees::verification::Repairs;
+#[cfg(feature = "server")]
 use crate::frontend::latency::RequestLatencies;
 
 /// The parts of a site, and the lock of its directory. Dropping it closes the site.
