@@ -74,8 +74,8 @@ impl TreeConfig {
         self.copy_where(wanted, |setting| setting.is_reloadable && is_due(setting.name))
     }
 
-    /// Returns the settings that differ in `wanted`, and that only a restart applies. One that explains why it cannot be
-    /// reloaded is fixed when the tree is created.
+    /// Returns the settings that differ in `wanted`, and that only a restart applies. The log provider, which has a
+    /// reason of its own, is left out, because not even a restart changes it.
     pub(crate) fn waits_for_restart(&self, wanted: &Self) -> Vec<String> {
         let waits = |setting: &SettingDeclaration| !setting.is_reloadable && setting.restart_reason.is_none();
         self.clone().copy_where(wanted, waits).into_iter().map(str::to_owned).collect()

@@ -58,6 +58,7 @@ mod writer;
 use std::sync::Arc;
 
 use self::jobs::BackupJobs;
+
 use super::context::SiteContext;
 use super::cross_tree::Batches;
 use super::first_catch_up::FirstCatchUp;

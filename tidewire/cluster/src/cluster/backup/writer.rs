@@ -33,7 +33,7 @@ use crate::cluster::findings::ProblemReader;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Backups {
-    /// Like [`backup`](Self::backup). A backup without a name gets one with the date and time.
+    /// Starts a backup, or waits for the one that is running. A backup without a name gets one with the date and time.
     pub(in crate::cluster) fn request<'a>(
         self: &'a Arc<Self>,
         name: Option<&'a str>,

@@ -159,13 +159,11 @@ impl Completeness {
             _ if has_nothing && ahead().next().is_some() => Stage::Incomplete,
             _ => Stage::Awaiting,
         };
-
         let is_new = self.stage != Stage::Settled;
         let is_attempting = facts.is_dialling || is_new && unknown().any(|sender| sender.is_reached);
         // A program may add its first peer just after it has opened the site.
         self.attempt_ends.take_if(|end| now >= *end || !is_attempting && !facts.senders.is_empty());
         let is_attempting = is_attempting && self.attempt_ends.is_some();
-
         let giver = match self.stage {
             Stage::Settled => None,
             Stage::Awaiting => ahead().find(|sender| sender.is_connected).map(|sender| &sender.peer),

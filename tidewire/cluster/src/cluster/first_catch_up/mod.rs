@@ -66,11 +66,12 @@ struct IncomingTree {
     unreachable_after: Duration,
 }
 
-/// The progress of the first catch-up, or `None` if it is complete.
+/// The part of a site that follows its first catch-up, and that of each new tree.
 pub(crate) struct FirstCatchUp {
     context: Arc<SiteContext>,
     recovery_status: Arc<RecoveryStatus>,
     links: Arc<Links>,
+    /// `None` if the site's first catch-up is complete.
     state: Mutex<Option<CatchUpState>>,
     new_trees: NewTrees,
 }

@@ -1,7 +1,6 @@
 //! Builds the [`Status`] of a cluster. Collects the problems of its components, and derives health and readiness from them.
 
-mod absences;
-mod acceptance;
+pub(in crate::cluster) mod acceptance;
 #[cfg(any(feature = "grpc", feature = "server"))]
 mod certificates;
 #[cfg(not(any(feature = "grpc", feature = "server")))]

@@ -6,8 +6,8 @@ use tidewire_core::logging::{RetryLog, WARN_AFTER};
 use tidewire_core::small_map::SmallMap;
 use tracing::Level;
 
-use super::absences::Absences;
 use super::recreated_logs::RecreatedLogs;
+use crate::cluster::peers::absences::Absences;
 use crate::status::{Direction, PeerState, PeerStatus, problem_kinds};
 
 /// How long a peer may be unreachable without a warning while no writes wait for it.

@@ -11,12 +11,12 @@ use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::tree::{ConsumerState, LogView, OldestTrim, Tree, UnstableWrites};
 use tokio::time::Instant;
 
-use super::absences::Absences;
 use super::outages::PeerOutages;
 use super::recreated_logs::RecreatedLogs;
 use crate::cluster::Cluster;
 use crate::cluster::consumers::with_stuck_consumers;
 use crate::cluster::cross_tree::long_partial_seed;
+use crate::cluster::peers::absences::Absences;
 use crate::cluster::peers::link_status::link_subject;
 use crate::cluster::sinks::status::sink_letters_problem;
 use crate::cluster::trees::gauges::tree_letters_problem;
@@ -54,7 +54,7 @@ pub(in crate::cluster) enum Delivery {
 }
 
 impl Cluster {
-    /// Starts the tasks that sample progress and that look after the clock.
+    /// Starts the tasks that sample the progress of deliveries, and forget the notices that have ended.
     pub(in crate::cluster) fn watch_progress(&self) {
         let (inner, mut rounds) =
             (Arc::downgrade(&self.0), self.0.context.tasks.background_loop(SAMPLE_EVERY));

@@ -22,27 +22,6 @@ use crate::status::{HealthProblem, HomeMove, HomeStatus, ProblemSeverity, Source
 /// How long a move waits for an earlier one.
 const TURN_TIME: Duration = Duration::from_secs(20);
 
-impl TreeHomes {
-    #[inline(never)]
-    pub(in crate::cluster) fn move_tree<'a>(
-        self: &'a Arc<Self>,
-        name: &'a str,
-        to: &'a str,
-        problems: &'a ProblemReader,
-    ) -> BoxFuture<'a, Result<HomeMove, Error>> {
-        Box::pin(async move {
-            let to = ClusterId::new(to)?;
-            let keeper = self
-                .trees
-                .find(name)
-                .and_then(|tree| self.of(&tree))
-                .ok_or_else(|| self.trees.no_tree(name))?;
-            let moved = keeper.move_to(self, &to, problems).await;
-            moved.map_err(|error| error.reworded(format!("cannot move tree {name} to {to}: {error}")))
-        })
-    }
-}
-
 impl HomeKeeper {
     async fn move_to(
         self: &Arc<Self>,
@@ -199,6 +178,25 @@ fn check_redis_port(survey: HomeSurvey<'_>, site: &ClusterId) -> Result<(), Erro
 }
 
 impl TreeHomes {
+    #[inline(never)]
+    pub(in crate::cluster) fn move_tree<'a>(
+        self: &'a Arc<Self>,
+        name: &'a str,
+        to: &'a str,
+        problems: &'a ProblemReader,
+    ) -> BoxFuture<'a, Result<HomeMove, Error>> {
+        Box::pin(async move {
+            let to = ClusterId::new(to)?;
+            let keeper = self
+                .trees
+                .find(name)
+                .and_then(|tree| self.of(&tree))
+                .ok_or_else(|| self.trees.no_tree(name))?;
+            let moved = keeper.move_to(self, &to, problems).await;
+            moved.map_err(|error| error.reworded(format!("cannot move tree {name} to {to}: {error}")))
+        })
+    }
+
     /// Refuses an interest that would leave the home of a tree with only some of its keys.
     pub(in crate::cluster) fn check_interest(tree: &Tree, wanted: &Interest) -> Result<(), Error> {
         if wanted.includes(&tree.interest()) || matches!(tree.home(), TreeHome::None | TreeHome::Elsewhere(_))

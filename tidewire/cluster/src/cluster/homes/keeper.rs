@@ -37,7 +37,7 @@ impl HomeKeeper {
     }
 
     /// Tells the tree whether to accept writes. The lock keeps an outdated decision from replacing a newer one.
-    pub(in crate::cluster) fn enforce(&self, homes: &TreeHomes) {
+    pub(super) fn enforce(&self, homes: &TreeHomes) {
         let (survey, state) = (self.survey(homes), self.state.lock());
         let home = survey.home(&state.stored);
         let StoredHome { starts, takeovers, is_late, awaited_heirs, .. } = &state.stored;

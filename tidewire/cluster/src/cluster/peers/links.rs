@@ -135,7 +135,6 @@ impl Links {
             transports,
             mailboxes: Mailboxes::new(&context.types, &context.config()),
             offers: Offers::default(),
-
             shipper_metrics: ShipperMetrics::new(&context.metrics),
             applier_metrics: ApplierMetrics::new(&context.metrics),
             flows: FlowControl::default(),

@@ -1,5 +1,6 @@
 //! The peers of a cluster: which ones it has, the transports that reach them, and the replication links.
 
+pub(super) mod absences;
 mod certificate;
 pub(super) mod clock_skew;
 pub(super) mod flow_control;

@@ -24,7 +24,7 @@ pub(in crate::cluster) struct LostTrees {
 }
 
 impl LostTrees {
-    /// Returns the value of [`keys::RESTORED`], such as `started carts=00c0ffee00c0ffee`.
+    /// Returns the value of the metadata key `RESTORED`, such as `started carts=00c0ffee00c0ffee`.
     pub(in crate::cluster) fn mark(&self, stage: &str) -> String {
         let trees = self.incarnations.iter();
         trees.fold(stage.to_owned(), |mark, (tree, log)| format!("{mark} {tree}={:016x}", log.get()))

@@ -22,7 +22,7 @@ use crate::config::TreeConfig;
 use crate::status::causes::site as causes;
 use crate::status::{HealthProblem, ProblemSubject};
 
-/// The facts on which it depends whether this site may write.
+/// The facts that decide whether this site may write.
 #[derive(Debug)]
 pub(super) struct RecoveryStatus {
     site: ClusterId,
@@ -34,7 +34,7 @@ pub(super) struct RecoveryStatus {
     /// The sites that an operator has sealed since the start.
     confirmed_seals: Mutex<BTreeSet<ClusterId>>,
     pub(in crate::cluster) unchecked_seals: UncheckedSeals,
-    /// The value of [`keys::RESTORE_END`], or zero if the site was never restored.
+    /// The value of the metadata key `RESTORE_END`, or zero if the site was never restored.
     pub(in crate::cluster) end: Mutex<Hlc>,
     /// Never locked before `reason`.
     pub(super) lost: Mutex<LostTrees>,
@@ -54,7 +54,7 @@ impl RecoveryStatus {
         }
     }
 
-    /// Sets the slots of a tree's gate for a retirement, a restore and a refused log.
+    /// Sets the slots of a tree's gate for a retirement and for a restore.
     pub(super) fn hold_writes(&self, tree: &Tree) {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
         let restored = self.reason.lock();

@@ -243,7 +243,11 @@ impl Cluster {
         for tree in wanted.iter().filter(|tree| before.iter().all(|known| known.name != tree.name)) {
             self.0.context.change_config(|running| running.trees.push(tree.clone()));
             match self.tree(&tree.name).await {
-                Ok(_) => done.trees.push(tree.name.clone()),
+                Ok(_) => {
+                    // A program may have opened the tree already, with the default settings.
+                    self.0.trees.get(&tree.name).inspect(|site_tree| site_tree.apply_settings());
+                    done.trees.push(tree.name.clone());
+                }
                 // Health reports a damaged tree, which must not hold up the other changes.
                 Err(_) if self.0.trees.is_damaged(&tree.name) => {}
                 Err(error) => {
@@ -264,10 +268,15 @@ impl Cluster {
         phase: ChangePhase,
         done: &mut Reloaded,
     ) -> Result<(), Error> {
+        let mut first = Ok(());
         for tree in wanted {
-            let changed = self.0.lifecycle.change(tree, phase).await?;
-            done.settings.extend(changed.iter().map(|key| format!("trees[{}].{key}", tree.name)));
+            match self.0.lifecycle.change(tree, phase).await {
+                Ok(keys) => {
+                    done.settings.extend(keys.iter().map(|key| format!("trees[{}].{key}", tree.name)))
+                }
+                Err(error) => first = first.and(Err(error)),
+            }
         }
-        Ok(())
+        first
     }
 }

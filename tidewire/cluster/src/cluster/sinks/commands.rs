@@ -92,14 +92,15 @@ impl Sinks {
 
     /// Lets [`Tree::deliver_to`] start sinks on this site.
     pub(in crate::cluster) fn accept_destinations(self: &Arc<Self>, tree: &Tree) {
-        let (site, tree_name) = (Arc::downgrade(self), tree.identity().tree.clone());
+        let (sinks, tree_name) = (Arc::downgrade(self), tree.identity().tree.clone());
         tree.add_sinks_with(Box::new(move |name, sink| {
-            let (site, tree) = (site.upgrade(), tree_name.clone());
+            let (sinks, tree) = (sinks.upgrade(), tree_name.clone());
             Box::pin(async move {
                 // A destination is a copy of the tree, so a second snapshot does it no harm.
                 let mut options = SinkOptions::default();
                 options.settings.on_position_lost = OnPositionLost::Resnapshot;
-                site.ok_or_else(Error::shutting_down)?
+                sinks
+                    .ok_or_else(Error::shutting_down)?
                     .add_to_open_tree(tree.as_str(), &name, Box::new(sink), options)
                     .await
             })

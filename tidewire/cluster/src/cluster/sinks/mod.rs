@@ -138,14 +138,12 @@ impl Sinks {
             unstarted: Mutex::default(),
             unreachable: Mutex::default(),
             gaps: SinkGaps::default(),
-
             changing: tokio::sync::Mutex::default(),
         }
     }
 
     pub(super) async fn add(
         &self,
-
         (tree, cursors): (&Tree, Arc<Registry>),
         name: &str,
         mut sink: Box<dyn Sink>,
@@ -176,7 +174,6 @@ impl Sinks {
     /// continues.
     pub(super) async fn replace(
         &self,
-
         (tree, cursors): (&Tree, Arc<Registry>),
         name: &str,
         sink: Box<dyn Sink>,
@@ -208,7 +205,6 @@ impl Sinks {
     /// Everything that a sink needs to run, and whether it is paused.
     async fn prepare(
         &self,
-
         (tree, cursors): (&Tree, Arc<Registry>),
         place: &SinkKey,
         mut options: SinkOptions,

@@ -24,35 +24,6 @@ const STOP_WAIT: Duration = Duration::from_secs(4);
 /// How often a takeover is repeated because the destination names a later owner than this site had heard of.
 const ATTEMPTS: u32 = 3;
 
-impl Sinks {
-    pub(in crate::cluster) async fn take_over_sink(
-        self: &Arc<Self>,
-        tree: &str,
-        name: &str,
-    ) -> Result<SinkTakeover, Error> {
-        self.see_through("taking over", (tree, name), async move |sinks, tree, name| {
-            let taken = sinks.take_over(&tree, &name).await;
-            taken.map_err(|error| Error::new(error.kind(), format!("cannot take over sink {name}: {error}")))
-        })
-        .await
-    }
-
-    pub(in crate::cluster) fn sinks_owned_by(&self, site: &str) -> Vec<OwnedSink> {
-        let mut owned = Vec::new();
-        for tree in self.trees.all() {
-            let sinks = self.owned_in(&tree, site).into_iter();
-            owned.extend(sinks.map(|(name, KnownSink { owner, sites })| OwnedSink {
-                tree: tree.identity().tree.to_string(),
-                name: name.to_string(),
-                owner: site.to_owned(),
-                epoch: owner.epoch,
-                standbys: sites.iter().map(ToString::to_string).collect(),
-            }));
-        }
-        owned
-    }
-}
-
 #[async_trait]
 impl OwnedWork for Arc<Sinks> {
     fn kind(&self) -> WorkKind {
@@ -89,6 +60,33 @@ struct KnownSink {
 }
 
 impl Sinks {
+    pub(in crate::cluster) async fn take_over_sink(
+        self: &Arc<Self>,
+        tree: &str,
+        name: &str,
+    ) -> Result<SinkTakeover, Error> {
+        self.see_through("taking over", (tree, name), async move |sinks, tree, name| {
+            let taken = sinks.take_over(&tree, &name).await;
+            taken.map_err(|error| Error::new(error.kind(), format!("cannot take over sink {name}: {error}")))
+        })
+        .await
+    }
+
+    pub(in crate::cluster) fn sinks_owned_by(&self, site: &str) -> Vec<OwnedSink> {
+        let mut owned = Vec::new();
+        for tree in self.trees.all() {
+            let sinks = self.owned_in(&tree, site).into_iter();
+            owned.extend(sinks.map(|(name, KnownSink { owner, sites })| OwnedSink {
+                tree: tree.identity().tree.to_string(),
+                name: name.to_string(),
+                owner: site.to_owned(),
+                epoch: owner.epoch,
+                standbys: sites.iter().map(ToString::to_string).collect(),
+            }));
+        }
+        owned
+    }
+
     /// At a shutdown, drains the sinks of a tree that this site owns, and then reports that they have stopped.
     pub(in crate::cluster) async fn announce_stop(&self, tree: &Tree, budget: Duration) {
         let name = &tree.identity().tree;

@@ -32,7 +32,6 @@ impl Cluster {
             self.0.health.notices.load(self.0.context.meta.as_ref()).await?;
             self.0.recovery.look_if_restored().await?;
             self.0.retirements.recall_retirements().await?;
-
             self.0.lifecycle.check_trees_of_last_batches()?;
             if self.0.context.is_isolated {
                 return self.open_isolated().await;

@@ -99,7 +99,7 @@ impl RefusedLog {
         }
     }
 
-    /// Returns the reason for which a tree's gate is closed, if a peer refuses its log.
+    /// Returns the reason for which the refusal closes the tree's gate, and the error for its clients.
     pub(in crate::cluster) fn gate_reason(&self, tree: &Tree) -> (GateReason, Error) {
         let problem = self.problem(tree);
         let temporary = |message: String| Error::new(ErrorKind::Unavailable, message);

@@ -47,7 +47,7 @@ enum TreeState {
     },
 }
 
-/// The facts about one name. Those after `state` are stored, and can outlast any state.
+/// The facts about one name. The other fields outlast changes of `state`.
 #[derive(Default)]
 pub(in crate::cluster) struct TreeEntry {
     state: TreeState,
@@ -277,6 +277,7 @@ impl TreeTable {
         self.check_intact(tree).is_err()
     }
 
+    /// Fails with `Corrupt` if a tree is damaged.
     pub(in crate::cluster) fn check_intact(&self, tree: &str) -> Result<(), Error> {
         self.entries.get(tree).and_then(|entry| entry.damage()).map_or(Ok(()), Err)
     }

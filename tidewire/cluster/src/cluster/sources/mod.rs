@@ -31,17 +31,6 @@ const STOP_PATIENCE: Duration = Duration::from_secs(5);
 /// The names of a tree and of one of its sources.
 type SourceKey = (String, String);
 
-impl FindingSource for Sources {
-    fn list(&self) -> Vec<HealthProblem> {
-        self.findings(Ending::OnAccept)
-    }
-
-    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
-        let key = problem.subject.tree.clone().zip(problem.subject.source.clone()).unwrap_or_default();
-        Box::pin(async move { self.handle(&key)?.accept(&problem.id).await })
-    }
-}
-
 /// The sources of a cluster.
 pub(crate) struct Sources {
     context: Arc<SiteContext>,
@@ -183,5 +172,16 @@ fn status_of((tree, name): SourceKey, handle: &SourceHandle, here: &ClusterId, n
         skipped: report.skipped,
         failures: report.failures,
         next_try_ms: report.next_try.map(time_after),
+    }
+}
+
+impl FindingSource for Sources {
+    fn list(&self) -> Vec<HealthProblem> {
+        self.findings(Ending::OnAccept)
+    }
+
+    fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
+        let key = problem.subject.tree.clone().zip(problem.subject.source.clone()).unwrap_or_default();
+        Box::pin(async move { self.handle(&key)?.accept(&problem.id).await })
     }
 }

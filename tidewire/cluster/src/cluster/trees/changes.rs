@@ -122,11 +122,11 @@ impl TreeLifecycle {
             }
             let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
             store(&self.context.meta, &settings.name, &note).await?;
-            for phase in [ChangePhase::Early, ChangePhase::Late] {
-                self.change(&settings, phase).await?;
-            }
+            let early = self.change(&settings, ChangePhase::Early).await;
+            let late = self.change(&settings, ChangePhase::Late).await;
             // The next command starts from the stored settings, including those that wait for a restart.
             self.context.change_tree_settings(&settings.name, |running| running.clone_from(&settings));
+            early.and(late)?;
             self.interests.hold(&settings).await?;
             Ok(before.waits_for_restart(&settings))
         })

@@ -82,7 +82,7 @@ impl Interests {
     ///
     /// # Errors
     /// Returns `Conflict` if no other site is known to have the keys or streams that it would remove. Otherwise fails
-    /// like [`hold`](Cluster::hold).
+    /// like [`hold`](Self::hold).
     pub(in crate::cluster) async fn hold_listed(
         self: &Arc<Self>,
         settings: &config::TreeConfig,

@@ -1,6 +1,6 @@
 //! [`TreeLifecycle`]: the order in which a tree is opened, connected, changed and deleted.
 //!
-//! `opening` replays a tree and enters it into the table. [`connect`](TreeLifecycle::connect) then gives it its applier,
+//! `opening` replays a tree and enters it into the table. [`TreeLifecycle::connect_tree`] then gives it its applier,
 //! readers and collector. A start opens all trees before it connects any, because interrupted batches must be completed in
 //! between. `changes` applies new settings, and `removal` deletes a tree.
 

@@ -230,7 +230,6 @@ impl TreeLifecycle {
     /// Closes a drained tree that was opened only to be read or completed, and was never connected.
     pub(in crate::cluster) async fn close_unconnected(&self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.as_str();
-
         if let Some(site_tree) = self.trees.take_open(name) {
             self.close_files(&site_tree).await?;
         }
@@ -238,7 +237,7 @@ impl TreeLifecycle {
         Ok(())
     }
 
-    /// Ends a tree's tasks, after which nothing reaches its files any more.
+    /// Ends a tree's tasks, after which nothing reaches its files. It must have no links or sinks.
     async fn close_files(&self, site_tree: &SiteTree) -> Result<(), Error> {
         site_tree.tree.end_for_good().await;
         let disk = site_tree.disk.clone();

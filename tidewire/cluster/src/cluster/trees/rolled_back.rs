@@ -151,7 +151,7 @@ impl Search {
     }
 }
 
-/// The streams that the latest step of the search has reported.
+/// The part of a site that searches its trees for rolled-back items.
 pub(crate) struct RolledBackSearch {
     pub(super) context: Arc<SiteContext>,
     pub(super) trees: Arc<TreeTable>,

@@ -169,3 +169,12 @@ async fn a_tree_with_the_name_of_a_deleted_one_is_like_any_new_tree() {
     assert!(status.homes.is_empty() && status.sinks.is_empty() && status.sources.is_empty());
     site.shutdown().await.expect("a clean stop");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_reload_that_lists_an_open_tree_applies_its_settings() {
+    let (site, wanted) = (open(&[]).await, tree_t_with(&["wal_retention"]));
+    site.tree("t").await.expect("created");
+    site.reload(config(std::slice::from_ref(&wanted))).await.expect("reloaded");
+    assert_in_force(&site, &wanted);
+    site.shutdown().await.expect("a clean stop");
+}

@@ -194,6 +194,10 @@ impl Retirements {
             return;
         }
         let state = Arc::new(SiteState::of(self, problems()));
+        // A site that has been dropped reports no problems.
+        if self.context.tasks.stop_token().is_cancelled() {
+            return;
+        }
         for job in jobs {
             let (retirements, state) = (self.clone(), state.clone());
             self.context.tasks.spawn_until_stopped("return of a site", async move {

@@ -347,7 +347,8 @@ impl Repairs {
                             comparisons.record_result(&name, &peer, differences, super::uncompared(&found));
                         }
                         Err(error) => {
-                            let is_absent = weak.upgrade().is_some_and(|site| site.links.is_absent(&peer));
+                            let is_absent =
+                                weak.upgrade().is_some_and(|repairs| repairs.links.is_absent(&peer));
                             comparisons.record_failure(&name, &peer, error.to_string(), is_absent);
                         }
                     }

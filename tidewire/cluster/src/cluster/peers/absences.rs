@@ -10,7 +10,7 @@ use crate::status::causes::links as causes;
 use crate::status::{Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject};
 
 /// The absent peers at one moment. Mailbox peers are never among them, because their own rules apply.
-pub(super) struct Absences(SmallMap<String, Absence>);
+pub(in crate::cluster) struct Absences(SmallMap<String, Absence>);
 
 struct Absence {
     expect_every: Duration,
@@ -20,7 +20,7 @@ struct Absence {
 
 impl Absences {
     /// A peer is absent only if all its links are connecting. If one works or is refused, the others should work too.
-    pub(super) fn among(links: &[PeerStatus], peers: &Links) -> Self {
+    pub(in crate::cluster) fn among(links: &[PeerStatus], peers: &Links) -> Self {
         let expected = peers.expected_absences();
         let mut absent = SmallMap::<String, Absence>::new();
         for link in links {
@@ -36,24 +36,24 @@ impl Absences {
     }
 
     /// Returns whether a link is down only because its peer is absent.
-    pub(super) fn explain(&self, link: &PeerStatus) -> bool {
+    pub(in crate::cluster) fn explain(&self, link: &PeerStatus) -> bool {
         self.0.contains_key(&link.id)
     }
 
     /// Returns whether all peers that send a tree are absent, so that no missing write can arrive.
-    pub(super) fn cut_off(&self, tree: &str, links: &[PeerStatus]) -> bool {
+    pub(in crate::cluster) fn cut_off(&self, tree: &str, links: &[PeerStatus]) -> bool {
         let mut incoming =
             links.iter().filter(|link| link.direction == Direction::Receive && link.tree == tree).peekable();
         !self.0.is_empty() && incoming.peek().is_some() && incoming.all(|link| self.explain(link))
     }
 
-    pub(super) fn peers(&self) -> impl Iterator<Item = &String> {
+    pub(in crate::cluster) fn peers(&self) -> impl Iterator<Item = &String> {
         self.0.keys()
     }
 
     /// Describes the peers that have been away for too long. `sampled` has the time for which each of [`peers`](Self::peers)
     /// has been absent in every sample, which may have missed a short visit.
-    pub(super) fn overdue(&self, sampled: &[Duration], now_ms: u64) -> Vec<HealthProblem> {
+    pub(in crate::cluster) fn overdue(&self, sampled: &[Duration], now_ms: u64) -> Vec<HealthProblem> {
         let describe = |((peer, absence), sampled): ((&String, &Absence), &Duration)| {
             let unheard = absence.last_heard_ms.map(|at| Duration::from_millis(now_ms.saturating_sub(at)));
             let silence = unheard.map_or(*sampled, |unheard| unheard.min(*sampled));
