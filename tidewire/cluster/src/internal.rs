@@ -3,8 +3,9 @@
 
 pub use tidewire_mailbox::{BundleReader, Secret};
 
+pub use crate::cluster::api::backups::open_backup;
 pub use crate::cluster::backup::{
-    BackupList, BackupSource, DirectoryBackup, StoreBackup, check, open_backup, restore, stored_contacts,
+    BackupList, BackupSource, DirectoryBackup, StoreBackup, check, restore, stored_contacts,
 };
 pub use crate::cluster::certificates::expiry_warning;
 pub use crate::cluster::recovery::members_file::MembersFile;

@@ -20,7 +20,7 @@
 //! Only `api`, `site`, `health`, `reload`, `isolation` and `stopping` may name [`Cluster`]. `tests/tidy` checks all of this.
 
 // Rustdoc lists methods in the order of their modules, so the everyday ones come first.
-mod api;
+pub(crate) mod api;
 
 mod health;
 

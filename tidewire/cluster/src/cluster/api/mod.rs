@@ -7,6 +7,8 @@ mod sinks;
 
 mod trees;
 
+#[cfg(feature = "server")]
+pub(crate) mod backups;
 mod batch;
 #[cfg(feature = "server")]
 mod client_links;

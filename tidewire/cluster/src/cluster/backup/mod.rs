@@ -58,6 +58,7 @@ mod writer;
 use std::sync::Arc;
 
 use self::jobs::BackupJobs;
+pub(super) use self::restore::restore_tree;
 
 use super::context::SiteContext;
 use super::cross_tree::Batches;
@@ -68,7 +69,7 @@ pub use {
     directory_backup::DirectoryBackup,
     list::BackupList,
     reader::check,
-    restore::{open_backup, restore, stored_contacts},
+    restore::{restore, stored_contacts},
     storage::BackupSource,
     store_backup::StoreBackup,
 };

@@ -20,7 +20,7 @@ use super::list::BackupList;
 use super::reader::{read_file, read_meta, unless_replaced};
 use super::storage::BackupSource;
 use super::target::{RestoreTarget, unwritable};
-use crate::cluster::Cluster;
+
 use crate::config::{ClusterConfig, TreeConfig, ValueStorage};
 
 /// Creates a data directory from a backup. No node starts on the directory until it is complete.
@@ -46,16 +46,13 @@ pub async fn restore(
     Ok(list)
 }
 
-/// Restores one tree into the empty directory `dir`, and opens it as an isolated site that accepts no writes.
-///
-/// # Errors
-/// Returns `NotFound` if the backup lacks the tree. Otherwise fails like [`restore`].
-pub async fn open_backup(
+/// Copies one tree of a backup into `dir`, and returns a configuration with which a site can open it.
+pub(in crate::cluster) async fn restore_tree(
     disk: Arc<dyn Disk>,
     backup: &dyn BackupSource,
     tree: &str,
     dir: &Path,
-) -> Result<Cluster, Error> {
+) -> Result<ClusterConfig, Error> {
     let whole = BackupList::read(backup).await?;
     if !whole.trees().contains(tree) {
         let message = format!(
@@ -77,7 +74,7 @@ pub async fn open_backup(
         values: files.join(VALUES_DIR).exists().then_some(ValueStorage::Disk),
         ..TreeConfig::new(tree)
     }];
-    Cluster::builder(config).disk(disk).isolated(true).accept_clock(true).open().await
+    Ok(config)
 }
 
 /// Names the peers, sinks and sources that the metadata of a backup knows, as in `peer us-east`.
