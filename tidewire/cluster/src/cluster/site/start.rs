@@ -79,19 +79,7 @@ impl Cluster {
                 self.0.homes.start(&tree).await;
             }
             self.0.sinks.remove_former_sinks(&members).await?;
-            self.0.recovery.catch_up();
-            self.0.recovery.watch_refused_logs();
-            self.0.recovery.recover_older_logs();
-            self.0.links.watch_unread_mail();
-            self.0.first_catch_up.watch_first_catch_up();
-            self.watch_directory();
-            self.0.rolled_back.watch_rolled_back_items();
-            self.0.links.start_upkeep();
-            self.watch_progress();
-            start_clock_upkeep(&self.0.context, &self.0.trees);
-            self.0.log_ends.watch_log_ends();
-            self.0.retention.collect_while_memory_is_full();
-            self.0.eviction.watch_eviction();
+            self.start_background_loops();
             self.start_sinks_and_sources().await?;
             let site = Arc::downgrade(&self.0);
             let problems =
@@ -101,5 +89,22 @@ impl Cluster {
             self.0.interests.apply_pending_interests().await;
             Ok(())
         })
+    }
+
+    /// Starts the loops that need the links, and neither sinks nor sources.
+    fn start_background_loops(&self) {
+        self.0.recovery.catch_up();
+        self.0.recovery.watch_refused_logs();
+        self.0.recovery.recover_older_logs();
+        self.0.links.watch_unread_mail();
+        self.0.first_catch_up.watch_first_catch_up();
+        self.watch_directory();
+        self.0.rolled_back.watch_rolled_back_items();
+        self.0.links.start_upkeep();
+        self.watch_progress();
+        start_clock_upkeep(&self.0.context, &self.0.trees);
+        self.0.log_ends.watch_log_ends();
+        self.0.retention.collect_while_memory_is_full();
+        self.0.eviction.watch_eviction();
     }
 }

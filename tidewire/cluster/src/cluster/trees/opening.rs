@@ -164,15 +164,7 @@ impl TreeLifecycle {
             if let Some(wanted) = narrowing {
                 self.interests.narrow_opened(&site_tree, settings, wanted).await;
             }
-            self.trees.set_open(site_tree.clone());
-            // The reason and the limits may have changed while the tree was not listed.
-            self.recovery_status.hold_writes(&tree);
-            self.homes.enforce_on(&site_tree);
-            tree.resize_cache();
-            if let Some(cause) = self.context.close_cause.get() {
-                tree.close(*cause);
-            }
-            self.log_ends.check_last_batches().await;
+            self.enter(&site_tree).await;
             Ok(site_tree)
         })
     }
@@ -270,5 +262,19 @@ impl TreeLifecycle {
             Some(incarnation) => random.with_id(incarnation.get()),
             None => random,
         }
+    }
+
+    /// Enters an opened tree into the table.
+    async fn enter(&self, site_tree: &Arc<SiteTree>) {
+        let tree = &site_tree.tree;
+        self.trees.set_open(site_tree.clone());
+        // The reason and the limits may have changed while the tree was not listed.
+        self.recovery_status.hold_writes(tree);
+        self.homes.enforce_on(site_tree);
+        tree.resize_cache();
+        if let Some(cause) = self.context.close_cause.get() {
+            tree.close(*cause);
+        }
+        self.log_ends.check_last_batches().await;
     }
 }
