@@ -20,10 +20,10 @@ use tokio::time::sleep;
 /// Freed pages are purged after a delay, and the last requests may hold a tree for a moment, so there are several passes.
 const PASSES: usize = 4;
 const PASS_INTERVAL: Duration = Duration::from_millis(500);
-/// The number of blocking threads that a pass visits. Any further ones are idle, and soon end.
+/// The number of blocking threads that a pass visits. Idle threads get work in turn, so the next pass visits others.
 const BLOCKING_THREADS: usize = 8;
-/// The number of passes that follow the end of a cluster. They must outlast idle blocking threads, which end after 10 s.
-const LATE_PASSES: usize = 60;
+/// The number of passes that follow the end of a cluster.
+const PASSES_AFTER_CLUSTER: usize = 64;
 /// How long a thread waits for the others of its pass.
 const MAX_WAIT: Duration = Duration::from_millis(20);
 /// How often the memory usage is compared with its limit.
@@ -65,7 +65,7 @@ pub(super) fn tidy_while_full(cluster: &Cluster, redis_thread: Option<EventLoop>
             peak = peak.max(stored);
             if used >= limit || peak - stored > limit / 10 {
                 peak = stored;
-                tidy_all_heaps(site.tasks(), redis_thread.as_ref()).await;
+                tidy_all_heaps(site.tasks(), redis_thread.as_ref(), PASSES).await;
             }
         }
     });
@@ -77,32 +77,28 @@ fn stored_bytes(cluster: &Cluster) -> u64 {
 
 /// Returns the memory of a cluster that has been dropped.
 ///
-/// A thread that ends leaves its free pages resident until another thread tidies its heap. The late passes do that, and
-/// leave the blocking threads alone so that they can end.
+/// Its values may come from any blocking thread. A standby's requests to the store keep several of those alive without
+/// tidying their heaps, and a few passes can miss one, because the pool is large or the thread is busy.
 pub(super) async fn tidy_after_cluster(tasks: Tasks, redis_thread: Option<EventLoop>) {
-    tidy_all_heaps(&tasks, redis_thread.as_ref()).await;
-    for _ in 0..LATE_PASSES {
-        start_pass(&tasks, redis_thread.as_ref(), 0);
+    tidy_all_heaps(&tasks, redis_thread.as_ref(), PASSES_AFTER_CLUSTER).await;
+}
+
+/// Tidies the heaps of the runtime's threads and of the Redis port's thread.
+async fn tidy_all_heaps(tasks: &Tasks, redis_thread: Option<&EventLoop>, passes: usize) {
+    for _ in 0..passes {
+        start_pass(tasks, redis_thread);
         sleep(PASS_INTERVAL).await;
     }
 }
 
-/// Tidies the heaps of the runtime's threads and of the Redis port's thread over the next two seconds.
-async fn tidy_all_heaps(tasks: &Tasks, redis_thread: Option<&EventLoop>) {
-    for _ in 0..PASSES {
-        start_pass(tasks, redis_thread, BLOCKING_THREADS);
-        sleep(PASS_INTERVAL).await;
-    }
-}
-
-fn start_pass(tasks: &Tasks, redis_thread: Option<&EventLoop>, blocking_threads: usize) {
+fn start_pass(tasks: &Tasks, redis_thread: Option<&EventLoop>) {
     let workers = Handle::current().metrics().num_workers();
-    let pass = Arc::new(Pass { missing: Mutex::new(workers + blocking_threads), complete: Condvar::new() });
+    let pass = Arc::new(Pass { missing: Mutex::new(workers + BLOCKING_THREADS), complete: Condvar::new() });
     for _ in 0..workers {
         let pass = pass.clone();
         tasks.spawn("tidy heap", async move { pass.visit() });
     }
-    for _ in 0..blocking_threads {
+    for _ in 0..BLOCKING_THREADS {
         let pass = pass.clone();
         drop(tasks.begin_blocking(move || pass.visit()));
     }
