@@ -7,6 +7,7 @@ use tidewire_core::tree::Tree;
 
 use super::lifecycle::TreeLifecycle;
 use super::registry::{StoredTree, store};
+use crate::cluster::homes::TreeHomes;
 use crate::cluster::site_tree::EntrySource;
 use crate::config::{ClusterConfig, Problem, TreeConfig};
 use crate::status::TreeSource;
@@ -116,8 +117,11 @@ impl TreeLifecycle {
                 check_pinned(&tree, &settings)?;
                 self.logs.check_log_provider(&settings)?;
                 self.eviction.check_eviction_settings(&tree, &settings)?;
-                if let (false, Ok(wanted)) = (force, settings.interest()) {
-                    check_kept(&tree, &wanted)?;
+                if let Ok(wanted) = settings.interest() {
+                    if !force {
+                        check_kept(&tree, &wanted)?;
+                    }
+                    TreeHomes::check_interest(&tree, &wanted)?;
                 }
             }
             let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
@@ -197,6 +201,7 @@ impl TreeLifecycle {
         });
         let Some(site_tree) = self.trees.get(&wanted.name) else { return Ok(changed) };
         site_tree.apply_settings();
+        self.eviction.update_terms(&site_tree.tree);
         // Shippers read this setting when they start.
         if site_tree.settings().canary != before.canary {
             self.links.restart_shippers(site_tree.name()).await?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidewire_core::cursors::SINK;
 use tidewire_core::error::Error;
 use tidewire_core::tree::{EvictionTerms, Tree};
@@ -26,6 +27,8 @@ pub(crate) struct SiteEviction {
     pub(super) context: Arc<SiteContext>,
     pub(super) trees: Arc<TreeTable>,
     pub(super) sources: Arc<Sources>,
+    /// Held from reading terms until they are passed on, so that an old budget cannot replace a newer one.
+    updating: Mutex<()>,
 }
 
 impl SiteEviction {
@@ -34,13 +37,17 @@ impl SiteEviction {
         trees: &Arc<TreeTable>,
         sources: &Arc<Sources>,
     ) -> Self {
-        Self { context: context.clone(), trees: trees.clone(), sources: sources.clone() }
+        Self {
+            context: context.clone(),
+            trees: trees.clone(),
+            sources: sources.clone(),
+            updating: Mutex::default(),
+        }
     }
 
     /// Starts the task that evicts. Call it before the tree's links start, so that its first report has the terms.
     pub(in crate::cluster) fn start_evicting(&self, tree: &Tree) {
-        // `watch_eviction` retries and reports a failure.
-        _ = tree.eviction().set_eviction_terms(self.eviction_terms(tree));
+        self.update_terms(tree);
         let (name, evicting) = (&tree.identity().tree, tree.clone());
         tree.tasks().spawn_until_stopped(format!("eviction of {name}"), async move {
             evicting.eviction().keep_evicting().await
@@ -54,7 +61,7 @@ impl SiteEviction {
             // Each blocked tree has a loop that only holds its problem, which ends when the loop is dropped.
             let mut blocked = BTreeMap::new();
             while let Some(eviction) = rounds.next_round_with(&weak).await {
-                let mut before = std::mem::take(&mut blocked);
+                let (mut before, _one) = (std::mem::take(&mut blocked), eviction.updating.lock());
                 // A tree's settings exist before it opens, so they are read after the list of trees.
                 let (trees, config) = (eviction.trees.all(), eviction.context.config());
                 let mut configured = config.all_eviction_terms();
@@ -80,6 +87,13 @@ impl SiteEviction {
             (tree.identity().tree.to_string(), BTreeMap::from_iter(tree.eviction().evicting_sites()))
         };
         self.trees.all().iter().map(of_tree).filter(|(_, sites)| !sites.is_empty()).collect()
+    }
+
+    /// Passes the current settings to a tree, which would otherwise evict by its old budget until the next round.
+    pub(super) fn update_terms(&self, tree: &Tree) {
+        let _one = self.updating.lock();
+        // `watch_eviction` retries and reports a failure.
+        _ = tree.eviction().set_eviction_terms(self.eviction_terms(tree));
     }
 
     fn eviction_terms(&self, tree: &Tree) -> EvictionTerms {

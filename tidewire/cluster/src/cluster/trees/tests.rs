@@ -7,10 +7,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tidewire_connectors::settings::{DeclaredSettings, SettingDeclaration};
 use tidewire_core::disk::MemDisk;
+use tidewire_core::error::ErrorKind;
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
+use tidewire_core::units::ByteSize;
 use tidewire_source::testing::MemoryUpstream;
 
 use crate::cluster::Cluster;
@@ -176,5 +178,33 @@ async fn a_reload_that_lists_an_open_tree_applies_its_settings() {
     site.tree("t").await.expect("created");
     site.reload(config(std::slice::from_ref(&wanted))).await.expect("reloaded");
     assert_in_force(&site, &wanted);
+    site.shutdown().await.expect("a clean stop");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_budget_that_is_removed_evicts_no_later_write() {
+    let site = open(&[]).await;
+    let cache = TreeConfig { evict_above: Some(ByteSize::new(64 * 1024)), ..TreeConfig::new("t") };
+    let tree = site.create_tree(cache).await.expect("created");
+    tokio::time::sleep(Duration::from_millis(3_100)).await;
+    site.set_tree(TreeConfig::new("t"), false).await.expect("changed");
+    for number in 0..20 {
+        tree.put(format!("k{number}"), vec![0; 20_000]).await.expect("written");
+    }
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(tree.size().entries, 20);
+    site.shutdown().await.expect("a clean stop");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interest_that_is_refused_on_the_home_is_not_stored() {
+    let site = open(&[]).await;
+    let tree = site.create_tree(tree_t_with(&["home"])).await.expect("created");
+    tree.put("other", "v").await.expect("written");
+    // The site stays the home without the setting, as after a move.
+    site.set_tree(TreeConfig::new("t"), false).await.expect("changed");
+    let refusal = site.set_tree(tree_t_with(&["interest"]), true).await.expect_err("the home needs all keys");
+    assert_eq!(refusal.kind(), ErrorKind::Conflict);
+    assert_in_force(&site, &TreeConfig::new("t"));
     site.shutdown().await.expect("a clean stop");
 }
