@@ -200,7 +200,8 @@ fn catalog_query(sql: &str, bind: &[u8]) -> io::Result<Vec<Field>> {
             let name = if bind.windows(4).any(|bytes| bytes == INT8.to_be_bytes()) { "int8" } else { "text" };
             vec![oid(0), oid(0), integer(0), text("pg_catalog"), text(name), integer(-1), boolean(false)]
         }
-        _ if has("pg_locks") => Vec::new(),
+        _ if has("ARRAY(SELECT pubname::text") => vec![texts(&["orders"])],
+        _ if has("pg_locks") || has("pg_logical_slot_peek_binary_changes") => Vec::new(),
         _ => {
             let problem = format!("fake_postgres.rs needs an answer to this query: {sql}");
             return Err(io::Error::new(io::ErrorKind::Unsupported, problem));
