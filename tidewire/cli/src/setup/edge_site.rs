@@ -177,8 +177,8 @@ fn print_next_steps(files: &MemberFiles, site: &SiteAddress, out: &mut dyn Write
     if profile.ca.is_some() {
         writeln!(
             out,
-            "\nIts applications need ca.crt from that folder, {APP_TOKEN} for the tree {name}, and {READ_TOKEN} to read the \
-             shared trees.\nNo other site accepts these tokens."
+            "\nIts applications need ca.crt and {APP_TOKEN} from that folder, or {READ_TOKEN} if they only read.\n\
+             No other site accepts these tokens."
         )?;
     }
     Ok(())

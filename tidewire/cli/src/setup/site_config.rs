@@ -63,9 +63,7 @@ impl SiteTemplate {
             );
         }
         if self.is_secured && self.is_edge {
-            text += &format!(
-                "trees = [\"{name}\"]\n\n[[tokens]]\nname = \"read\"\nfile = \"{READ_TOKEN}\"\nrole = \"read\"\n"
-            );
+            text += &format!("\n[[tokens]]\nname = \"read\"\nfile = \"{READ_TOKEN}\"\nrole = \"read\"\n");
         }
         text += "\n[backup]\ndir = \"backups\"\n";
         text += &self.shared_sections();

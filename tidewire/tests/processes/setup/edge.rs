@@ -165,3 +165,19 @@ fn a_cancelled_invitation_leaves_a_tree_with_a_stream_or_a_sink() {
     assert!(operator.run("tidewire streams read deliveries --tree one").contains("20 crates"));
     assert!(operator.run("tidewire sinks list").contains("sales"));
 }
+
+#[test]
+fn a_till_reads_prices_and_sells_with_one_token_but_cannot_change_a_price() {
+    let mut operator = fleet("");
+    operator.run(
+        "start one; tidewire put catalogue coffee 3.20
+        till=(--url https://127.0.0.1:$((${b#*:} + 1)) --ca shop/one/ca.crt --token-file shop/one/app.token)",
+    );
+    operator.until("tidewire get catalogue coffee ${till[@]}", "3.20");
+    operator.until("tidewire put one sale paid ${till[@]} && tidewire get one sale", "paid");
+    for command in ["put catalogue coffee 0", "delete catalogue coffee", "streams append news free --tree catalogue"] {
+        let output = operator.run(&format!("tidewire {command} ${{till[@]}} || echo refused"));
+        assert!(output.contains("may only read") && output.ends_with("refused\n"), "{command}: {output}");
+    }
+    assert_eq!(operator.run("tidewire get catalogue coffee ${till[@]}"), "3.20");
+}
