@@ -4,6 +4,8 @@ use std::net::IpAddr;
 
 use hyper_util::client::proxy::matcher::Matcher;
 
+use crate::settings::urls::PROXY_FROM_ENVIRONMENT;
+
 /// An HTTP proxy. It does not implement `Debug`, because it may contain a password.
 #[derive(Clone)]
 pub struct Proxy {
@@ -35,16 +37,28 @@ impl Proxy {
         Self::select(is_secure, host, port, |name| std::env::var(name).ok())
     }
 
-    /// Returns the proxy that the setting `proxy` names, or `None` if `url` is not that of an HTTP proxy.
-    pub fn from_setting(url: &str) -> Option<Self> {
-        Self::parse("setting `proxy`", url.to_owned())
+    /// Returns the proxy that a `proxy` setting selects for a destination. Without a setting, there is none.
+    ///
+    /// # Errors
+    /// Returns a message if the setting, or the variable that applies, does not name an HTTP proxy.
+    pub fn for_setting(
+        setting: Option<&str>,
+        is_secure: bool,
+        host: &str,
+        port: u16,
+        environment: impl Fn(&str) -> Option<String>,
+    ) -> Result<Option<Self>, String> {
+        match setting {
+            None => Ok(None),
+            Some(PROXY_FROM_ENVIRONMENT) => Self::select(is_secure, host, port, environment),
+            Some(url) => Self::parse("setting `proxy`", url.to_owned())
+                .map(Some)
+                .ok_or_else(|| "proxy is not a valid URL".to_owned()),
+        }
     }
 
     /// Like [`from_environment`](Self::from_environment), with the variables that `environment` returns.
-    ///
-    /// # Errors
-    /// Returns a message if the variable that applies does not name an HTTP proxy.
-    pub fn select(
+    fn select(
         is_secure: bool,
         host: &str,
         port: u16,

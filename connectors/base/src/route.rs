@@ -69,6 +69,22 @@ impl Route {
     /// # Errors
     /// Fails if the server or the proxy cannot be reached, the proxy refuses the tunnel, or a handshake fails.
     pub async fn connect(&self) -> io::Result<Box<dyn RouteStream>> {
+        match &self.tls {
+            Some(tls) => Ok(Box::new(tls.connect(&self.host, self.connect_raw().await?).await?)),
+            None => self.connect_first_hop().await,
+        }
+    }
+
+    /// Opens a connection that carries any bytes to the server, through a tunnel if there is a proxy.
+    pub(crate) async fn connect_raw(&self) -> io::Result<Box<dyn RouteStream>> {
+        let stream = self.connect_first_hop().await?;
+        match self.proxy() {
+            Some(proxy) => self.tunnel(stream, proxy).await,
+            None => Ok(stream),
+        }
+    }
+
+    async fn connect_first_hop(&self) -> io::Result<Box<dyn RouteStream>> {
         let first_hop =
             self.proxy().map_or((&*self.host, self.port), |proxy| (proxy.host.as_str(), proxy.port));
         let tcp = TcpStream::connect(first_hop).await?;
@@ -79,12 +95,6 @@ impl Route {
                 explain_failure(&error, "the CAs of the system").map_or(error, io::Error::other)
             });
             stream = Box::new(secured?);
-        }
-        if let Some(tls) = &self.tls {
-            if let Some(proxy) = self.proxy() {
-                stream = self.tunnel(stream, proxy).await?;
-            }
-            stream = Box::new(tls.connect(&self.host, stream).await?);
         }
         Ok(stream)
     }

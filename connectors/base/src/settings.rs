@@ -28,6 +28,7 @@
 //! - A last field marked `#[other_keys]` collects the keys that a plugin reads.
 
 pub mod bounds;
+pub mod urls;
 
 use std::any::Any;
 

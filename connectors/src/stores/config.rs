@@ -9,9 +9,6 @@ use serde::{Deserialize, Serialize};
 use tidewire_connectors_postgres::ConnectionSettings;
 use tidewire_core::units::HumanDuration;
 
-/// The value of [`StoreConfig::proxy`] that selects the proxy variables.
-pub(super) const PROXY_FROM_ENVIRONMENT: &str = "environment";
-
 /// The type of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

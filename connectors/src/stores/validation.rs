@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use tidewire_site::store::validate_name;
 
-use super::config::{CredentialSource, PROXY_FROM_ENVIRONMENT, StoreConfig, StoreType};
+use super::config::{CredentialSource, StoreConfig, StoreType};
 use crate::InvalidSettings;
+use crate::settings::urls::{is_plain_url, proxy_problem};
 
 /// The parts of a bucket's URL.
 #[cfg_attr(not(feature = "buckets"), expect(dead_code, reason = "only the clients read the parts"))]
@@ -98,12 +99,8 @@ impl StoreConfig {
                 report("ca_file", "has no effect on an http endpoint; use https, or remove it");
             }
         }
-        if self.proxy.as_ref().is_some_and(|proxy| proxy != PROXY_FROM_ENVIRONMENT && !is_plain_url(proxy)) {
-            report(
-                "proxy",
-                "must be \"environment\", or an http or https URL without a user; for a proxy that needs a \
-                 password, use \"environment\" and set HTTPS_PROXY",
-            );
+        if let Some(problem) = self.proxy.as_deref().and_then(proxy_problem) {
+            report("proxy", problem);
         }
         match &self.region {
             None if self.kind == StoreType::S3 && self.endpoint.is_none() => {
@@ -143,12 +140,6 @@ impl StoreConfig {
             problems.push(("table", message.to_owned()));
         }
     }
-}
-
-/// Whether `url` is an `http` or `https` URL without a user or a query.
-fn is_plain_url(url: &str) -> bool {
-    let address = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
-    address.is_some_and(|address| !address.starts_with(['/', ':']) && is_word(address, "-_.:/[]"))
 }
 
 fn is_word(text: &str, punctuation: &str) -> bool {

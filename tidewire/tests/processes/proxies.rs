@@ -18,7 +18,7 @@ const CONNECTIONS: usize = 50;
 
 /// Tunnels every CONNECT to one port on loopback, and answers every other request itself with 204.
 pub(super) struct Proxy {
-    url: String,
+    pub(super) url: String,
     heads: Arc<Mutex<Vec<String>>>,
 }
 

@@ -2,3 +2,7 @@
 
 #[cfg(feature = "grpc")]
 pub mod grpc;
+mod peer_proxies;
+
+#[doc(hidden)]
+pub use peer_proxies::PeerProxies;

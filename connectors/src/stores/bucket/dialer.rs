@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::machine::Variables;
 use crate::proxy::Proxy;
-use crate::stores::config::{CredentialSource, PROXY_FROM_ENVIRONMENT, StoreConfig};
+use crate::stores::config::{CredentialSource, StoreConfig};
 use crate::tls::TlsClient;
 
 /// The scheme, host and port of a URL.
@@ -40,15 +40,7 @@ impl Origin {
 
     /// Returns the proxy that the setting `proxy` selects for this origin.
     fn proxy(&self, setting: Option<&str>, variables: &Variables) -> Result<Option<Proxy>, String> {
-        match setting {
-            None => Ok(None),
-            Some(PROXY_FROM_ENVIRONMENT) => {
-                Proxy::select(self.is_secure, self.bare_host(), self.port, variables.as_ref())
-            }
-            Some(url) => {
-                Proxy::from_setting(url).map(Some).ok_or_else(|| "proxy is not a valid URL".to_owned())
-            }
-        }
+        Proxy::for_setting(setting, self.is_secure, self.bare_host(), self.port, variables.as_ref())
     }
 
     /// Like [`proxy`](Self::proxy), for a token service. One without TLS belongs to this machine, and through a proxy
@@ -194,7 +186,7 @@ mod tests {
     #[test]
     fn a_proxy_is_used_only_on_request_and_never_for_a_token_service_without_tls() {
         let variables = Machine::with(&[("ALL_PROXY", "gate.test:1"), ("NO_PROXY", "direct.test")]).variables;
-        let (from_environment, fixed) = (Some(PROXY_FROM_ENVIRONMENT), Some("http://fixed.test:2"));
+        let (from_environment, fixed) = (Some("environment"), Some("http://fixed.test:2"));
         for (url, setting, for_bucket, for_tokens) in [
             ("https://a.test", None, None, None),
             ("https://a.test", from_environment, Some(1), Some(1)),

@@ -127,7 +127,7 @@ fn add_peer_command(peer: &Peer, site: &str) -> String {
     }
     command.extend((!peer.receive).then_some(" --send-only"));
     command.extend((!peer.accept_forwarded).then_some(" --own-writes-only"));
-    others.retain(|key, _| matches!(key, "rate_limit" | "compression"));
+    others.retain(|key, _| matches!(key, "rate_limit" | "compression" | "proxy"));
     if !others.is_empty() {
         command += &format!(" --at {site} && tidewire peers set {id}{}", arguments(&others));
     }

@@ -1,5 +1,6 @@
 //! Edge sites from `invite --edge`: mistakes, credentials and certificates. The guide to shops covers the usual path.
 
+use super::super::proxies::Proxy;
 use super::Operator;
 
 /// A hub with the shops `one` and `two`, whose folders stay in `shop` as well.
@@ -175,9 +176,33 @@ fn a_till_reads_prices_and_sells_with_one_token_but_cannot_change_a_price() {
     );
     operator.until("tidewire get catalogue coffee ${till[@]}", "3.20");
     operator.until("tidewire put one sale paid ${till[@]} && tidewire get one sale", "paid");
-    for command in ["put catalogue coffee 0", "delete catalogue coffee", "streams append news free --tree catalogue"] {
+    for command in
+        ["put catalogue coffee 0", "delete catalogue coffee", "streams append news free --tree catalogue"]
+    {
         let output = operator.run(&format!("tidewire {command} ${{till[@]}} || echo refused"));
         assert!(output.contains("may only read") && output.ends_with("refused\n"), "{command}: {output}");
     }
     assert_eq!(operator.run("tidewire get catalogue coffee ${till[@]}"), "3.20");
+}
+
+#[test]
+fn a_shop_whose_only_way_out_is_a_proxy_with_a_password_joins_and_sells() {
+    let mut operator = fleet("");
+    let port = operator.run("echo ${a#*:}");
+    let proxy = Proxy::leading_to(port.trim().parse().expect("a port"));
+    operator.run(r#"sed -i "s,https://$a,https://hub.test:443," machines/{one,two}/tidewire.toml"#);
+    operator.run(&format!("https_proxy={} no_proxy=other.test start one", proxy.url));
+    operator.until("tidewire put one sale paid --at one && tidewire get one sale", "paid");
+    operator.until("tidewire put catalogue tea 2.80 && tidewire get catalogue tea --at one", "2.80");
+    assert!(proxy.count("CONNECT hub.test:443 ") > 0);
+
+    // The setting takes precedence over the variables, a failure names the proxy, and a reload applies a correction.
+    operator.run(r#"sed -i "s,^dial = .*,&\nproxy = 'http://$d'," machines/two/tidewire.toml"#);
+    operator.run(&format!("https_proxy={} no_proxy=other.test start two", proxy.url));
+    operator.until("tidewire peers list --at two", "via the proxy 127.0.0.1");
+    operator.run(
+        r#"sed -i 's/^proxy = .*/proxy = "environment"/' machines/two/tidewire.toml; kill -HUP ${pid[two]}"#,
+    );
+    operator.until("tidewire put two sale paid --at two && tidewire get two sale", "paid");
+    operator.fails("grep secret one.log two.log", 1, "");
 }

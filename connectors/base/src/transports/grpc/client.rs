@@ -24,10 +24,14 @@ use super::dialer::{Dialer, TlsLease};
 use super::error::from_status;
 use super::halves::{Out, Side, link};
 use super::pool::Dialled;
+use crate::proxy::Proxy;
+use crate::route::Route;
 
-/// Opens a link to a URL such as `http://us-east.example:7400`. `lingering` owns tasks that briefly outlive the link.
+/// Opens a link to a URL such as `http://us-east.example:7400`. `proxy` is the peer's setting, and `lingering` owns
+/// tasks that briefly outlive the link.
 pub(super) async fn dial(
     url: &str,
+    proxy: Option<&str>,
     message_bytes: usize,
     lingering: &Tasks,
     connections: &Connections,
@@ -35,7 +39,13 @@ pub(super) async fn dial(
     tls: Option<&TlsTerms>,
 ) -> Result<Link, LinkError> {
     let uri = check(url, tls.is_some())?;
-    let seat = connections.seat(url, || connect(uri, tls)).await?;
+    let tunnel = tunnel_to(&uri, proxy)?;
+    // Errors name the proxy, and a link shares only the connections that take the same way.
+    let url = &match tunnel.as_ref().and_then(Route::proxy) {
+        Some(proxy) => format!("{url} via {proxy}"),
+        None => url.to_owned(),
+    };
+    let seat = connections.seat(url, || connect(uri, tls, tunnel)).await?;
     let (out, frames) = Out::new(|message| message);
     let (mut request, mut headers) = (Request::new(frames), HeaderMap::new());
     let incoming = budget.offer(&mut headers);
@@ -60,7 +70,7 @@ pub(super) async fn dial(
     seat.reached();
     let compression = (budget.accept(&metadata.into_headers()), incoming);
     let side = Side::Dialling(lingering.clone(), seat);
-    Ok(link(url.to_owned(), out, frames, None, message_bytes, side, compression))
+    Ok(link(url.clone(), out, frames, None, message_bytes, side, compression))
 }
 
 /// Validates the URL before connecting.
@@ -84,8 +94,17 @@ fn check(url: &str, has_certificate: bool) -> Result<Uri, LinkError> {
     Ok(uri)
 }
 
+/// Returns the way through the proxy that a peer's setting selects, or `None` to connect directly.
+fn tunnel_to(uri: &Uri, setting: Option<&str>) -> Result<Option<Route>, LinkError> {
+    let (host, port) = (uri.host().unwrap_or_default().trim_matches(['[', ']']), uri.port_u16().unwrap_or(0));
+    let is_secure = uri.scheme_str() == Some("https");
+    let proxy = Proxy::for_setting(setting, is_secure, host, port, |name| std::env::var(name).ok())
+        .map_err(|message| LinkError::new(LinkErrorKind::Config, message))?;
+    proxy.map(|proxy| Route::new(host, port, None, Some(proxy))).transpose()
+}
+
 /// A connection, which is made when its first stream is opened.
-fn connect(uri: Uri, tls: Option<&TlsTerms>) -> Dialled {
+fn connect(uri: Uri, tls: Option<&TlsTerms>, tunnel: Option<Route>) -> Dialled {
     let lease = tls.filter(|_| uri.scheme_str() == Some("https")).map(|terms| Arc::new(TlsLease::new(terms)));
     let endpoint = Endpoint::from(uri)
         .connect_timeout(CONNECT_TIMEOUT)
@@ -96,7 +115,7 @@ fn connect(uri: Uri, tls: Option<&TlsTerms>) -> Dialled {
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE)
         .keep_alive_while_idle(true);
-    (endpoint.connect_with_connector_lazy(Dialer::new(lease.clone())), lease)
+    (endpoint.connect_with_connector_lazy(Dialer::new(lease.clone(), tunnel)), lease)
 }
 
 fn no_answer(url: &str) -> LinkError {

@@ -1,4 +1,4 @@
-//! [`Dialer`]: opens a connection, and records the server's identity if it uses TLS.
+//! [`Dialer`]: opens a connection, directly or through a proxy, and records the server's identity if it uses TLS.
 
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
@@ -21,7 +21,11 @@ use tonic::codegen::{BoxFuture, Service, StdError};
 use super::accepted_stream::TlsTerms;
 use super::config::CONNECT_TIMEOUT;
 use super::shared_packets::SharedPackets;
+use crate::route::{Route, RouteStream};
 use crate::tls::{Credentials, explain_failure, peer_identity};
+
+/// A connection below any TLS: direct, or a tunnel through a proxy.
+type RawStream = Either<TcpStream, Box<dyn RouteStream>>;
 
 /// The server identity and the lifetime of an outgoing TLS connection.
 #[derive(Debug)]
@@ -61,9 +65,9 @@ impl TlsLease {
             || self.identity().is_some_and(expired)
     }
 
-    async fn secure(&self, tcp: TcpStream, host: &str) -> Result<TlsStream<TcpStream>, StdError> {
+    async fn secure(&self, raw: RawStream, host: &str) -> Result<TlsStream<RawStream>, StdError> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-        let stream = TlsConnector::from(self.client.clone()).connect(name, tcp).await;
+        let stream = TlsConnector::from(self.client.clone()).connect(name, raw).await;
         let stream =
             stream.map_err(|error| explain_failure(&error, "tls.ca").map_or(error.into(), StdError::from))?;
         let identity = peer_identity(stream.get_ref().1)?;
@@ -79,21 +83,30 @@ pub(super) struct Dialer {
     tcp: HttpConnector,
     /// `None` for plain TCP.
     lease: Option<Arc<TlsLease>>,
+    /// The way through the proxy, if there is one.
+    tunnel: Option<Route>,
 }
 
 impl Dialer {
-    pub(super) fn new(lease: Option<Arc<TlsLease>>) -> Self {
+    pub(super) fn new(lease: Option<Arc<TlsLease>>, tunnel: Option<Route>) -> Self {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         // Shared by all addresses of a name.
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        Self { tcp, lease }
+        Self { tcp, lease, tunnel }
+    }
+
+    async fn connect_raw(&mut self, uri: Uri) -> Result<RawStream, StdError> {
+        match &self.tunnel {
+            Some(tunnel) => Ok(Either::Right(tunnel.connect_raw().await?)),
+            None => Ok(Either::Left(self.tcp.call(uri).await?.into_inner())),
+        }
     }
 }
 
 impl Service<Uri> for Dialer {
-    type Response = TokioIo<SharedPackets<Either<TcpStream, TlsStream<TcpStream>>>>;
+    type Response = TokioIo<SharedPackets<Either<RawStream, TlsStream<RawStream>>>>;
     type Error = StdError;
     type Future = BoxFuture<Self::Response, StdError>;
 
@@ -105,10 +118,10 @@ impl Service<Uri> for Dialer {
         let mut dialer = self.clone();
         Box::pin(async move {
             let host = uri.host().unwrap_or_default().to_owned();
-            let tcp = dialer.tcp.call(uri).await?.into_inner();
+            let raw = dialer.connect_raw(uri).await?;
             let stream = match &dialer.lease {
-                Some(lease) => Either::Right(lease.secure(tcp, &host).await?),
-                None => Either::Left(tcp),
+                Some(lease) => Either::Right(lease.secure(raw, &host).await?),
+                None => Either::Left(raw),
             };
             Ok(TokioIo::new(SharedPackets::new(stream)))
         })

@@ -43,6 +43,7 @@ use tidewire_core::transport::{DialTarget, Link, Listener, PeerIdentity, Transpo
 use self::accepted_stream::TlsTerms;
 use self::compression::StreamBudget;
 use self::pending_connections::PendingConnections;
+use super::PeerProxies;
 use crate::tls::{Credentials, keep_current};
 
 pub use config::{
@@ -80,6 +81,7 @@ pub struct GrpcTransport {
     budget: StreamBudget,
     tls: Option<TlsTerms>,
     max_connection_age: Duration,
+    proxies: PeerProxies,
     /// Set by the first call of `listen` or `dial`. It is `None` after `listen`, because a listener reads new certificates itself.
     renewal: Arc<OnceLock<Option<CertificateRenewal>>>,
 }
@@ -118,6 +120,7 @@ impl GrpcTransport {
             budget: StreamBudget::default(),
             tls: None,
             max_connection_age: MAX_CONNECTION_AGE,
+            proxies: PeerProxies::default(),
             renewal: Arc::default(),
         })
     }
@@ -142,6 +145,13 @@ impl GrpcTransport {
         self
     }
 
+    /// Dials each peer through the proxy that `proxies` has for it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_proxies(self, proxies: PeerProxies) -> Self {
+        Self { proxies, ..self }
+    }
+
     /// Returns the number of open outgoing connections. Links to the same site share connections.
     pub fn connections(&self) -> usize {
         self.connections.open()
@@ -152,9 +162,9 @@ impl GrpcTransport {
 impl Transport for GrpcTransport {
     async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
         self.renewal.get_or_init(|| self.tls.as_ref().map(CertificateRenewal::start));
-        let bytes = self.config.message_bytes();
-        client::dial(&target.url, bytes, &self.lingering, &self.connections, &self.budget, self.tls.as_ref())
-            .await
+        let Self { lingering, connections, budget, tls, .. } = self;
+        let (bytes, proxy) = (self.config.message_bytes(), self.proxies.get(target.peer.as_str()));
+        client::dial(&target.url, proxy.as_deref(), bytes, lingering, connections, budget, tls.as_ref()).await
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_connectors::accept::lasting_failure;
+use tidewire_connectors::transports::PeerProxies;
 use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
@@ -56,8 +57,8 @@ pub(in crate::cluster) struct Transports {
     offered: Mutex<SmallMap<String, PeerOffers>>,
     /// Whether the program has transports that could be named.
     can_join: bool,
-    /// Whether the default transport only listens if a peer may need it.
-    is_on_demand: bool,
+    /// The proxy settings that the default transport reads, if it is the built-in one.
+    built_in: Option<PeerProxies>,
     is_default_started: AtomicBool,
     joining: Mutex<Option<mpsc::Sender<Box<dyn Listener>>>>,
 }
@@ -84,7 +85,7 @@ impl Transports {
             peer_urls: Mutex::default(),
             offered: Mutex::default(),
             can_join: types.has_transports(),
-            is_on_demand: false,
+            built_in: None,
             is_default_started: AtomicBool::new(false),
             joining: Mutex::default(),
         })
@@ -92,10 +93,10 @@ impl Transports {
 
     /// Declares whether the default transport is the built-in one, which does not listen while all peers use other
     /// transports. A transport that the embedding program supplies listens unless all peers have `dial = "out"`.
-    pub(in crate::cluster) fn default_on_demand(self, is_built_in: bool) -> Self {
-        let source = if is_built_in { TransportSource::BuiltIn } else { TransportSource::Program };
+    pub(in crate::cluster) fn with_built_in(self, built_in: Option<PeerProxies>) -> Self {
+        let source = if built_in.is_some() { TransportSource::BuiltIn } else { TransportSource::Program };
         let own = self.own.map(|own| SupervisedTransport::new(own.inner.clone(), source));
-        Self { own, is_on_demand: is_built_in, ..self }
+        Self { own, built_in, ..self }
     }
 
     /// Starts to accept links. Returns `None` if no link can ever arrive.
@@ -107,12 +108,13 @@ impl Transports {
         let is_unused = !peers.is_empty() && !peers.iter().any(|peer| may_call_default(peer));
         let only_dials = is_unused && peers.iter().all(|peer| peer.dial == Dial::Out);
         let (joining, joins) = mpsc::channel(JOINING);
-        let mut joined = match self.own.as_ref().filter(|_| !(self.is_on_demand && is_unused || only_dials)) {
-            Some(own) if !self.can_join => return self.listen_default(&**own).await.map(Some),
-            Some(own) => JoinedListener::new(self.listen_default(&**own).await?, joins),
-            None if self.can_join || is_unused => JoinedListener::empty(joins),
-            None => return Ok(None),
-        };
+        let mut joined =
+            match self.own.as_ref().filter(|_| !(self.built_in.is_some() && is_unused || only_dials)) {
+                Some(own) if !self.can_join => return self.listen_default(&**own).await.map(Some),
+                Some(own) => JoinedListener::new(self.listen_default(&**own).await?, joins),
+                None if self.can_join || is_unused => JoinedListener::empty(joins),
+                None => return Ok(None),
+            };
         let named = self.named.lock().clone();
         for (name, transport) in named {
             joined.join(listen(&name, &transport).await?);
@@ -179,6 +181,9 @@ impl Transports {
         if peer.dial == Dial::In {
             return Some(self.offered_by(peer).over(transport));
         }
+        if let Some(proxies) = &self.built_in {
+            proxies.set(&peer.id, peer.proxy_or_default());
+        }
         if peer.other_urls.is_empty() {
             return Some(transport);
         }
@@ -195,8 +200,11 @@ impl Transports {
         self.offered.lock().entry(peer.id.clone()).or_default().clone()
     }
 
-    /// Why a peer cannot be dialled, if it names a transport that does not run.
+    /// Why a peer cannot be dialled, if it needs a transport that does not run.
     pub(super) fn missing(&self, peer: &Peer) -> Option<String> {
+        if peer.proxy.is_some() && self.built_in.is_none() {
+            return Some("proxy: needs the built-in transport, which this program has replaced".to_owned());
+        }
         if self.own.is_none() && self.can_join && peer.uses_default_transport() {
             return Some(format!("transport: {NO_GRPC}"));
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_connectors::transports::PeerProxies;
 use tidewire_core::clock::{CeilingStore, HybridClock, WallClock};
 use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
 use tidewire_core::disk::{Disk, RealDisk};
@@ -192,18 +193,19 @@ pub(super) fn transports(
     types: &Types,
 ) -> Result<(Transports, CertificateWatch), Error> {
     let certificates = CertificateWatch::default();
-    let is_built_in = given.is_none();
-    let own = match given {
-        Some(given) => Some(given),
-        None => default_transport(config, &certificates)?,
+    let proxies = given.is_none().then(PeerProxies::default);
+    let own = match &proxies {
+        Some(proxies) => default_transport(config, &certificates, proxies)?,
+        None => given,
     };
-    Ok((Transports::new(own, config, types)?.default_on_demand(is_built_in), certificates))
+    Ok((Transports::new(own, config, types)?.with_built_in(proxies), certificates))
 }
 
 #[cfg(feature = "grpc")]
 fn default_transport(
     config: &ClusterConfig,
     certificates: &CertificateWatch,
+    proxies: &PeerProxies,
 ) -> Result<Option<Arc<dyn Transport>>, Error> {
     use tidewire_connectors::tls::{Credentials, TlsFiles};
     use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
@@ -213,7 +215,7 @@ fn default_transport(
         listen: config.listen.replication.to_string(),
         max_record_bytes: config.limits().max_record_bytes,
     };
-    let transport = GrpcTransport::new(settings)?;
+    let transport = GrpcTransport::new(settings)?.with_proxies(proxies.clone());
     let TlsSettings { certificate: Some(certificate), key: Some(key), ca: Some(ca), max_connection_age } =
         config.tls.clone()
     else {
@@ -229,6 +231,10 @@ fn default_transport(
 }
 
 #[cfg(not(feature = "grpc"))]
-fn default_transport(_: &ClusterConfig, _: &CertificateWatch) -> Result<Option<Arc<dyn Transport>>, Error> {
+fn default_transport(
+    _: &ClusterConfig,
+    _: &CertificateWatch,
+    _: &PeerProxies,
+) -> Result<Option<Arc<dyn Transport>>, Error> {
     Ok(None)
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tidewire_connectors::settings::urls::PROXY_FROM_ENVIRONMENT;
 
 use super::peer_rights::is_yes;
 use crate::config::bounds::{at_least, bytes, minutes, seconds};
@@ -66,6 +67,12 @@ settings! {
         /// Set "out" on a site behind NAT, and "in" on its peer. See docs/guides/shops.md.
         #[serde(skip_serializing_if = "is_both")]
         pub dial: Dial = Dial::Both,
+        /// The HTTP proxy through which the peer is dialled: its URL, or "environment" for variables such as HTTPS_PROXY.
+        /// Default: "environment" with dial = "out", and otherwise none.
+        ///
+        /// See docs/operate/certificates.md#proxies.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub proxy: Option<String> = None,
         /// A transport in a custom server to use for this peer. The peer may then connect over it without a
         /// certificate.
         ///
@@ -153,6 +160,11 @@ impl Peer {
     /// Returns what to pass to the peer's transport as its URL, or `None` if this site cannot open a link to it.
     pub(crate) fn link_url(&self) -> Option<String> {
         self.url.clone().or_else(|| (self.dial == Dial::In).then(|| format!("offered://{}", self.id)))
+    }
+
+    /// Returns `proxy` or its default. A site that only dials out is often on a network that it does not control.
+    pub(crate) fn proxy_or_default(&self) -> Option<&str> {
+        self.proxy.as_deref().or((self.dial == Dial::Out).then_some(PROXY_FROM_ENVIRONMENT))
     }
 
     /// Returns the `expect_every` of a peer that is reached over connections.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
+use tidewire_connectors::settings::urls::proxy_problem;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::record::Interest;
 use tidewire_core::small_map::SmallMap;
@@ -61,6 +62,7 @@ impl Peer {
             let message = "is checked only with TLS; use https:// in url, or remove this setting";
             problems.push(("certificate", message.to_owned()));
         }
+        problems.extend(self.proxy_problem().map(|problem| ("proxy", problem.to_owned())));
         let mut seen = BTreeSet::new();
         for right in self.rights.iter().filter(|right| !seen.insert(&right.tree)) {
             problems.push(("rights", format!("names tree {:?} twice; name each tree once", right.tree)));
@@ -72,6 +74,14 @@ impl Peer {
             problems.push(("receive", message.to_owned()));
         }
         problems
+    }
+
+    fn proxy_problem(&self) -> Option<&'static str> {
+        let proxy = self.proxy.as_deref()?;
+        if self.own_url().is_none() {
+            return Some("applies only to a peer with a url on the built-in transport; remove it");
+        }
+        proxy_problem(proxy)
     }
 
     /// Returns one message for each tree whose `read_prefixes` are invalid.
@@ -230,6 +240,24 @@ mod tests {
             assert!(error.contains("http://HOST:PORT"), "{error}");
             assert!(!error.contains("secret"), "{error}");
         }
+    }
+
+    #[test]
+    fn a_proxy_needs_a_url_to_dial_and_has_no_password() {
+        let (me, direct) = (ClusterId::new("a").expect("a name"), Peer::new("b", "https://b.example:7400"));
+        let problems = |peer: &Peer, proxy: &str| {
+            Peer { proxy: Some(proxy.to_owned()), ..peer.clone() }.problems(&me, true).concat()
+        };
+        assert_eq!(problems(&direct, "environment") + &problems(&direct, "http://gate.example:3128"), "");
+        for proxy in ["", "gate.example:3128", "socks5://gate.example", "http://me:secret@gate.example"] {
+            let problem = problems(&direct, proxy);
+            assert!(problem.starts_with("proxy: must be") && !problem.contains("secret"), "{problem}");
+        }
+        for peer in [Peer::dialling_in("b"), Peer { transport: Some("ship".to_owned()), ..direct.clone() }] {
+            assert!(problems(&peer, "environment").contains("applies only"));
+        }
+        assert_eq!(direct.proxy_or_default(), None);
+        assert_eq!(Peer { dial: Dial::Out, ..direct }.proxy_or_default(), Some("environment"));
     }
 
     #[test]
