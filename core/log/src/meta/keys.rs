@@ -129,6 +129,8 @@ key_families! {
     // Other sites
     /// TOML: whether the peer is `paused` or `sealed`, and its settings (`kept`) if a command added it.
     PEER = "peer/{peer}", Never, AfterLog, Refuse;
+    /// When a peer with `expect_every` was last heard from, in decimal milliseconds since the Unix epoch.
+    LAST_CONTACT = "last_contact/{peer}", Never, Omit, Reset;
     /// TOML: the `notice` that counts for a retired or readmitted site, the `stage` that this site has reached, and the
     /// streams, consumers, sinks and sources that the site owned (`estates`).
     RETIREMENT = "retirement/{site}", Never, AfterLog, Refuse;

@@ -1,5 +1,6 @@
 //! Hubs with many shops, each of which has a tree of its own and reads the catalogue.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -223,5 +224,50 @@ fn a_shop_that_waits_for_the_catalogue_is_answered_promptly() {
             assert!(catalogue.frontier().get(hub) > before);
         }
         assert!(!tree(&world, 0).reports().freshness().is_requested(Instant::now()));
+    });
+}
+
+#[test]
+fn a_restart_of_the_hub_hides_no_lost_shop_and_raises_no_alarm_about_the_others() {
+    virtual_time(async {
+        let mut world = fleet(1, 2);
+        for shop in [1, 2] {
+            let id = world.sites[shop].id().clone();
+            world.sites[0].exchange(&id, |peer| peer.expect_every = Some((20 * MINUTE).into()));
+        }
+        let last_contact = |world: &World| {
+            let links = cluster(world, 0).status().peers.into_iter();
+            links
+                .filter(|link| link.id == "shop-002")
+                .filter_map(|link| link.last_ack)
+                .max()
+                .expect("a contact")
+        };
+        world.start_all().await;
+        sleep(25 * MINUTE).await;
+        world.sites[2].crash().await;
+        sleep(MINUTE).await;
+        let before = last_contact(&world);
+        for _ in 0..3 {
+            world.sites[0].crash().await;
+            world.start(0).await;
+            assert!(last_contact(&world).abs_diff(before) <= 1_000);
+            for _ in 0..60 {
+                sleep(5 * SECOND).await;
+                let mut problems = cluster(&world, 0).problems().into_iter();
+                assert!(problems.all(|problem| problem.cause.as_deref() != Some("link.overdue")));
+            }
+        }
+        world.sites[0].crash().await;
+        sleep(25 * MINUTE).await;
+        world.start(0).await;
+        let mut overdue = BTreeSet::new();
+        for _ in 0..30 {
+            sleep(SECOND).await;
+            let problems = cluster(&world, 0).problems().into_iter();
+            let of_absence = problems.filter(|problem| problem.cause.as_deref() == Some("link.overdue"));
+            overdue.extend(of_absence.filter_map(|problem| problem.subject.peer));
+        }
+        assert_eq!(Vec::from_iter(overdue), ["shop-002"]);
     });
 }

@@ -9,6 +9,9 @@ use crate::cluster::peers::links::Links;
 use crate::status::causes::links as causes;
 use crate::status::{Direction, Facts, HealthProblem, PeerState, PeerStatus, ProblemSubject};
 
+/// How long a peer gets to connect before an absence counts that began earlier, for example before this node started.
+const TIME_TO_CONNECT: Duration = Duration::from_secs(15);
+
 /// The absent peers at one moment. Mailbox peers are never among them, because their own rules apply.
 pub(in crate::cluster) struct Absences(SmallMap<String, Absence>);
 
@@ -56,7 +59,11 @@ impl Absences {
     pub(in crate::cluster) fn overdue(&self, sampled: &[Duration], now_ms: u64) -> Vec<HealthProblem> {
         let describe = |((peer, absence), sampled): ((&String, &Absence), &Duration)| {
             let unheard = absence.last_heard_ms.map(|at| Duration::from_millis(now_ms.saturating_sub(at)));
-            let silence = unheard.map_or(*sampled, |unheard| unheard.min(*sampled));
+            let silence = match unheard {
+                Some(unheard) if *sampled >= TIME_TO_CONNECT => unheard,
+                Some(unheard) => unheard.min(*sampled),
+                None => *sampled,
+            };
             let (seconds, expected) = (silence.as_secs(), HumanDuration::from(absence.expect_every));
             let facts: Facts<'_> = &[("seconds", &seconds), ("expected", &expected)];
             (silence > absence.expect_every)

@@ -118,6 +118,7 @@ impl Links {
         }
         self.add_mailbox_status(&mut all);
         self.offers.add_status(&mut all);
+        self.last_contacts.add_status(&mut all);
         all.sort_by(|a, b| (&a.id, &a.tree, a.direction as u8).cmp(&(&b.id, &b.tree, b.direction as u8)));
         all
     }

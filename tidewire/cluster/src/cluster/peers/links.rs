@@ -19,6 +19,7 @@ use tidewire_core::tree::{GateReason, LogView, Tree};
 use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics};
 
 use super::flow_control::FlowControl;
+use super::last_contacts::LastContacts;
 use super::mailboxes::Mailboxes;
 use super::offers::Offers;
 use super::registry::PeerRegistry;
@@ -105,6 +106,7 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) mailboxes: Mailboxes,
     pub(super) offers: Offers,
+    pub(super) last_contacts: LastContacts,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
     pub(in crate::cluster) flows: FlowControl,
@@ -135,6 +137,7 @@ impl Links {
             transports,
             mailboxes: Mailboxes::new(&context.types, &context.config()),
             offers: Offers::default(),
+            last_contacts: LastContacts::default(),
             shipper_metrics: ShipperMetrics::new(&context.metrics),
             applier_metrics: ApplierMetrics::new(&context.metrics),
             flows: FlowControl::default(),
@@ -150,6 +153,7 @@ impl Links {
     /// Starts to take links. Every peer is refused until it is allowed and its tree is enrolled.
     pub(in crate::cluster) async fn listen(&self, tasks: &Tasks, listed: &[Peer]) -> Result<(), Error> {
         let stored = PeerRegistry::read(self.context.meta.as_ref()).await?;
+        self.last_contacts.load(self.context.meta.as_ref(), self.context.wall.now_millis()).await?;
         // An embedding program adds its mailbox peers only after the start.
         if tidewire_mailbox::was_used(self.context.meta.as_ref()).await? {
             self.context.clock.guard_downtime();

@@ -5,6 +5,7 @@ mod certificate;
 pub(super) mod clock_skew;
 pub(super) mod flow_control;
 mod joined_listener;
+mod last_contacts;
 pub(super) mod link_status;
 pub(super) mod links;
 pub(super) mod mailboxes;

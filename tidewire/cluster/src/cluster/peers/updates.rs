@@ -178,6 +178,7 @@ impl Links {
         let freed = self.release_all(id).await?;
         self.forget_mailboxes(id).await?;
         self.forget_support(id);
+        self.last_contacts.forget(self.context.meta.as_ref(), id.as_str()).await?;
         self.withdraw_seeds().await?;
         tracing::info!(peer = %id, bytes = freed, "peer removed; released the log that was retained for it");
         Ok(freed)

@@ -28,10 +28,11 @@ impl Links {
         });
         // This loop writes to the metadata, which must not hold up the other.
         let (weak, mut rounds) = (Arc::downgrade(self), self.context.tasks.background_loop(UPKEEP_EVERY));
-        self.context.tasks.spawn_until_stopped("held logs", async move {
+        self.context.tasks.spawn_until_stopped("held logs and last contacts", async move {
             while let Some(links) = rounds.next_round_with(&weak).await {
                 // The next round tries again. Until then, a restart only delays a warning.
                 let _best_effort = links.note_held_logs(&links.held_writes()).await;
+                let _best_effort = links.store_last_contacts().await;
             }
         });
     }
