@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use prost::Message;
 use tidewire_cluster::Tree;
 use tidewire_cluster::config::{Forward, TreeRight};
-use tidewire_cluster::retirement::{RetireOptions, RetirementState};
+use tidewire_cluster::retirement::{RetireOptions, RetirementState, ReturnMode};
 use tidewire_cluster::status::PeerState;
 use tidewire_core::error::LinkError;
 use tidewire_core::limits::Limits;
@@ -270,4 +270,40 @@ fn a_restart_of_the_hub_hides_no_lost_shop_and_raises_no_alarm_about_the_others(
         }
         assert_eq!(Vec::from_iter(overdue), ["shop-002"]);
     });
+}
+
+#[test]
+fn a_shop_is_readmitted_with_its_late_sale_while_another_is_absent() {
+    for hubs in [1, 2] {
+        virtual_time(async {
+            let (mut world, shop) = (fleet(hubs, 3), hubs);
+            let name = world.sites[shop].id().to_string();
+            world.start_all().await;
+            sleep(20 * SECOND).await;
+            world.sites[shop + 1].crash().await;
+            world.isolate(shop);
+            tree_of(&world, shop, shop).put("sale", "paid").await.expect("written");
+            sleep(MINUTE).await;
+            let options = RetireOptions::default();
+            let retired = cluster(&world, 0).retire_peers(&[&name], &options).await.expect("announced");
+            assert_eq!(retired.state, RetirementState::Complete, "{retired:?}");
+            world.network.heal_all();
+            sleep(MINUTE).await;
+
+            let (hub, mut mode) = (cluster(&world, 0), ReturnMode::Begin);
+            let summary = loop {
+                let summary = hub.complete_return(&name, mode).await.expect("answered");
+                if summary.state != RetirementState::InProgress {
+                    break summary;
+                }
+                mode = ReturnMode::Continue;
+            };
+            assert_eq!(summary.state, RetirementState::Complete, "{summary:?}");
+            assert!((0..hubs).all(|hub| tree_of(&world, shop, hub).get("sale").is_some()));
+            tree(&world, 0).put("price", "7").await.expect("written");
+            sleep(MINUTE).await;
+            assert!(tree(&world, shop).get("price").is_some());
+            demand_calm(&world);
+        });
+    }
 }

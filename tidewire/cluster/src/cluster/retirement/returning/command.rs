@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::exchange::OpenRequest;
 use super::messages::{Findings, Request, RequestKind, Wait};
 use crate::cluster::retirement::driver::Retirements;
+use crate::config::Dial;
 use crate::retirement::{RetirementState, ReturnMode, ReturnSummary};
 
 /// How long a return may make no progress before the command calls it blocked.
@@ -72,7 +73,7 @@ impl Retirements {
             }
             let kind = if mode == ReturnMode::DryRun { RequestKind::Plan } else { RequestKind::Check };
             let (open, check) = (OpenRequest(self), self.new_request(kind, &site));
-            let (mut findings, silent) = open.ask(&check, |tree| self.awaited_sites(tree)).await?;
+            let (mut findings, silent) = open.ask(&check, |tree| self.awaited_sites(tree, &site)).await?;
             findings.waits.extend(silent.iter().map(|other| no_answer(other, &site)));
             findings.warnings.extend(findings.mailbox_peers.iter().map(|other| not_asked(other, &site)));
             if mode == ReturnMode::DryRun {
@@ -86,7 +87,7 @@ impl Retirements {
             if state == RetirementState::InProgress {
                 if !findings.planned.is_empty() {
                     let act = Request { kind: RequestKind::Act, ..check };
-                    open.ask(&act, |tree| &self.awaited_sites(tree) - &silent).await?;
+                    open.ask(&act, |tree| &self.awaited_sites(tree, &site) - &silent).await?;
                 }
                 sleep(PAUSE).await;
             }
@@ -145,8 +146,23 @@ impl Retirements {
             .any(|member| member.id == site.as_str() && (member.paused || member.sealed))
     }
 
+    /// Returns the sites whose answers about a tree the return of `returning` needs. Shops share nothing that they
+    /// write, so the return of one needs no other.
+    fn awaited_sites(&self, tree: &Tree, returning: &ClusterId) -> BTreeSet<ClusterId> {
+        let (name, mut sites) = (&tree.identity().tree, self.answering_sites(tree));
+        let roll = &self.links.state.lock().roll;
+        let is_edge_reader = |site: &ClusterId| roll.peer(site).is_ok_and(|peer| peer.is_edge_reader(name));
+        let dials_in = |site: &ClusterId| roll.peer(site).is_ok_and(|peer| peer.dial == Dial::In);
+        // An edge site that cannot write a tree gets no reports about it, and so never sees the request.
+        sites.retain(|site| !is_edge_reader(site));
+        if is_edge_reader(returning) {
+            sites.retain(|site| !dials_in(site));
+        }
+        sites
+    }
+
     /// Returns the sites that have a tree and can answer in time, including this one.
-    fn awaited_sites(&self, tree: &Tree) -> BTreeSet<ClusterId> {
+    fn answering_sites(&self, tree: &Tree) -> BTreeSet<ClusterId> {
         let late = self.homes.late_copies(tree);
         let is_linked =
             |site: &ClusterId| late.iter().all(|(late, _)| late != site && late != self.context.id());
@@ -163,7 +179,7 @@ impl Retirements {
         let _one = self.exchange.asking.lock().await;
         let (open, request) = (OpenRequest(self), self.new_request(RequestKind::InheritedWork, lost));
         let awaited =
-            |tree: &Tree| self.awaited_sites(tree).into_iter().filter(|site| site == heir).collect();
+            |tree: &Tree| self.answering_sites(tree).into_iter().filter(|site| site == heir).collect();
         let (mut findings, silent) = open.ask(&request, awaited).await?;
         if !silent.is_empty() || !findings.obstacles.is_empty() {
             let warning = format!(
