@@ -1,6 +1,7 @@
 //! `invite --edge`: writes the folder of a site that only dials out, and gives every hub its tree and its peer entry.
 //!
 //! The hubs are the sites of the profile that are not edge sites. A second run skips the steps that are done.
+//! A hub that is down gets the entries in its `members.toml`, from which `doctor --fix` adds them later.
 
 use std::io::Write;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use tidewire_core::id::TreeName;
 
 use super::address::SiteAddress;
 use super::all_trees::create_or_adopt;
+use super::hub_addresses::{self, HubUrl};
 use super::invite::{check_name, check_settled, template_of, unfinished};
 use super::member_files::{EntryList, MemberFiles};
 use super::site_config::SiteTemplate;
@@ -39,7 +41,8 @@ struct Invitation<'a> {
 pub(super) fn add(
     mut files: MemberFiles,
     survey: &Survey,
-    (site, reads): (&SiteAddress, &[String]),
+    site: &SiteAddress,
+    (reads, hub_urls): (&[String], &[HubUrl]),
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     let (name, is_secured) = (&site.name, files.profile.ca.is_some());
@@ -47,7 +50,7 @@ pub(super) fn add(
     check_name(&files.profile, survey, &entry)?;
     check_settled(survey)?;
     let invitation = Invitation::new(&files, survey, site, reads)?;
-    let hubs: Vec<Peer> = survey.reports.iter().map(|hub| survey.peer_to_copy(&hub.site)).collect();
+    let hubs = hub_addresses::hubs(survey, hub_urls)?;
     hubs.iter().try_for_each(|hub| site.check_edge_of(hub))?;
     let config = invitation.template(survey, is_secured).render(site, &invitation.hub_entries(hubs))?;
 
@@ -77,6 +80,13 @@ pub(super) fn add(
         }
         writeln!(out, "{} has the tree {name}, and waits for {name} to call", hub.site.name)?;
     }
+    for (hub, failure) in &survey.failures {
+        writeln!(
+            out,
+            "{} cannot be read ({failure}); when it is running again, run `tidewire doctor --fix` to give it {name}",
+            hub.name
+        )?;
+    }
     Ok(print_next_steps(&files, site, out)?)
 }
 
@@ -90,7 +100,11 @@ impl<'a> Invitation<'a> {
         let name = &site.name;
         TreeName::new(name)?;
         let earlier = files.sites.get(name);
-        if earlier.is_none() && survey.tree_names().contains(name.as_str()) {
+        // Only its files can speak for a hub that is down.
+        let mut silent = survey.failures.iter().map(|(hub, _)| &files.sites[&hub.name]);
+        let exists = survey.tree_names().contains(name.as_str())
+            || silent.any(|hub| hub.members.trees.named(name).or(hub.listed.trees.named(name)).is_some());
+        if earlier.is_none() && exists {
             return Err(refusal(&format!(
                 "the tree {name} exists, and the edge site could read and change it; choose another name"
             )));

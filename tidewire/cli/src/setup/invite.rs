@@ -1,6 +1,7 @@
 //! The `invite` command: writes the folder of a new site, and adds it as a peer on all others.
 //!
-//! It changes nothing until every site has answered, because a missing one may have more trees or restricted peers.
+//! It changes nothing until every site has answered, because a missing one may have more trees or restricted peers. An
+//! edge site gets only the trees that the command names, so one hub is enough for it.
 //! It then saves the profile, writes the folder and adds the peers. A second run skips the steps that are done.
 
 use std::io::Write;
@@ -15,6 +16,7 @@ use tidewire_cluster::terminal::CommandFailure;
 use tidewire_core::small_map::SmallMap;
 
 use super::address::SiteAddress;
+use super::hub_addresses::HubUrl;
 use super::member_files::{EntryList, MemberFiles, members_file};
 use super::repair_plan::RepairPlan;
 use super::site_config::SiteTemplate;
@@ -40,6 +42,10 @@ pub struct InviteArgs {
     /// A shared tree that the edge site reads; may be repeated
     #[arg(long = "read", value_name = "TREE", requires = "edge")]
     reads: Vec<String>,
+    /// The address at which the edge site dials a hub, such as that of a load balancer, in place of the addresses of the
+    /// hub's nodes; may be repeated. With several hubs, name the hub
+    #[arg(long = "hub-url", value_name = "[HUB=]URL", requires = "edge")]
+    hub_urls: Vec<HubUrl>,
     /// Remove an invited site that has never connected
     #[arg(long, value_name = "NAME", conflicts_with = "site")]
     cancel: Option<String>,
@@ -62,9 +68,8 @@ pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailu
         wait(1_000);
         survey = take_survey();
     }
-    if let Some((site, failure)) =
-        survey.failures.iter().find(|(site, _)| site.name != *name || survey.reports.is_empty())
-    {
+    let is_needed = |site: &ProfileSite| !args.edge && site.name != *name || survey.reports.is_empty();
+    if let Some((site, failure)) = survey.failures.iter().find(|(site, _)| is_needed(site)) {
         return Err(refusal(&format!(
             "{0} cannot be read ({failure}); repeat the command when it is running. If it is lost, run `tidewire peers \
              retire {0}` first, and if it never joined, `tidewire invite --cancel {0}`",
@@ -76,7 +81,7 @@ pub fn invite(args: &InviteArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     }
     let files = RepairPlan::new(files, &survey).files;
     match &args.site {
-        Some(site) if args.edge => edge_site::add(files, &survey, (site, &args.reads), out),
+        Some(site) if args.edge => edge_site::add(files, &survey, site, (&args.reads, &args.hub_urls), out),
         Some(site) => add(files, &survey, site, out),
         None => cancel(files, &survey, name, out),
     }

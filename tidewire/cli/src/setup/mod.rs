@@ -7,6 +7,7 @@ pub(crate) mod all_trees;
 mod doctor;
 mod edge_site;
 mod findings;
+mod hub_addresses;
 mod init;
 mod invite;
 mod member_files;

@@ -206,3 +206,72 @@ fn a_shop_whose_only_way_out_is_a_proxy_with_a_password_joins_and_sells() {
     operator.until("tidewire put two sale paid --at two && tidewire get two sale", "paid");
     operator.fails("grep secret one.log two.log", 1, "");
 }
+
+#[test]
+fn a_shop_is_invited_while_one_of_two_hubs_is_down() {
+    let mut operator = Operator::new();
+    operator
+        .run("tidewire init shop eu=$a us=$b --tree catalogue; cp -r shop/{eu,us} machines/; start eu us");
+    operator.until("tidewire doctor && tidewire put catalogue tea 2.80 --replicas 2", "no problems");
+    operator.run("tidewire trees create private --at us; crash us");
+    operator.fails("tidewire invite private=$c --edge", 1, "the tree private exists");
+    operator.fails("tidewire invite us=$c --edge", 1, "belongs to another site");
+    operator.fails("tidewire invite full=$c", 1, "us cannot be read");
+    let output = operator.run("tidewire invite one=$c --edge --read catalogue; start one");
+    assert!(output.contains("us cannot be read") && output.contains("doctor --fix"), "{output}");
+    operator.until("tidewire put one first paid --at one && tidewire get one first --at eu", "paid");
+    operator.until("tidewire get catalogue tea --at one", "2.80");
+
+    operator.run("start us");
+    operator.until("tidewire trees delete private --force --at us", "");
+    operator.until("tidewire doctor --fix", "no problems");
+    operator.run("crash eu");
+    operator.until("tidewire put one second paid --at one && tidewire get one second --at us", "paid");
+    operator.run("tidewire get one first --at us");
+}
+
+#[test]
+fn a_shop_dials_the_addresses_that_its_invitation_names() {
+    let mut operator = fleet("");
+    for (url, message) in [
+        ("other=https://$a", "one of hub"),
+        ("http://$a", "write https://HOST:PORT"),
+        ("https://hub.test", "HOST:PORT"),
+    ] {
+        operator.fails(&format!("tidewire invite three=$d --edge --hub-url {url}"), 2, message);
+    }
+    operator.run(
+        "test ! -e shop/three
+        tidewire invite three=$d --edge --hub-url https://$b --hub-url hub=https://localhost:${a#*:}",
+    );
+    operator.fails("grep https://$a shop/three/tidewire.toml", 1, "");
+    operator.run("start three");
+    operator.until("tidewire put three sale paid --at three && tidewire get three sale", "paid");
+}
+
+#[test]
+fn a_shop_of_a_hub_with_two_nodes_sells_through_a_failover_which_keeps_the_last_contacts() {
+    let mut operator = Operator::new();
+    operator.run(
+        r#"tidewire init shop hub=$a --tree catalogue
+        http() { echo 127.0.0.1:$((${1#*:} + 1)); }
+        node() {
+            cp -r shop/hub machines/$1
+            sed -i "s/$a/$2/; s/$(http $a)/$(http $2)/" machines/$1/tidewire.toml
+            printf '\n[stores.shared]\ntype = "dir"\npath = "../store"\n[site]\nstore = "shared"\nnode = "%s"\nurl = "https://%s"\n' \
+                $1 $(http $2) >> machines/$1/tidewire.toml
+        }
+        node first $a; node second $b; tidewire site init -c machines/first/tidewire.toml; start first
+        second=(--url https://$(http $b) --ca shop/hub/ca.crt --token-file shop/hub/admin.token)"#,
+    );
+    operator.until("tidewire put catalogue tea 2.80", "");
+    operator.run("start second");
+    operator.until("tidewire nodes list", "second");
+    operator.run("tidewire invite one=$c --edge; tidewire invite two=$d --edge; start one two");
+    operator.until("tidewire status", "2 edge sites: 2 connected");
+    operator.run("tidewire peers set two expect_every=10s; crash two");
+    operator.until("tidewire status", "1 overdue");
+    operator.run("tidewire peers set two expect_every=7d; crash first");
+    operator.until("tidewire put one sale paid --at one && tidewire get one sale ${second[@]}", "paid");
+    operator.until("tidewire status ${second[@]} | grep '^two '", "ago");
+}

@@ -1,0 +1,87 @@
+//! Decides at which addresses a new edge site dials its hubs. Does no I/O.
+
+use std::net::SocketAddr;
+use std::str::FromStr;
+
+use tidewire_cluster::config::Peer;
+use tidewire_cluster::status::Status;
+use tidewire_cluster::terminal::CommandFailure;
+use ureq::http::Uri;
+
+use super::address::SiteAddress;
+use super::survey::Survey;
+use crate::client::ProfileSite;
+
+/// The argument `[HUB=]URL` of `--hub-url`.
+#[derive(Clone, Debug)]
+pub(super) struct HubUrl {
+    hub: Option<String>,
+    url: String,
+}
+
+impl FromStr for HubUrl {
+    type Err = std::convert::Infallible;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (hub, url) = text.split_once('=').map_or((None, text), |(hub, url)| (Some(hub.to_owned()), url));
+        Ok(Self { hub, url: url.to_owned() })
+    }
+}
+
+/// Returns an entry for each hub, including those that are down. It has the addresses in `given`, or else those of all
+/// the hub's nodes.
+pub(super) fn hubs(survey: &Survey, given: &[HubUrl]) -> Result<Vec<Peer>, CommandFailure> {
+    let sites = survey.reports.iter().map(|report| &report.site);
+    let sites: Vec<&ProfileSite> = sites.chain(survey.failures.iter().map(|(site, _)| site)).collect();
+    for HubUrl { hub, .. } in given {
+        if !hub.as_ref().map_or(sites.len() == 1, |hub| sites.iter().any(|site| site.name == *hub)) {
+            let names: Vec<&str> = sites.iter().map(|site| site.name.as_str()).collect();
+            let message = format!("--hub-url: write HUB=URL, where HUB is one of {}", names.join(", "));
+            return Err(CommandFailure::usage(message));
+        }
+    }
+    sites.into_iter().map(|site| entry(survey, site, given)).collect()
+}
+
+fn entry(survey: &Survey, hub: &ProfileSite, given: &[HubUrl]) -> Result<Peer, CommandFailure> {
+    let mut peer = survey.peer_to_copy(hub);
+    let given = given.iter().filter(|given| given.hub.as_ref().is_none_or(|name| *name == hub.name));
+    let urls: Vec<String> = given.map(|given| given.url.clone()).collect();
+    let scheme = if hub.replication.starts_with("https://") { "https://" } else { "http://" };
+    if urls.iter().any(|url| !url.starts_with(scheme)) {
+        return Err(CommandFailure::usage(format!("--hub-url: write {scheme}HOST:PORT for {}", hub.name)));
+    }
+    if let Some((first, others)) = urls.split_first() {
+        (peer.url, peer.other_urls) = (Some(first.clone()), others.to_vec());
+    } else if let Some((report, first)) = survey.report(&hub.name).zip(SiteAddress::of(hub)) {
+        let nodes = node_addresses(&report.status, &first);
+        let urls = nodes.iter().map(|node| format!("{scheme}{}:{}", node.url_host(), node.port));
+        for url in urls.filter(|url| *url != hub.replication) {
+            if !peer.other_urls.contains(&url) {
+                peer.other_urls.push(url);
+            }
+        }
+    }
+    Ok(peer)
+}
+
+/// Returns the replication addresses of the nodes of the hub at `first`.
+///
+/// A node announces only the URL of its HTTP API. Its replication port is taken to be as far from that one as on the node
+/// that has answered. That holds if the nodes share a configuration, and for the ports that `init` chooses.
+fn node_addresses(status: &Status, first: &SiteAddress) -> Vec<SiteAddress> {
+    let port = |address: &Option<String>| Some(address.as_ref()?.parse::<SocketAddr>().ok()?.port());
+    let (Some(node), Some(http), Some(replication)) =
+        (&status.node, port(&status.listen.http), port(&status.listen.replication))
+    else {
+        return Vec::new();
+    };
+    let address = |url: &Option<String>| {
+        let url: Uri = url.as_ref()?.parse().ok()?;
+        let port = i32::from(url.port_u16()?) + i32::from(replication) - i32::from(http);
+        format!("{}={}:{port}", first.name, url.host()?).parse::<SiteAddress>().ok()
+    };
+    let urls =
+        node.owner.iter().map(|owner| &owner.url).chain(node.standbys.iter().map(|standby| &standby.url));
+    urls.filter_map(address).filter(|node| node.is_local() == first.is_local()).collect()
+}
