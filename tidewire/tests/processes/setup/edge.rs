@@ -182,6 +182,9 @@ fn a_till_reads_prices_and_sells_with_one_token_but_cannot_change_a_price() {
         let output = operator.run(&format!("tidewire {command} ${{till[@]}} || echo refused"));
         assert!(output.contains("may only read") && output.ends_with("refused\n"), "{command}: {output}");
     }
+    operator.run("crash hub");
+    operator.until("tidewire peers seal hub --at one", "");
+    operator.fails("tidewire put catalogue coffee 0 ${till[@]}", 1, "may only read");
     assert_eq!(operator.run("tidewire get catalogue coffee ${till[@]}"), "3.20");
 }
 

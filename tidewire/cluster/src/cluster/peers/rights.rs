@@ -59,7 +59,8 @@ impl Links {
 /// Returns the error for writes to an edge site's copy of a tree that it may only read. They would never leave the site.
 pub(super) fn read_only_refusal(roll: &PeerRegistry, tree: &TreeName) -> Option<Error> {
     let is_hub = |peer: &Peer| peer.dial == Dial::Out && peer.brings(tree) && !peer.may_read(tree);
-    let (hub, ..) = roll.active().find(|(_, peer, _)| is_hub(peer))?;
+    // A sealed hub counts too, because the tills may write every tree that this refusal does not protect.
+    let (hub, _) = roll.peers().find(|(_, peer)| is_hub(peer))?;
     roll.active().all(|(_, peer, _)| !peer.gets(tree)).then(|| {
         let message =
             format!("this site may only read tree {tree}, which it gets from {hub}; write to it there");
