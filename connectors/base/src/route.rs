@@ -75,7 +75,8 @@ impl Route {
         }
     }
 
-    /// Opens a connection that carries any bytes to the server, through a tunnel if there is a proxy.
+    /// Opens a connection that carries any bytes to the server, through a tunnel if there is a proxy. The error is
+    /// `PermissionDenied` if the proxy forbids that tunnel.
     pub(crate) async fn connect_raw(&self) -> io::Result<Box<dyn RouteStream>> {
         let stream = self.connect_first_hop().await?;
         match self.proxy() {
@@ -110,10 +111,12 @@ impl Route {
         let upgrade = async {
             let response = requests.send_request(request).await.map_err(io::Error::other)?;
             if !response.status().is_success() {
-                return Err(io::Error::other(format!(
-                    "the proxy responded with status {}",
-                    response.status()
-                )));
+                let is_refusal = matches!(response.status().as_u16(), 401 | 403 | 405 | 407);
+                let kind = if is_refusal { io::ErrorKind::PermissionDenied } else { io::ErrorKind::Other };
+                return Err(io::Error::new(
+                    kind,
+                    format!("the proxy responded with status {}", response.status()),
+                ));
             }
             hyper::upgrade::on(response).await.map_err(io::Error::other)
         };

@@ -14,9 +14,9 @@ use super::server::Server;
 use super::{TREE, eventually};
 
 /// The most connections that a proxy serves.
-const CONNECTIONS: usize = 50;
+const CONNECTIONS: usize = 200;
 
-/// Tunnels every CONNECT to one port on loopback, and answers every other request itself with 204.
+/// Tunnels every CONNECT with its password to one port on loopback, and answers every other request itself with 204.
 pub(super) struct Proxy {
     pub(super) url: String,
     heads: Arc<Mutex<Vec<String>>>,
@@ -48,6 +48,10 @@ impl Proxy {
         if !head.starts_with("CONNECT ") {
             client.write_all(b"HTTP/1.1 204 No Content\r\n\r\n")?;
             return std::io::copy(&mut client, &mut std::io::sink()).map(drop);
+        }
+        if !head.contains("Basic bWU6c2VjcmV0") {
+            return client
+                .write_all(b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n");
         }
         let mut server = TcpStream::connect(("127.0.0.1", port))?;
         client.write_all(b"HTTP/1.1 200 Connection established\r\n\r\n")?;

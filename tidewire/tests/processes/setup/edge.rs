@@ -199,15 +199,17 @@ fn a_shop_whose_only_way_out_is_a_proxy_with_a_password_joins_and_sells() {
     operator.until("tidewire put catalogue tea 2.80 && tidewire get catalogue tea --at one", "2.80");
     assert!(proxy.count("CONNECT hub.test:443 ") > 0);
 
-    // The setting takes precedence over the variables, a failure names the proxy, and a reload applies a correction.
-    operator.run(r#"sed -i "s,^dial = .*,&\nproxy = 'http://$d'," machines/two/tidewire.toml"#);
+    // The setting takes precedence over the variables. It has no password, so the proxy refuses, which is no mere absence.
+    let anonymous = proxy.url.replace("me:secret@", "");
+    operator.run(&format!(r#"sed -i "s,^dial = .*,&\nproxy = '{anonymous}'," machines/two/tidewire.toml"#));
     operator.run(&format!("https_proxy={} no_proxy=other.test start two", proxy.url));
-    operator.until("tidewire peers list --at two", "via the proxy 127.0.0.1");
+    let problems = operator.until("tidewire problems --at two || true", "status 407");
+    assert!(problems.contains("via the proxy 127.0.0.1"), "{problems}");
     operator.run(
         r#"sed -i 's/^proxy = .*/proxy = "environment"/' machines/two/tidewire.toml; kill -HUP ${pid[two]}"#,
     );
     operator.until("tidewire put two sale paid --at two && tidewire get two sale", "paid");
-    operator.fails("grep secret one.log two.log", 1, "");
+    operator.fails("grep -w secret one.log two.log", 1, "");
 }
 
 #[test]

@@ -20,12 +20,11 @@ use super::config::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HEADER_BYTES, KEEP_ALIVE, STREAM_WINDOW_BYTES,
 };
 use super::connections::Connections;
-use super::dialer::{Dialer, TlsLease};
+use super::dialer::{Dialer, TlsLease, host_and_port};
 use super::error::from_status;
 use super::halves::{Out, Side, link};
 use super::pool::Dialled;
 use crate::proxy::Proxy;
-use crate::route::Route;
 
 /// Opens a link to a URL such as `http://us-east.example:7400`. `proxy` is the peer's setting, and `lingering` owns
 /// tasks that briefly outlive the link.
@@ -39,13 +38,13 @@ pub(super) async fn dial(
     tls: Option<&TlsTerms>,
 ) -> Result<Link, LinkError> {
     let uri = check(url, tls.is_some())?;
-    let tunnel = tunnel_to(&uri, proxy)?;
+    let proxy = select_proxy(&uri, proxy)?;
     // Errors name the proxy, and a link shares only the connections that take the same way.
-    let url = &match tunnel.as_ref().and_then(Route::proxy) {
+    let url = &match &proxy {
         Some(proxy) => format!("{url} via {proxy}"),
         None => url.to_owned(),
     };
-    let seat = connections.seat(url, || connect(uri, tls, tunnel)).await?;
+    let seat = connections.seat(url, || connect(uri, tls, proxy)).await?;
     let (out, frames) = Out::new(|message| message);
     let (mut request, mut headers) = (Request::new(frames), HeaderMap::new());
     let incoming = budget.offer(&mut headers);
@@ -94,17 +93,15 @@ fn check(url: &str, has_certificate: bool) -> Result<Uri, LinkError> {
     Ok(uri)
 }
 
-/// Returns the way through the proxy that a peer's setting selects, or `None` to connect directly.
-fn tunnel_to(uri: &Uri, setting: Option<&str>) -> Result<Option<Route>, LinkError> {
-    let (host, port) = (uri.host().unwrap_or_default().trim_matches(['[', ']']), uri.port_u16().unwrap_or(0));
-    let is_secure = uri.scheme_str() == Some("https");
-    let proxy = Proxy::for_setting(setting, is_secure, host, port, |name| std::env::var(name).ok())
-        .map_err(|message| LinkError::new(LinkErrorKind::Config, message))?;
-    proxy.map(|proxy| Route::new(host, port, None, Some(proxy))).transpose()
+/// Returns the proxy that a peer's setting selects, or `None` to connect directly.
+fn select_proxy(uri: &Uri, setting: Option<&str>) -> Result<Option<Proxy>, LinkError> {
+    let ((host, port), is_secure) = (host_and_port(uri), uri.scheme_str() == Some("https"));
+    Proxy::for_setting(setting, is_secure, host, port, |name| std::env::var(name).ok())
+        .map_err(|message| LinkError::new(LinkErrorKind::Config, message))
 }
 
 /// A connection, which is made when its first stream is opened.
-fn connect(uri: Uri, tls: Option<&TlsTerms>, tunnel: Option<Route>) -> Dialled {
+fn connect(uri: Uri, tls: Option<&TlsTerms>, proxy: Option<Proxy>) -> Dialled {
     let lease = tls.filter(|_| uri.scheme_str() == Some("https")).map(|terms| Arc::new(TlsLease::new(terms)));
     let endpoint = Endpoint::from(uri)
         .connect_timeout(CONNECT_TIMEOUT)
@@ -115,7 +112,7 @@ fn connect(uri: Uri, tls: Option<&TlsTerms>, tunnel: Option<Route>) -> Dialled {
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE)
         .keep_alive_while_idle(true);
-    (endpoint.connect_with_connector_lazy(Dialer::new(lease.clone(), tunnel)), lease)
+    (endpoint.connect_with_connector_lazy(Dialer::new(lease.clone(), proxy)), lease)
 }
 
 fn no_answer(url: &str) -> LinkError {

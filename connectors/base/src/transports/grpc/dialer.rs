@@ -1,5 +1,6 @@
 //! [`Dialer`]: opens a connection, directly or through a proxy, and records the server's identity if it uses TLS.
 
+use std::io::ErrorKind;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -8,6 +9,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::{ServerName, UnixTime};
+use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::random::Random;
 use tidewire_core::transport::PeerIdentity;
 use tokio::net::TcpStream;
@@ -21,6 +23,7 @@ use tonic::codegen::{BoxFuture, Service, StdError};
 use super::accepted_stream::TlsTerms;
 use super::config::CONNECT_TIMEOUT;
 use super::shared_packets::SharedPackets;
+use crate::proxy::Proxy;
 use crate::route::{Route, RouteStream};
 use crate::tls::{Credentials, explain_failure, peer_identity};
 
@@ -83,26 +86,38 @@ pub(super) struct Dialer {
     tcp: HttpConnector,
     /// `None` for plain TCP.
     lease: Option<Arc<TlsLease>>,
-    /// The way through the proxy, if there is one.
-    tunnel: Option<Route>,
+    proxy: Option<Proxy>,
 }
 
 impl Dialer {
-    pub(super) fn new(lease: Option<Arc<TlsLease>>, tunnel: Option<Route>) -> Self {
+    pub(super) fn new(lease: Option<Arc<TlsLease>>, proxy: Option<Proxy>) -> Self {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         // Shared by all addresses of a name.
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        Self { tcp, lease, tunnel }
+        Self { tcp, lease, proxy }
     }
 
     async fn connect_raw(&mut self, uri: Uri) -> Result<RawStream, StdError> {
-        match &self.tunnel {
-            Some(tunnel) => Ok(Either::Right(tunnel.connect_raw().await?)),
-            None => Ok(Either::Left(self.tcp.call(uri).await?.into_inner())),
+        if self.proxy.is_none() {
+            return Ok(Either::Left(self.tcp.call(uri).await?.into_inner()));
+        }
+        let (host, port) = host_and_port(&uri);
+        match Route::new(host, port, None, self.proxy.clone())?.connect_raw().await {
+            Ok(tunnel) => Ok(Either::Right(tunnel)),
+            // Unlike an outage, this does not end by itself.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                Err(LinkError::new(LinkErrorKind::Config, error.to_string()).into())
+            }
+            Err(error) => Err(error.into()),
         }
     }
+}
+
+/// Returns the host of a checked URL, without the brackets of an IPv6 address, and its port.
+pub(super) fn host_and_port(uri: &Uri) -> (&str, u16) {
+    (uri.host().unwrap_or_default().trim_matches(['[', ']']), uri.port_u16().unwrap_or_default())
 }
 
 impl Service<Uri> for Dialer {

@@ -14,6 +14,9 @@ pub(super) fn from_status(remote: &str, status: &Status) -> LinkError {
         | Code::Unauthenticated => LinkErrorKind::Protocol,
         _ => LinkErrorKind::Unreachable,
     };
+    // An error of the dialer keeps its kind.
+    let mut causes = std::iter::successors(std::error::Error::source(status), |error| error.source());
+    let kind = causes.find_map(|error| error.downcast_ref::<LinkError>()).map_or(kind, LinkError::kind);
     LinkError::new(kind, format!("{remote}: {}", describe(status)))
 }
 

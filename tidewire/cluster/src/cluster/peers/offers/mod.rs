@@ -205,7 +205,8 @@ impl Offerer {
             tracing::debug!(peer = %self.target.peer, %error, "cannot offer a link");
             *self.refusal.lock() = match &error {
                 OfferError::Refused(refusal) => self.describe(refusal),
-                OfferError::Link(_) => None,
+                // `expect_every` excuses an outage, but not a proxy that forbids the link.
+                OfferError::Link(error) => (error.kind() == LinkErrorKind::Config).then(|| error.to_string()),
             };
             let is_unreachable =
                 matches!(error, OfferError::Link(error) if error.kind() == LinkErrorKind::Unreachable);
