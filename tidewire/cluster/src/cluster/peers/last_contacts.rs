@@ -49,39 +49,56 @@ impl LastContacts {
     /// Forgets a removed peer, because another site may take its name.
     pub(super) async fn forget(&self, meta: &dyn MetaStore, peer: &str) -> Result<(), Error> {
         let _turn = self.turn.lock().await;
-        if self.stored.lock().contains_key(peer) {
-            meta.commit(vec![MetaChange::delete(keys::LAST_CONTACT.of(peer))]).await?;
-            self.stored.lock().remove(peer);
+        let change = self.stored.lock().contains_key(peer).then(|| (peer.to_owned(), None));
+        self.store(meta, Vec::from_iter(change)).await
+    }
+
+    /// Sets or removes times in one commit.
+    async fn store(&self, meta: &dyn MetaStore, times: Vec<(String, Option<u64>)>) -> Result<(), Error> {
+        if times.is_empty() {
+            return Ok(());
+        }
+        let change = |(peer, heard_ms): &(String, Option<u64>)| match heard_ms {
+            Some(heard_ms) => MetaChange::put(keys::LAST_CONTACT.of(peer), heard_ms.to_string()),
+            None => MetaChange::delete(keys::LAST_CONTACT.of(peer)),
+        };
+        meta.commit(times.iter().map(change).collect()).await?;
+        let mut stored = self.stored.lock();
+        for (peer, heard_ms) in times {
+            match heard_ms {
+                Some(heard_ms) => stored.insert(peer, heard_ms),
+                None => stored.remove(&peer),
+            };
         }
         Ok(())
     }
 }
 
 impl Links {
-    /// Stores the contacts that are due, in one commit.
+    /// Stores the contacts that are due.
     pub(super) async fn store_last_contacts(&self) -> Result<(), Error> {
         let _turn = self.last_contacts.turn.lock().await;
         let (expected, mut due) = (self.expected_absences(), Vec::new());
-        if expected.is_empty() {
+        if expected.is_empty() && self.last_contacts.stored.lock().is_empty() {
             return Ok(());
         }
         for links in self.status().chunk_by(|one, other| one.id == other.id) {
             let (peer, heard_ms) = (&links[0].id, links.iter().filter_map(|link| link.last_ack).max());
-            let (Some(&expect_every), Some(heard_ms)) = (expected.get(peer), heard_ms) else { continue };
             let is_absent = links.iter().all(|link| link.state == PeerState::Connecting);
             let stored_ms = self.last_contacts.stored.lock().get(peer).copied();
-            if stored_ms.is_none_or(|stored_ms| is_due(stored_ms, heard_ms, is_absent, expect_every)) {
-                due.push((peer.clone(), heard_ms));
+            match (expected.get(peer), heard_ms) {
+                (Some(&expect_every), Some(heard_ms))
+                    if stored_ms
+                        .is_none_or(|stored_ms| is_due(stored_ms, heard_ms, is_absent, expect_every)) =>
+                {
+                    due.push((peer.clone(), Some(heard_ms)));
+                }
+                // Without `expect_every`, the time would no longer be kept current.
+                (None, _) if stored_ms.is_some() => due.push((peer.clone(), None)),
+                _ => {}
             }
         }
-        if !due.is_empty() {
-            let put = |(peer, heard_ms): &(String, u64)| {
-                MetaChange::put(keys::LAST_CONTACT.of(peer), heard_ms.to_string())
-            };
-            self.context.meta.commit(due.iter().map(put).collect()).await?;
-            self.last_contacts.stored.lock().extend(due);
-        }
-        Ok(())
+        self.last_contacts.store(self.context.meta.as_ref(), due).await
     }
 }
 
