@@ -155,7 +155,7 @@ impl Retirements {
         let dials_in = |site: &ClusterId| roll.peer(site).is_ok_and(|peer| peer.dial == Dial::In);
         // An edge site that cannot write a tree gets no reports about it, and so never sees the request.
         sites.retain(|site| !is_edge_reader(site));
-        if is_edge_reader(returning) {
+        if is_edge_reader(returning) && roll.peer(returning).is_ok_and(|peer| !peer.may_read(name)) {
             sites.retain(|site| !dials_in(site));
         }
         sites
