@@ -101,10 +101,22 @@ impl SiteAddress {
         self.listen(SitePort::Http).ip().is_loopback()
     }
 
+    fn nodes_of(hub: &Peer) -> Vec<Self> {
+        hub.url.iter().chain(&hub.other_urls).filter_map(|url| Self::at_url(&hub.id, url)).collect()
+    }
+
     /// Checks that an edge site at this address can dial `hub`, and cannot pose as it with its certificate.
     pub(super) fn check_edge_of(&self, hub: &Peer) -> Result<(), CommandFailure> {
-        let nodes = hub.url.iter().chain(&hub.other_urls).filter_map(|url| Self::at_url(&hub.id, url));
-        let nodes: Vec<Self> = nodes.collect();
+        self.check_cannot_pose_as(hub)?;
+        Self::nodes_of(hub)
+            .iter()
+            .filter(|node| node.is_local())
+            .try_for_each(|node| self.check_against(node))
+    }
+
+    /// Checks that a site with the entry `hub` would not accept this site's certificate as that of the hub.
+    pub(super) fn check_cannot_pose_as(&self, hub: &Peer) -> Result<(), CommandFailure> {
+        let nodes = Self::nodes_of(hub);
         let mut names = nodes.iter().map(|node| &node.host).chain(&hub.certificate);
         if !self.is_local() && names.any(|name| name.eq_ignore_ascii_case(&self.host)) {
             return Err(CommandFailure::usage(format!(
@@ -113,7 +125,7 @@ impl SiteAddress {
                 hub.id, self.name
             )));
         }
-        nodes.iter().filter(|node| node.is_local()).try_for_each(|node| self.check_against(node))
+        Ok(())
     }
 
     /// Checks that the two sites can both run, and can reach each other.

@@ -51,7 +51,7 @@ pub(super) fn add(
     check_settled(survey)?;
     let invitation = Invitation::new(&files, survey, site, reads)?;
     let hubs = hub_addresses::hubs(survey, hub_urls)?;
-    hubs.iter().try_for_each(|hub| site.check_edge_of(hub))?;
+    check_hubs(&files, survey, site, (&hubs, !hub_urls.is_empty()))?;
     let config = invitation.template(survey, is_secured).render(site, &invitation.hub_entries(hubs))?;
 
     site_folder::reserve(&mut files.profile, entry)?;
@@ -87,7 +87,48 @@ pub(super) fn add(
             hub.name
         )?;
     }
+    let written = MemberFiles::read(files.profile.clone())?;
+    for hub in &written.sites[name].listed.peers {
+        let urls: Vec<&str> = hub.url.iter().chain(&hub.other_urls).map(String::as_str).collect();
+        writeln!(out, "{name} dials {} at {}", hub.id, urls.join(", "))?;
+    }
     Ok(print_next_steps(&files, site, out)?)
+}
+
+/// Checks the entries that `site` is to get for its hubs. `are_given` says whether the command names their addresses.
+fn check_hubs(
+    files: &MemberFiles,
+    survey: &Survey,
+    site: &SiteAddress,
+    (hubs, are_given): (&[Peer], bool),
+) -> Result<(), CommandFailure> {
+    let name = &site.name;
+    if let Some((hub, failure)) = survey.failures.iter().find(|(hub, _)| !files.sites[&hub.name].has_folder) {
+        return Err(refusal(&format!(
+            "{} cannot be read ({failure}), and it has no folder here that could record {name}; repeat the command \
+             when it is running",
+            hub.name
+        )));
+    }
+    hubs.iter().try_for_each(|hub| site.check_edge_of(hub))?;
+    // Other sites may know the hubs by other addresses.
+    let of_shops =
+        files.sites.values().flat_map(|other| &other.listed.peers).filter(|hub| hub.dial == Dial::Out);
+    hub_addresses::hubs(survey, &[])?
+        .iter()
+        .chain(of_shops)
+        .try_for_each(|hub| site.check_cannot_pose_as(hub))?;
+    let is_changed = |earlier: &Peer| {
+        hubs.iter().any(|hub| {
+            hub.id == earlier.id && (&hub.url, &hub.other_urls) != (&earlier.url, &earlier.other_urls)
+        })
+    };
+    if are_given && files.sites.get(name).is_some_and(|earlier| earlier.listed.peers.iter().any(is_changed)) {
+        return Err(refusal(&format!(
+            "{name} was invited with other addresses; edit them in its tidewire.toml, or run `tidewire invite --cancel {name}`"
+        )));
+    }
+    Ok(())
 }
 
 impl<'a> Invitation<'a> {
@@ -100,7 +141,7 @@ impl<'a> Invitation<'a> {
         let name = &site.name;
         TreeName::new(name)?;
         let earlier = files.sites.get(name);
-        // Only its files can speak for a hub that is down.
+        // For a hub that is down, use the trees that its files list.
         let mut silent = survey.failures.iter().map(|(hub, _)| &files.sites[&hub.name]);
         let exists = survey.tree_names().contains(name.as_str())
             || silent.any(|hub| hub.members.trees.named(name).or(hub.listed.trees.named(name)).is_some());

@@ -76,6 +76,8 @@ fn missing_peers(plan: &RepairPlan<'_>, steps: &[RepairStep<'_>], report: &SiteR
             format!(
                 "the profile marks it as retired; stop it, or: tidewire peers resume {id} --complete --at {name}"
             )
+        } else if plan.has_missed_invitation(report, id) && steps.iter().any(is_planned) {
+            FIX.to_owned()
         } else if let Some(peer) = plan.files.sites[name].members.peers.named(id) {
             let alternative = steps.iter().any(is_planned).then(|| format!("    # or: {FIX}"));
             add_peer_command(peer, name) + &alternative.unwrap_or_default()

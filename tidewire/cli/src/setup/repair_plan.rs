@@ -199,6 +199,20 @@ impl<'a> RepairPlan<'a> {
                 }
             }
         }
+        steps.sort_by_key(|step| {
+            matches!(step, RepairStep::AddPeer(report, peer) if self.has_missed_invitation(report, &peer.id))
+        });
         steps
+    }
+
+    /// Whether a hub was down when an edge site was invited. It has never had that site's tree, so it has no former log to
+    /// ask for, and it needs the tree before it accepts the peer's rights.
+    pub(super) fn has_missed_invitation(&self, hub: &SiteReport, edge: &str) -> bool {
+        let copies = self.survey.reports.iter().flat_map(|report| &report.status.trees);
+        let mut copies = copies.filter(|tree| tree.name == edge).peekable();
+        self.files.profile.is_edge(edge)
+            && hub.tree(edge).is_none()
+            && copies.peek().is_some()
+            && copies.all(|tree| tree.frontier.get(&hub.site.name).is_none_or(|time| time == "0"))
     }
 }

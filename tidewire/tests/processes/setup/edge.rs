@@ -221,6 +221,9 @@ fn a_shop_is_invited_while_one_of_two_hubs_is_down() {
     operator.run("tidewire trees create private --at us; crash us");
     operator.fails("tidewire invite private=$c --edge", 1, "the tree private exists");
     operator.fails("tidewire invite us=$c --edge", 1, "belongs to another site");
+    operator.run("mv shop/us moved");
+    operator.fails("tidewire invite one=$c --edge", 1, "no folder here");
+    operator.run("mv moved shop/us");
     operator.fails("tidewire invite full=$c", 1, "us cannot be read");
     let output = operator.run("tidewire invite one=$c --edge --read catalogue; start one");
     assert!(output.contains("us cannot be read") && output.contains("doctor --fix"), "{output}");
@@ -250,6 +253,11 @@ fn a_shop_dials_the_addresses_that_its_invitation_names() {
         tidewire invite three=$d --edge --hub-url https://$b --hub-url hub=https://localhost:${a#*:}",
     );
     operator.fails("grep https://$a shop/three/tidewire.toml", 1, "");
+    operator.fails("tidewire invite three=$d --edge --hub-url https://$a", 1, "invited with other addresses");
+    assert!(operator.run("tidewire invite three=$d --edge").contains(", https://localhost:"));
+    operator.run("tidewire invite four=till.test --edge --hub-url https://balancer.test:443");
+    let command = "tidewire invite five=balancer.test --edge --hub-url https://other.test:443";
+    operator.fails(command, 2, "could pose as the hub");
     operator.run("start three");
     operator.until("tidewire put three sale paid --at three && tidewire get three sale", "paid");
 }
@@ -263,8 +271,8 @@ fn a_shop_of_a_hub_with_two_nodes_sells_through_a_failover_which_keeps_the_last_
         node() {
             cp -r shop/hub machines/$1
             sed -i "s/$a/$2/; s/$(http $a)/$(http $2)/" machines/$1/tidewire.toml
-            printf '\n[stores.shared]\ntype = "dir"\npath = "../store"\n[site]\nstore = "shared"\nnode = "%s"\nurl = "https://%s"\n' \
-                $1 $(http $2) >> machines/$1/tidewire.toml
+            printf '\n[stores.shared]\ntype = "dir"\npath = "%s"\n[site]\nstore = "shared"\nnode = "%s"\nurl = "https://%s"\n' \
+                $PWD/store $1 $(http $2) >> machines/$1/tidewire.toml
         }
         node first $a; node second $b; tidewire site init -c machines/first/tidewire.toml; start first
         second=(--url https://$(http $b) --ca shop/hub/ca.crt --token-file shop/hub/admin.token)"#,
