@@ -282,13 +282,14 @@ fn a_shop_is_readmitted_with_its_late_sale_while_another_is_absent() {
             sleep(20 * SECOND).await;
             world.sites[shop + 1].crash().await;
             world.isolate(shop);
-            tree_of(&world, shop, shop).put("sale", "paid").await.expect("written");
             sleep(MINUTE).await;
             let options = RetireOptions::default();
             let retired = cluster(&world, 0).retire_peers(&[&name], &options).await.expect("announced");
             assert_eq!(retired.state, RetirementState::Complete, "{retired:?}");
+            // A sale that is older than `reap_after` would need a seed from the shop.
+            tree_of(&world, shop, shop).put("sale", "paid").await.expect("written");
             world.network.heal_all();
-            sleep(MINUTE).await;
+            sleep(15 * SECOND).await;
 
             let (hub, mut mode) = (cluster(&world, 0), ReturnMode::Begin);
             let summary = loop {

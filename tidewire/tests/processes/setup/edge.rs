@@ -280,11 +280,13 @@ fn a_shop_of_a_hub_with_two_nodes_sells_through_a_failover_which_keeps_the_last_
     operator.until("tidewire put catalogue tea 2.80", "");
     operator.run("start second");
     operator.until("tidewire nodes list", "second");
-    operator.run("tidewire invite one=$c --edge; tidewire invite two=$d --edge; start one two");
+    operator.run("tidewire invite one=$c --edge; tidewire invite two=$d --edge");
+    operator.run("tidewire peers set two expect_every=10s; start one two");
     operator.until("tidewire status", "2 edge sites: 2 connected");
-    operator.run("tidewire peers set two expect_every=10s; crash two");
+    operator.until("tidewire put two refund due --replicas 2", "");
+    operator.run("crash two");
     operator.until("tidewire status", "1 overdue");
-    operator.run("tidewire peers set two expect_every=7d; crash first");
+    operator.run("crash first");
     operator.until("tidewire put one sale paid --at one && tidewire get one sale ${second[@]}", "paid");
     operator.until("tidewire status ${second[@]} | grep '^two '", "ago");
 }
