@@ -177,7 +177,7 @@ fn a_till_reads_prices_and_sells_with_one_token_but_cannot_change_a_price() {
     operator.until("tidewire get catalogue coffee ${till[@]}", "3.20");
     operator.until("tidewire put one sale paid ${till[@]} && tidewire get one sale", "paid");
     for command in
-        ["put catalogue coffee 0", "delete catalogue coffee", "streams append news free --tree catalogue"]
+        ["put catalogue coffee 0", "delete catalogue coffee", "streams append sale free --tree catalogue"]
     {
         let output = operator.run(&format!("tidewire {command} ${{till[@]}} || echo refused"));
         assert!(output.contains("may only read") && output.ends_with("refused\n"), "{command}: {output}");
