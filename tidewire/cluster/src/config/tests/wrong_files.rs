@@ -15,7 +15,10 @@ const AFTER_A_PEER: &[Case] = &[
         "sned = false",
         8,
         "peers[0].sned",
-        &["did you mean \"send\"", "id, url, other_urls, dial, certificate, send, receive, trees, forward"],
+        &[
+            "did you mean \"send\"",
+            "id, url, other_urls, dial, proxy, certificate, send, receive, trees, forward",
+        ],
     ),
     ("rights = [{ tree = \"ordres\" }]", 8, "peers[0].rights", &["no tree \"ordres\"", "allowed: orders"]),
     ("other_urls = [\"http://127.0.0.1\"]", 8, "peers[0].other_urls", &["http://HOST:PORT"]),
