@@ -229,7 +229,7 @@ impl Caller {
                 Some(Body::Ack(ack)) if ack.refused.is_some() => refused = Some(ack),
                 Some(Body::Ack(_)) => {}
                 Some(Body::Refusal(refusal)) => return (refused, Last::Refusal(refusal)),
-                Some(Body::Goodbye(Goodbye { reason })) => return (refused, Last::Goodbye(reason)),
+                Some(Body::Goodbye(Goodbye { reason, .. })) => return (refused, Last::Goodbye(reason)),
                 other => panic!("{other:?}"),
             }
         }

@@ -44,7 +44,10 @@ pub(crate) async fn close_with(link: Link, welcomed: &PeerWelcome, why: ShipErro
 }
 
 async fn say_goodbye(mut link: Link, session: u64, why: ShipError) -> ShipError {
-    let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string() });
+    // A late copy reports that by itself.
+    let is_stuck =
+        !matches!(why, ShipError::Ended { .. }) && why.refusal_kind() != Some(RefusalKind::LateCopy);
+    let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string(), is_stuck });
     let sent = timeout(FAREWELL, async {
         link.sender.send(Frame::new(session, goodbye)).await?;
         link.sender.close().await;

@@ -8,6 +8,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::random::Random;
 use tidewire_core::sink::{OnDurable, Pump, PumpHandle, PumpLog, PumpState};
 use tidewire_core::tasks::Tasks;
+use tidewire_core::transport::{Link, wire};
 use tidewire_core::tree::Replica;
 
 use crate::append_link::AppendLink;
@@ -129,6 +130,15 @@ impl ShipperHandle {
     /// Returns a client for the peer's copy of the tree, for comparing it with the local one.
     pub fn replica(&self) -> Arc<dyn Replica> {
         self.peer.clone()
+    }
+
+    /// Opens a link to the peer for one request, and returns it with the greeting that names this site and the tree.
+    ///
+    /// # Errors
+    /// Fails if the peer cannot be reached.
+    pub fn call(&self) -> impl Future<Output = Result<(Link, wire::Hello), ShipError>> + Send + use<> {
+        let client = self.peer.clone();
+        async move { Ok((client.dial().await?, client.hello(&client.interest()))) }
     }
 
     /// Reconnects immediately if the shipper is waiting between two attempts.

@@ -54,6 +54,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) sends_receipts: bool,
     /// Whether another site is seeding it.
     pub(crate) is_being_seeded: bool,
+    /// Whether a seed can replace its copy.
+    pub(crate) is_replaceable: bool,
     /// The time between the Hello and the Welcome.
     pub(crate) round_trip: Duration,
     /// The round trip that the transport states, or zero.
@@ -147,7 +149,9 @@ fn welcome_in(reply: Option<Body>, peer: &ClusterId) -> Result<wire::Welcome, Sh
         Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
             Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry })
         }
-        Some(Body::Goodbye(wire::Goodbye { reason })) => Err(ShipError::Ended { peer: peer.clone(), reason }),
+        Some(Body::Goodbye(wire::Goodbye { reason, .. })) => {
+            Err(ShipError::Ended { peer: peer.clone(), reason })
+        }
         _ => Err(ShipError::protocol(peer, "expected a welcome or a refusal in reply to the hello")),
     }
 }
@@ -211,11 +215,13 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         resumes_seeds: supports(wire::RESUME),
         sends_receipts: supports(wire::RECEIPTS),
         is_being_seeded: supports(wire::SEEDING),
+        is_replaceable: supports(wire::REPLACE),
         round_trip: Duration::ZERO,
         stated_round_trip: Duration::ZERO,
         levels: supports(wire::LEVELLING),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,
+            replaces: false,
             resume_token: request.resume_token,
             origins: request.origins.into_iter().map(OriginTag::new).collect(),
         }),

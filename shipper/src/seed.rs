@@ -42,6 +42,8 @@ const ACK_BYTES: u64 = 1024 * 1024;
 pub(crate) struct SeedTerms {
     /// Whether the peer wants a seed even if the local log has all the records that it needs.
     pub(crate) now: bool,
+    /// Whether the seed replaces the peer's copy. This site decides that.
+    pub(crate) replaces: bool,
     /// Otherwise, the peer accepts a seed if the log lacks records that it needs from one of these origins.
     pub(crate) origins: Vec<OriginTag>,
     /// The place at which the peer can resume an interrupted seed from this site, or empty.
@@ -96,19 +98,12 @@ impl SeedWindow {
         }
     }
 
-    fn begin(&self, seed: &dyn SeedReader, dropped: Bytes, cross_tree: bool, resume_token: Bytes) -> Frame {
-        let origins = seed.origins().into_iter().map(|(name, incarnation)| wire::ForwardedOrigin {
-            name: name.to_string(),
-            incarnation: incarnation.get(),
-        });
+    fn begin(&self, seed: &dyn SeedReader, begin: wire::SnapshotBegin) -> Frame {
         let partners = seed.partners();
         let begin = wire::SnapshotBegin {
-            origins: origins.collect(),
-            dropped,
-            cross_tree,
-            resume_token,
             partner_trees: partners.trees.iter().map(|tree| tree.get()).collect(),
             partially_seeded: encode_vector(&partners.partially_seeded),
+            ..begin
         };
         Frame::new(self.number, Body::SnapshotBegin(begin))
     }
@@ -148,7 +143,7 @@ impl SeedWindow {
             // The session ends after the seed, and the next one begins with all reports.
             Some(Body::Reports(_)) => Ok(false),
             Some(Body::Goodbye(_)) if self.whole => Ok(true),
-            Some(Body::Goodbye(wire::Goodbye { reason })) => Err(ShipError::Ended { peer, reason }),
+            Some(Body::Goodbye(wire::Goodbye { reason, .. })) => Err(ShipError::Ended { peer, reason }),
             Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
                 Err(ShipError::Refused { peer, kind, detail, retry })
             }
@@ -223,7 +218,9 @@ impl Shipper {
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
         let dropped = if is_release_0_3(welcomed) { without_notes(seed.dropped()) } else { seed.dropped() };
-        outbox.push(flow.begin(seed, dropped, log.has_feature(Feature::CrossTree), token));
+        let begin = wire::SnapshotBegin::of(seed.origins(), dropped, log.has_feature(Feature::CrossTree));
+        let replaces = welcomed.snapshot.as_ref().is_some_and(|terms| terms.replaces);
+        outbox.push(flow.begin(seed, wire::SnapshotBegin { resume_token: token, replaces, ..begin }));
         tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), resumed_bytes,
             "sending a snapshot");
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
@@ -345,7 +342,7 @@ mod tests {
     #[test]
     fn f46_only_a_goodbye_behind_the_end_says_that_a_seed_is_taken_over() {
         let (mut flow, peer, now) = (flow(), ClusterId::new("there").unwrap(), Instant::now());
-        let goodbye = || frame(Body::Goodbye(wire::Goodbye { reason: "over".into() }));
+        let goodbye = || frame(Body::Goodbye(wire::Goodbye { reason: "over".into(), is_stuck: false }));
         assert!(matches!(flow.receive(goodbye(), &peer, now), Err(ShipError::Ended { .. })));
         flow.end(Hlc::ZERO);
         assert!(!flow.receive(Frame { session: 2, ..goodbye() }, &peer, now).unwrap(), "of another session");

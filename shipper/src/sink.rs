@@ -18,7 +18,7 @@ use tidewire_core::reports::{Pulse, ReportBoard};
 use tidewire_core::sink::{Sink, SinkContext};
 use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::{Link, LinkReceiver};
-use tidewire_core::tree::{Feature, LogView};
+use tidewire_core::tree::{Feature, Located, LogView};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use self::config::{Hold, ShipperConfig};
@@ -34,6 +34,7 @@ use crate::outbox::Outbox;
 use crate::relief::MemoryRelief;
 use crate::reporting::Reporting;
 use crate::route::{Route, peer_marks_of};
+use crate::seed::SeedTerms;
 use crate::session::Session;
 use crate::status::{StatusBoard, Transfer};
 
@@ -192,7 +193,7 @@ impl Shipper {
     /// Connects, and opens a session unless the peer needs a seed first. [`start`] has the table of cases.
     async fn dial(&mut self, log: &Arc<dyn LogView>) -> Result<Dialed, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
-        let DialedPeer { link, welcomed, forwarded, interest } = self.handshake(log).await?;
+        let DialedPeer { link, mut welcomed, forwarded, interest } = self.handshake(log).await?;
         self.set_paused(false);
         log.hear_clock(&peer, welcomed.clock_ms);
         let reports = Reporting::begin(log.as_ref(), &peer, &welcomed);
@@ -209,6 +210,16 @@ impl Shipper {
         let closed = welcomed.frontier.get(me.origin());
         let position = log.locate_peer(welcomed.marks.as_ref(), closed, &welcomed.interest).await?;
         let terms = welcomed.snapshot.clone().unwrap_or_default();
+        if let Located::WentBack { held, .. } = position
+            && welcomed.is_replaceable
+            && has_all_keys
+            && terms.cover(me.origin())
+            && log.has_given_up(held.hlc)
+        {
+            log.note_replaced_copy(&peer).await?;
+            welcomed.snapshot = Some(SeedTerms { replaces: true, ..terms });
+            return Ok(Dialed::Seed(link, Box::new(welcomed)));
+        }
         let conditions = StartConditions {
             requests_seed: terms.now,
             accepts_seed: terms.cover(me.origin()),
@@ -220,7 +231,11 @@ impl Shipper {
         if !matches!(start, Ok(LinkStart::CannotSeed)) {
             self.relief.begin_session(!welcomed.interest.includes(&interest));
         }
-        let from = match start? {
+        let start = match start {
+            Err(stuck @ ShipError::FellOff { .. }) => return Err(close_with(link, &welcomed, stuck).await),
+            start => start?,
+        };
+        let from = match start {
             LinkStart::Pages(from) => from,
             LinkStart::Seed => return Ok(Dialed::Seed(link, Box::new(welcomed))),
             LinkStart::AwaitOtherSeed => {

@@ -12,8 +12,8 @@ use crate::links::port::Port;
 
 /// The kinds of exclusive work.
 pub(crate) enum Work {
-    /// Merges a complete seed that was received over the given session.
-    Import(Box<dyn Staging>, Arc<Port>),
+    /// Merges a complete seed, which was received over the given session or fetched.
+    Import(Box<dyn Staging>, Option<Arc<Port>>),
     /// Changes which keys the tree holds.
     Hold(Interest),
     /// Sends a guard, and waits until it is dropped.
@@ -40,7 +40,7 @@ impl Work {
     pub(crate) async fn run(self, target: &dyn ApplyTarget, epoch: u64) -> Done {
         match self {
             // A seed from an earlier epoch may lack keys that the tree holds in this one.
-            Self::Import(_, port) if !port.is_of(epoch) => {
+            Self::Import(_, Some(port)) if !port.is_of(epoch) => {
                 let message =
                     "the tree has changed since this snapshot was requested, so it will be requested again";
                 Err(Error::new(ErrorKind::Unavailable, message))

@@ -16,6 +16,7 @@ use tokio::time::sleep;
 
 use super::link::farewell;
 use super::server::{Server, ServerInner};
+use crate::links::returned_copies::{self, ASK_SEED};
 use crate::protocol::hello::{Caller, check_release, identify};
 use crate::protocol::known_log::KnownLog;
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -69,6 +70,12 @@ pub(super) async fn answer(mut link: Link, request: wire::DigestRequest, server:
         }
     };
     link.receiver.admitted();
+    if request.bits == ASK_SEED {
+        let sending = returned_copies::send(&question.tree, &question.terms.interest, link.sender.as_mut());
+        let failure = server.stop.run_until_cancelled(sending).await.and_then(Result::err);
+        return farewell(link.sender, link.receiver, failure.iter().map(|it| refused(&unable(it))).collect())
+            .await;
+    }
     let frames = tokio::select! { biased;
         () = server.stop.cancelled() => return,
         frames = make(&question, &mut link.sender) => frames,
@@ -138,8 +145,8 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
         let detail = format!("tree {} uses {used}; upgrade {} to compare it", caller.tree, caller.peer);
         return Err(Refusal::new(RefusalKind::Protocol, detail));
     }
-    let ranges =
-        KeyRanges::new(request.bits).ok_or_else(|| malformed("the request asks for too many ranges"))?;
+    let ranges = KeyRanges::new(if request.bits == ASK_SEED { 0 } else { request.bits })
+        .ok_or_else(|| malformed("the request asks for too many ranges"))?;
     let common = caller.interest.common(&tree.interest());
     let none = || Refusal::new(RefusalKind::Interest, "the two sites hold no keys in common");
     let terms = SumTerms { ranges, at_ms: request.at_ms, interest: common.ok_or_else(none)? };

@@ -146,7 +146,7 @@ async fn open(link: Link, opener: Opener, admission: Admission, server: &ServerI
     let mut view = applier.follow_view();
     let now = view.get_and_mark_seen();
     if !port.is_of(now.epoch) {
-        let goodbye = wire::Goodbye { reason: NEW_EPOCH.to_owned() };
+        let goodbye = wire::Goodbye { reason: NEW_EPOCH.to_owned(), is_stuck: false };
         return farewell(link.sender, link.receiver, vec![Frame::new(0, Body::Goodbye(goodbye))]).await;
     }
     let mut welcome = welcome(&caller, &applier, &port, &now, (&origins, refused), server);
@@ -170,6 +170,7 @@ async fn open(link: Link, opener: Opener, admission: Admission, server: &ServerI
         reports,
         announcements,
         last_writes,
+        seed_limits: server.seed_limits(peer),
         awaits_seed: lists(&welcome.capabilities, wire::SEEDING),
         receipts: Receipts::new(lists(&welcome.capabilities, wire::RECEIPTS), opened_at),
         pace: FrontierPace::new(now.progress.frontier.clone(), opened_at),
@@ -200,6 +201,7 @@ fn welcome(
     if lists(&capabilities, wire::RECEIPTS) && applier.seed().is_some_and(|(sender, _)| sender != *peer) {
         capabilities.push(wire::SEEDING.to_owned());
     }
+    capabilities.extend(applier.target().is_read_only_copy().then(|| wire::REPLACE.to_owned()));
     wire::Welcome {
         session: port.number.get(),
         protocol: caller.protocol,
@@ -277,6 +279,8 @@ pub(crate) struct Running {
     /// Whether the Welcome mentioned another site's seed, and the peer has sent nothing since. It is then waiting for that
     /// seed to end.
     pub(super) awaits_seed: bool,
+    /// Set if the peer is an edge site.
+    pub(super) seed_limits: Option<super::seeding::SeedLimits>,
     pub(super) receipts: Receipts,
     pace: FrontierPace,
 }
@@ -289,6 +293,9 @@ struct Pending {
     /// A seed has begun.
     seed: Option<SeedFront>,
 }
+
+/// The most characters of a peer's reason that the status shows.
+const MAX_REASON_CHARS: usize = 600;
 
 /// Why a session of an older epoch ends.
 const NEW_EPOCH: &str =
@@ -407,7 +414,12 @@ impl Running {
         match event {
             Event::Nothing | Event::SeedBytes(_) | Event::SeedEnd(_) => Ok(Pending::default()),
             Event::SeedBegin(front) => Ok(Pending { seed: Some(front), ..Pending::default() }),
-            Event::Goodbye(reason) => {
+            Event::Goodbye(wire::Goodbye { reason, is_stuck }) => {
+                if is_stuck {
+                    let shown: String = reason.chars().take(MAX_REASON_CHARS).collect();
+                    let detail = format!("{} cannot send the tree: {}", self.port.peer, shown.escape_debug());
+                    self.slot.refused(&Refusal::new(RefusalKind::Unavailable, detail));
+                }
                 self.slot.note_goodbye(&reason);
                 Err(End::There(reason))
             }

@@ -15,6 +15,7 @@ mod orders;
 pub(crate) mod port;
 mod reporting;
 mod requests;
+mod returned_copies;
 pub(crate) mod seeding;
 pub(crate) mod server;
 pub(crate) mod slot;

@@ -4,13 +4,13 @@
 //! chunks are acknowledged. While the seed is being merged into the tree, the last acknowledgement is repeated with the
 //! progress of the merge. If the link breaks, the chunks stay on disk, and the next Welcome asks the same peer for the rest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, TreeName};
+use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, TreeName, TreeTag};
 use tidewire_core::transport::wire::{self, frame::Body};
-use tidewire_core::tree::{Feature, Imported, LateRows, ResumePoint, Staging};
+use tidewire_core::tree::{Feature, Imported, LateRows, ResumePoint, SeedScope, Staging};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::apply::applier::Applier;
@@ -71,7 +71,7 @@ impl Drop for Seeding {
 impl ServerInner {
     /// Returns the conditions under which the caller should send a snapshot instead of pages: when its log lacks writes
     /// that the tree needs, either its own or those of origins without a direct link. Returns `None` during another
-    /// seed, or if the caller may not forward writes.
+    /// seed, or if the caller may send no seeds.
     pub(crate) fn snapshot_request(
         &self,
         applier: &Applier,
@@ -85,7 +85,7 @@ impl ServerInner {
         let progress = applier.target().progress();
         let fills_gap = applier.overdue(&progress).seed_from.contains(&caller.peer);
         let state = self.state.lock();
-        if !state.rights.forwards(&caller.peer) {
+        if state.rights.unfit(&caller.peer).is_some() {
             return None;
         }
         // If the peer named in the reseed command cannot seed the tree, any other peer may.
@@ -115,6 +115,48 @@ impl ServerInner {
     }
 }
 
+impl ServerInner {
+    /// Returns the limits of a seed from a peer that may forward no writes.
+    pub(crate) fn seed_limits(&self, peer: &ClusterId) -> Option<SeedLimits> {
+        let state = self.state.lock();
+        let trees = state.rights.seeded_trees(peer)?;
+        // The writes of a retired site arrive from nowhere else, and those of this site may have been lost here.
+        let gone = state.sealed.iter().chain(state.retired.keys());
+        let origins = gone.chain([peer, &self.config.cluster]).map(ClusterId::tag).collect();
+        Some(SeedLimits { origins, trees })
+    }
+}
+
+/// What the seed of an edge site may concern.
+pub(crate) struct SeedLimits {
+    origins: BTreeSet<OriginTag>,
+    /// The trees that the site may write, or `None` for all.
+    trees: Option<BTreeSet<TreeTag>>,
+}
+
+impl Applier {
+    /// Begins to receive a seed.
+    pub(super) async fn stage(
+        &self,
+        peer: &ClusterId,
+        front: &SeedFront,
+        scope: SeedScope,
+    ) -> Result<Box<dyn Staging>, Error> {
+        let is_other = |name: &ClusterId| *name != self.identity().cluster && scope.admits(name.tag());
+        for (name, incarnation) in front.origins.iter().filter(|(name, _)| is_other(name)) {
+            self.target().enroll(name, *incarnation).await?;
+            self.metrics(name);
+        }
+        let mut staging = self.target().stage(peer, &front.resume_token).await?;
+        staging.set_scope(scope);
+        staging.dropped(front.dropped.clone())?;
+        if front.cross_tree {
+            self.target().adopt_feature(Feature::CrossTree).await?;
+        }
+        Ok(staging)
+    }
+}
+
 impl Server {
     /// Returns why `peer` cannot seed `tree`, if its last Hello showed that.
     pub fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
@@ -134,21 +176,20 @@ impl Running {
         }
     }
 
-    async fn receive_seed(&mut self, front: SeedFront) -> Result<(), End> {
+    async fn receive_seed(&mut self, mut front: SeedFront) -> Result<(), End> {
         let (applier, peer) = (self.applier.clone(), self.port.peer.clone());
         let tree = applier.identity().tree.clone();
-        for (name, incarnation) in
-            front.origins.iter().filter(|(name, _)| *name != applier.identity().cluster)
-        {
-            applier.target().enroll(name, *incarnation).await.map_err(|error| refused(&error))?;
-            applier.metrics(name);
-        }
-        let staged = applier.target().stage(&peer, &front.resume_token).await;
-        let mut staging = staged.map_err(|error| refused(&error))?;
-        staging.dropped(front.dropped).map_err(|error| refused(&error))?;
-        if front.cross_tree {
-            applier.target().adopt_feature(Feature::CrossTree).await.map_err(|error| refused(&error))?;
-        }
+        let scope = match self.seed_limits.take() {
+            Some(SeedLimits { origins, trees }) => {
+                front.partners.trees.retain(|tree| trees.as_ref().is_none_or(|trees| trees.contains(tree)));
+                SeedScope::Limited(origins)
+            }
+            None if front.replaces && applier.target().is_read_only_copy() => {
+                SeedScope::Replacing(peer.tag())
+            }
+            None => SeedScope::Whole,
+        };
+        let mut staging = applier.stage(&peer, &front, scope).await.map_err(|error| refused(&error))?;
         let resumed_bytes = staging.bytes();
         let seeding = Seeding::begin(&applier, &peer, resumed_bytes);
         tracing::info!(%tree, %peer, resumed_bytes, "receiving a snapshot");
@@ -221,7 +262,7 @@ impl Running {
                     }
                 }
                 Event::SeedEnd(finished_at) => break finished_at,
-                Event::Goodbye(reason) => return Err(End::There(reason)),
+                Event::Goodbye(wire::Goodbye { reason, .. }) => return Err(End::There(reason)),
                 _ => {}
             }
         };
@@ -247,7 +288,7 @@ impl Running {
         tracing::info!(%tree, %peer, bytes, "received a complete snapshot; merging it into the tree");
         let applier = self.applier.clone();
         let mut answer = applier
-            .schedule_exclusive(Work::Import(staging, self.port.clone()))
+            .schedule_exclusive(Work::Import(staging, Some(self.port.clone())))
             .await
             .ok_or(SHUTTING_DOWN)?;
         let imported = loop {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::{ClusterId, TreeName, TreeTag};
 use tidewire_core::small_map::SmallMap;
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -14,8 +14,10 @@ use crate::protocol::refusal::{Refusal, RefusalKind};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerRights {
     /// Whether the peer may forward the writes of other sites. If not, it also cannot seed trees on this site, because
-    /// a seed contains writes from every origin.
+    /// a seed contains writes from every origin. Only an edge site can, with a seed that is limited to its own writes.
     pub accept_forwarded: bool,
+    /// Whether the peer is an edge site of this one.
+    pub is_edge_site: bool,
     /// The trees that the peer may write to, or `None` for all trees. Its writes to other trees are refused on every
     /// link.
     pub writes: Option<BTreeSet<TreeName>>,
@@ -23,7 +25,7 @@ pub struct PeerRights {
 
 impl Default for PeerRights {
     fn default() -> Self {
-        Self { accept_forwarded: true, writes: None }
+        Self { accept_forwarded: true, is_edge_site: false, writes: None }
     }
 }
 
@@ -97,7 +99,16 @@ impl Rights {
 
     /// Why a peer cannot seed a tree, if its rights are the reason.
     pub(crate) fn unfit(&self, peer: &ClusterId) -> Option<String> {
-        (!self.forwards(peer)).then(|| format!("{peer} may send only its own writes (accept_forwarded)"))
+        let is_unfit = !self.forwards(peer) && self.seeded_trees(peer).is_none();
+        is_unfit.then(|| format!("{peer} may send only its own writes (accept_forwarded)"))
+    }
+
+    /// If a peer's seeds are limited to its own writes, returns the trees that it may write. `Some(None)` stands for all.
+    pub(crate) fn seeded_trees(&self, peer: &ClusterId) -> Option<Option<BTreeSet<TreeTag>>> {
+        let rights = self.peers.get(peer).filter(|rights| rights.is_edge_site && !rights.accept_forwarded)?;
+        Some(
+            rights.writes.as_ref().map(|trees| trees.iter().map(|tree| TreeTag::of(tree.as_str())).collect()),
+        )
     }
 }
 
@@ -113,7 +124,7 @@ mod tests {
         assert!(!rights.set(&b, PeerRights::default()), "it could do everything before");
         assert!(rights.check(&me, &b, &c, &orders).is_ok() && rights.unfit(&b).is_none());
 
-        assert!(rights.set(&b, PeerRights { accept_forwarded: false, writes: None }));
+        assert!(rights.set(&b, PeerRights { accept_forwarded: false, ..PeerRights::default() }));
         assert!(rights.check(&me, &b, &b, &orders).is_ok() && rights.check(&me, &b, &c, &orders).is_err());
         assert!(rights.unfit(&b).is_some());
         assert_eq!(rights.changes(), 1);

@@ -18,6 +18,8 @@ pub(crate) struct SeedFront {
     /// The writes that the seed covers but lacks even though they were not deleted, as listed by the peer's tree.
     pub(crate) dropped: Bytes,
     pub(crate) cross_tree: bool,
+    /// Whether the sender wants it to replace the copy.
+    pub(crate) replaces: bool,
     pub(crate) partners: SeedPartners,
     /// The token of the interrupted seed that this one continues, or empty.
     pub(crate) resume_token: Bytes,
@@ -42,6 +44,13 @@ impl SeedFront {
         let trees = begin.partner_trees.iter().copied().map(TreeTag::new).collect();
         let partners = SeedPartners { trees, partially_seeded: listed.collect() };
         let (dropped, resume_token) = (begin.dropped.clone(), begin.resume_token.clone());
-        Ok(Self { origins, dropped, cross_tree: begin.cross_tree, partners, resume_token })
+        Ok(Self {
+            origins,
+            dropped,
+            cross_tree: begin.cross_tree,
+            replaces: begin.replaces,
+            partners,
+            resume_token,
+        })
     }
 }

@@ -64,7 +64,7 @@ pub(crate) enum Event {
     /// It is whole, and the sender finished it at this HLC.
     SeedEnd(Hlc),
     /// The far side ends the session.
-    Goodbye(String),
+    Goodbye(wire::Goodbye),
 }
 
 /// The contents of an acknowledgement.
@@ -204,7 +204,7 @@ impl Session {
                 self.receive_part(part, skew).map_err(|refusal| refusal.of_page(id))
             }
             Some(Body::Heartbeat(heartbeat)) => self.receive_heartbeat(&heartbeat, skew),
-            Some(Body::Goodbye(goodbye)) => Ok(Event::Goodbye(goodbye.reason)),
+            Some(Body::Goodbye(goodbye)) => Ok(Event::Goodbye(goodbye)),
             _ => Err(malformed("expected a page, a heartbeat or a goodbye after the hello")),
         }
     }
@@ -239,7 +239,7 @@ impl Session {
             Some(Body::SnapshotEnd(end)) if end.bytes == bytes => {
                 Ok(Event::SeedEnd(Hlc::new(end.finished_at)))
             }
-            Some(Body::Goodbye(goodbye)) => Ok(Event::Goodbye(goodbye.reason)),
+            Some(Body::Goodbye(goodbye)) => Ok(Event::Goodbye(goodbye)),
             _ => Err(malformed("expected the next chunk or the end of the snapshot")),
         }
     }
@@ -434,7 +434,7 @@ impl Session {
 
     /// The last frame of an orderly end.
     pub(crate) fn goodbye(&self, reason: &str) -> Frame {
-        self.frame(Body::Goodbye(wire::Goodbye { reason: reason.to_owned() }))
+        self.frame(Body::Goodbye(wire::Goodbye { reason: reason.to_owned(), is_stuck: false }))
     }
 
     fn frame(&self, body: Body) -> Frame {

@@ -246,6 +246,10 @@ pub struct SnapshotBegin {
     /// way, the byte counts in chunks, acknowledgements and the end start at 0 in each session.
     #[prost(bytes = "bytes", tag = "6")]
     pub resume_token: ::prost::bytes::Bytes,
+    /// Whether the snapshot replaces the applier's copy, which has writes that the shipper has lost. It needs the capability
+    /// "replace" in the Welcome.
+    #[prost(bool, tag = "7")]
+    pub replaces: bool,
 }
 /// A piece of a snapshot. Together, the pieces form a snapshot file (docs/internals/format.md) of the shipper with the number 0.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -686,6 +690,9 @@ pub struct Goodbye {
     /// A human-readable reason, such as "shutting down", "paused" or "replaced by a newer link".
     #[prost(string, tag = "1")]
     pub reason: ::prost::alloc::string::String,
+    /// Whether the shipper cannot continue until someone acts. The applier reports the reason as a problem of the link.
+    #[prost(bool, tag = "2")]
+    pub is_stuck: bool,
 }
 /// The covered offsets of one origin.
 #[derive(Clone, PartialEq, ::prost::Message)]

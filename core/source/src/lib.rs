@@ -25,6 +25,7 @@ mod source;
 mod table;
 #[cfg(any(test, feature = "test-util"))]
 pub mod testing;
+mod trees;
 
 #[cfg(test)]
 mod tests;
@@ -43,3 +44,5 @@ pub use settings::SourceSettings;
 pub use slot::{ReplicationSlot, StoredSource};
 pub use source::Source;
 pub use table::{SourceTable, TableEventCounts};
+#[doc(hidden)]
+pub use trees::{OpenTrees, TreesSource, matches_tree};

@@ -5,7 +5,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::ownership::HEARING_PATIENCE;
 use tidewire_core::record::Mutation;
-use tidewire_core::tree::SourceKeys;
+use tidewire_core::tree::{COLLECTED, PositionName, SourceKeys};
 use tokio::time::timeout;
 
 use crate::host::SourceHost;
@@ -93,6 +93,14 @@ impl SourceHost {
             }
             let deletes = marks.into_iter().map(|row| Mutation::delete(row.key)).collect();
             self.replace_record(name, own, own, deletes).await?;
+        }
+        let is_own = |key: &Bytes| {
+            PositionName::of_key(key).is_some_and(|it| it.parts().is_some_and(|it| it.1 == name))
+        };
+        let positions = self.tree().local_rows(&COLLECTED, None, usize::MAX).into_iter().map(|row| row.key);
+        let deletes: Vec<Mutation> = positions.filter(is_own).map(Mutation::delete).collect();
+        for deletes in deletes.chunks(MARKS_AT_ONCE) {
+            self.replace_record(name, own, own, deletes.to_vec()).await?;
         }
         let others = ownership.shared_records().filter(|(site, _)| *site != self.here());
         let timelines = ownership.shared_records().map(|(site, _)| keys.timeline(site));

@@ -11,6 +11,7 @@ use crate::causes;
 use crate::context::SourceContext;
 use crate::error::SourceError;
 use crate::finding::SourceFinding;
+use crate::progress::SourceLag;
 use crate::slot::ReplicationSlot;
 use crate::table::SourceTable;
 
@@ -122,6 +123,18 @@ pub trait Source: Send + Sync + 'static {
     #[doc(hidden)]
     fn accept(&self, _finding: &SourceFinding, _position: &mut Bytes, _timeline: &mut Bytes) {}
 
+    /// Returns whether the source finds and corrects the effects of a former owner's late writes when it runs again.
+    #[doc(hidden)]
+    fn corrects_late_writes(&self) -> bool {
+        false
+    }
+
+    /// Returns the lag, if the source can tell it without running.
+    #[doc(hidden)]
+    fn lag(&self) -> Option<SourceLag> {
+        None
+    }
+
     /// Returns the replication slot that `sources remove` drops, if this type of source has one.
     #[doc(hidden)]
     fn slot(&self) -> Option<&dyn ReplicationSlot> {
@@ -196,6 +209,14 @@ macro_rules! forward_source {
 
             fn accept(&self, finding: &SourceFinding, position: &mut Bytes, timeline: &mut Bytes) {
                 (**self).accept(finding, position, timeline);
+            }
+
+            fn corrects_late_writes(&self) -> bool {
+                (**self).corrects_late_writes()
+            }
+
+            fn lag(&self) -> Option<SourceLag> {
+                (**self).lag()
             }
 
             fn slot(&self) -> Option<&dyn ReplicationSlot> {

@@ -5,11 +5,12 @@
 pub struct SourceTable {
     /// The name that `sources resync` takes.
     pub name: String,
-    /// `waiting`, `copying`, `comparing`, `current`, `stale`, `left_out` or `removed`.
+    /// `waiting`, `copying`, `comparing`, `current`, `stale`, `left_out` or `removed`. A collected tree can also be
+    /// `behind` or `halted`.
     pub state: &'static str,
     /// The number of rows that the current or last copy has read.
     pub rows: u64,
-    /// The number of rows that the database expected before that copy.
+    /// The number of rows that the database expected before that copy, or of a collected tree's uncopied records.
     pub estimated_rows: u64,
     /// Why the table needs attention.
     pub problem: Option<String>,

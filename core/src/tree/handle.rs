@@ -79,6 +79,8 @@ pub(super) struct TreeInner {
     pub(super) partial_interest: RarelySet<Interest>,
     /// Whether keys outside the interest are being removed.
     pub(super) dropping: AtomicBool,
+    /// Whether an operator has given up the later writes that only readers have, since the tree was opened.
+    pub(super) has_accepted_lost_writes: AtomicBool,
     pub(super) gauges: TreeGauges,
     pub(super) gc_metrics: GcMetrics,
     pub(super) collector: CollectorLink,

@@ -7,7 +7,7 @@
 //! # Floors
 //!
 //! The folders are ordered, and each imports only from those before it: `formats`, `store`, `gate`, `merged`, `write`, `read`,
-//! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `lifecycle`, `typed`. From `gate` on, they
+//! `snapshot`, `values`, `streams`, `sagas`, `consumers`, `commit`, `transfer`, `replication`, `collect`, `lifecycle`, `typed`. From `gate` on, they
 //! may name [`Tree`]. `tests/tidy` checks the order.
 //!
 //! # Parts
@@ -34,6 +34,8 @@ mod commit;
 mod streams;
 
 mod consumers;
+
+mod collect;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod formats;
@@ -56,7 +58,7 @@ mod tests;
 pub use crate::contract::stream_keys::is_ordinary_key;
 pub use crate::contract::{
     Applied, ApplyTarget, Applying, Imported, Located, LogProgress, LogView, Parking, Progress,
-    SEED_PIECE_BYTES, SeedPartners, SeedReader, SeedWish, Staging, Start,
+    SEED_PIECE_BYTES, SeedPartners, SeedReader, SeedScope, SeedWish, Staging, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
 pub use crate::contract::{Consistency, Feature, TreeIdentity};
@@ -116,10 +118,12 @@ pub use crate::record::merged::Number;
 pub use crate::record::{MergeMode, ReadyGroup};
 
 pub use {
+    crate::contract::collected::{COLLECTED, PositionName},
     crate::contract::item_name,
     crate::contract::{MarkTracker, Outlook, ResolvedMark, RestoredTree, Writers, visible_kind},
     crate::contract::{SourceRecord, SourceRecordKind, SourceView},
     crate::record::merged::{EntryId, is_name_digest},
+    collect::{CollectedTree, CopiedBatch, CopyActivity, CopyOutput, CopyTerms, TreeCopier},
     commit::closed::DecidePart,
     consumers::{WebhookAllowList, WebhookReply, WebhookSender, WebhookService, WebhookUrl, WebhookWake},
     formats::exported::ExportedRecord,
@@ -135,7 +139,7 @@ pub use {
     replication::verify::Comparison,
     sagas::{FailedStep, PreparedWrite, SagaHost, SagaLocks, SagaPart},
     snapshot::snapshot_value_files,
-    sources::{SourceChanges, SourceKeys, SourceWrite},
+    sources::{SourceChanges, SourceItems, SourceKeys, SourceWrite},
     store::VALUES_DIR,
     store::ValueFileInfo,
     store::{FetchedValues, ValuePrefetch, ValueUse},

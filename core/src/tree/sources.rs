@@ -12,11 +12,13 @@ use tokio::sync::Notify;
 
 use super::handle::Tree;
 use super::merged::{KeysRead, Pipeline, Transaction};
+use crate::contract::collected::{COLLECTED, PositionName};
 use crate::contract::stream_keys::{DESCRIPTION, SOURCE_KEYS, is_stream_key};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Version};
 use crate::limits::DiskUse;
 use crate::record::{Kind, Mutation};
+use crate::wal::Conditional;
 
 pub(super) const RECORD: u8 = b'p';
 const BLOCK: u8 = b'b';
@@ -88,6 +90,12 @@ impl SourceKeys {
 
 /// Says in words what a key of a source holds. Returns `None` for any other key.
 pub(super) fn describe_source_key(key: &[u8]) -> Option<String> {
+    if key == COLLECTED {
+        return Some("mark of a tree that collects others".to_owned());
+    }
+    if let Some((tree, source)) = PositionName::of_key(key).as_ref().and_then(PositionName::parts) {
+        return Some(format!("position of source {source:?} in tree {tree:?}"));
+    }
     let (kind, rest) = key.strip_prefix(&SOURCE_KEYS)?.split_first()?;
     let (name, suffix) = rest.split_at(memchr::memchr(0, rest)?);
     let (name, suffix) = (String::from_utf8_lossy(name), suffix[1..].escape_ascii());
@@ -136,6 +144,33 @@ impl Deref for SourceChanges {
     }
 }
 
+/// A source's writes of collected streams, one for each stream.
+#[derive(Clone, Default)]
+pub struct SourceItems(pub(super) Vec<Conditional>);
+
+impl std::fmt::Debug for SourceItems {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SourceItems").field("count", &self.count()).finish()
+    }
+}
+
+impl SourceItems {
+    /// Returns the maximum size of the records.
+    pub fn bytes(&self) -> usize {
+        self.0.iter().map(|write| write.bytes).sum()
+    }
+
+    /// Returns the maximum number of records.
+    pub fn records(&self) -> usize {
+        self.0.iter().map(|write| write.records).sum()
+    }
+
+    /// Returns the number of items. Each stream may also write its record and its state.
+    pub fn count(&self) -> usize {
+        self.records() - 2 * self.0.len()
+    }
+}
+
 /// One atomic write of a source.
 #[derive(Clone, Debug, Default)]
 pub struct SourceWrite {
@@ -147,6 +182,8 @@ pub struct SourceWrite {
     pub changes: SourceChanges,
     /// Writes of other [`SourceKeys`], which must be distinct.
     pub internal: Vec<Mutation>,
+    /// Appends to collected streams.
+    pub items: SourceItems,
 }
 
 struct SourcePipeline {
@@ -167,6 +204,7 @@ impl SourcePipeline {
         if !transaction.include_if(&self.record_key, write.expected.as_ref(), internal)? {
             return Err(Error::condition_failed("the stored position of the source has changed"));
         }
+        write.items.0.iter().try_for_each(|items| transaction.include(items))?;
         if self.bypasses_overlay {
             return Ok(transaction.write_bypassing_overlay(&write.changes.mutations)?);
         }
@@ -181,7 +219,7 @@ impl Pipeline for SourcePipeline {
 
     fn bytes(&self) -> usize {
         let internal = self.writes.iter().flat_map(|write| &write.internal).map(Mutation::record_bytes);
-        self.writes.iter().map(|write| write.changes.bytes).chain(internal).sum()
+        self.writes.iter().map(|write| write.changes.bytes + write.items.bytes()).chain(internal).sum()
     }
 
     fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
@@ -239,12 +277,13 @@ impl SourceAccess<'_> {
         {
             return (Vec::new(), Some(error));
         }
-        let refused = (writes.iter().enumerate())
-            .find_map(|(index, write)| Some((index, self.tree.check_write(&write.changes).err()?)));
+        let refused =
+            (writes.iter().enumerate()).find_map(|(index, write)| Some((index, self.check(write).err()?)));
         writes.truncate(refused.as_ref().map_or(writes.len(), |(index, _)| *index));
         let mut versions = Vec::with_capacity(writes.len());
         if !writes.is_empty() {
-            let keys = KeysRead { known: vec![record_key.clone()], any: false };
+            let streams = writes.iter().flat_map(|write| &write.items.0).flat_map(|items| items.keys.iter());
+            let keys = KeysRead { known: streams.chain([record_key]).cloned().collect(), any: false };
             // The overlay is needed to combine overlapping writes.
             let bypasses_overlay = writes.iter().all(|write| !write.changes.may_overlap);
             let pipeline = SourcePipeline { record_key: record_key.clone(), writes, bypasses_overlay };
@@ -256,6 +295,21 @@ impl SourceAccess<'_> {
             }
         }
         (versions, refused.map(|(_, error)| error))
+    }
+
+    fn check(self, write: &SourceWrite) -> Result<(), Error> {
+        if !write.items.0.is_empty() {
+            self.tree.check_growth(write.items.bytes() as u64)?;
+        }
+        // The prefixes of a collected batch can make it larger than a client's.
+        let is_large = write.changes.bytes > self.tree.0.limits.pending_bytes;
+        let step = if is_large { 1 } else { usize::MAX };
+        write.changes.chunks(step).try_for_each(|changes| self.tree.check_write(changes))
+    }
+
+    /// Returns the last reading of the site's clock.
+    pub fn clock_reading(self) -> u64 {
+        self.tree.0.clock.last().get()
     }
 
     /// Checks that the stored position of a source can be trusted and written now.

@@ -303,7 +303,7 @@ impl Session {
 
     /// The last frame of an orderly end.
     pub(crate) fn goodbye(&self, reason: &str) -> Frame {
-        self.terms.frame(Body::Goodbye(wire::Goodbye { reason: reason.to_owned() }))
+        self.terms.frame(Body::Goodbye(wire::Goodbye { reason: reason.to_owned(), is_stuck: false }))
     }
 
     /// Processes a frame from the peer. Returns whether it was an acknowledgement.
@@ -320,7 +320,7 @@ impl Session {
             Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
                 Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry })
             }
-            Some(Body::Goodbye(wire::Goodbye { reason })) => {
+            Some(Body::Goodbye(wire::Goodbye { reason, .. })) => {
                 Err(ShipError::Ended { peer: peer.clone(), reason })
             }
             _ => Err(ShipError::protocol(peer, "expected an ack, a refusal or a goodbye from the peer")),

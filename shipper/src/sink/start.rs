@@ -8,7 +8,7 @@
 //! | Trimmed | The peer accepts a seed, but this site lacks some of its keys | [`LinkStart::CannotSeed`] |
 //! | Trimmed | The peer accepts no seed, and another site is seeding it | [`LinkStart::AwaitOtherSeed`] |
 //! | Trimmed | Otherwise | [`ShipError::FellOff`] |
-//! | Not in this log's history | Always, because a seed would hide the conflict | [`ShipError::LogWentBack`] |
+//! | Not in this log's history | Always, because a seed would hide the conflict; the caller first looks for a read-only copy to replace | [`ShipError::LogWentBack`] |
 //!
 //! A seed is wanted if the peer requests one, or if it accepts one that would free its memory. A link that could start
 //! with pages still starts with a seed if one [replaces the trimmed writes](seed_replaces_trimmed) of a forwarded origin.

@@ -247,7 +247,7 @@ async fn a_goodbye_of_the_peer_is_no_failure_to_wait_for() {
     let mut peer = Peer::listen(&rig.network).await;
     let shipper = rig.ship();
     let mut conn = peer.accept(PLENTY).await;
-    conn.send(Body::Goodbye(wire::Goodbye { reason: "shutting down".into() })).await;
+    conn.send(Body::Goodbye(wire::Goodbye { reason: "shutting down".into(), is_stuck: false })).await;
     let before = Instant::now();
     peer.accept(PLENTY).await;
     assert!(before.elapsed() < millis(150), "{:?}", before.elapsed());

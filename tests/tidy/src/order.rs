@@ -84,6 +84,7 @@ const TREE: Building = Building {
         "commit",
         "transfer",
         "replication",
+        "collect",
         "lifecycle",
         "typed",
     ],

@@ -20,7 +20,7 @@ use super::table::{Table, bytes_for_people, counted};
 pub enum SourcesCommand {
     /// List the sources with their state, lag and position, and count their change events by table and operation
     List(Connection),
-    /// List the tables of the PostgreSQL sources with their state and the progress of their copies
+    /// List the tables of the PostgreSQL sources with the progress of their copies, and the collected trees that lag
     Tables(Connection),
     /// Pause a source until it is resumed, even across restarts; the other system retains its changes meanwhile
     Pause(SourceArgs),
@@ -163,14 +163,19 @@ fn list_tables(connection: &Connection, out: &mut dyn Write) -> Result<(), Comma
     }
     let sources = Client::new(connection)?.call(&ListSources {})?.parse()?.sources;
     if sources.iter().all(|source| source.tables.is_empty()) {
-        writeln!(out, "no tables: a PostgreSQL source lists them once its copy has started")?;
+        writeln!(
+            out,
+            "no tables: a PostgreSQL source lists them once its copy has started, and no collected tree lags"
+        )?;
         return Ok(());
     }
     let mut output = Table::new(["SOURCE", "TREE", "TABLE", "STATE", "ROWS COPIED", "PROBLEM"]);
     for source in sources {
         for table in source.tables {
             let is_unfinished = matches!(table.state.as_str(), "waiting" | "copying" | "comparing");
-            let rows = if is_unfinished && table.estimated_rows > table.rows {
+            let rows = if source.kind == "trees" {
+                format!("{} behind", counted(table.estimated_rows, "record"))
+            } else if is_unfinished && table.estimated_rows > table.rows {
                 format!("{} of about {}", table.rows, table.estimated_rows)
             } else {
                 table.rows.to_string()

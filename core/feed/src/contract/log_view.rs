@@ -230,6 +230,21 @@ pub trait LogView: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether a write of this site with this timestamp, which the log lacks, was given up when a restore ended.
+    #[doc(hidden)]
+    fn has_given_up(&self, _write: Hlc) -> bool {
+        false
+    }
+
+    /// Reports that a seed is about to replace the copy of `peer`, which has such writes.
+    ///
+    /// # Errors
+    /// Fails if the report cannot be stored.
+    #[doc(hidden)]
+    async fn note_replaced_copy(&self, _peer: &ClusterId) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Returns an estimate of the memory that a seed of all keys would occupy at its receiver, in bytes, or `None` if
     /// the log provides no seeds.
     fn seed_bytes(&self) -> Option<u64> {

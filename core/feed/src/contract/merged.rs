@@ -55,6 +55,12 @@ impl MergedChange {
         self.element.as_deref().is_some_and(is_name_digest)
     }
 
+    /// Returns whether the change is that of a collection's own key, which describes only its deadline.
+    #[doc(hidden)]
+    pub fn describes_collection(&self) -> bool {
+        self.element.is_none() && !matches!(self.value_type, ValueType::Plain | ValueType::Counter)
+    }
+
     /// Describes a change to one part of a value.
     #[doc(hidden)]
     pub fn of_part(part: Part, key: &[u8], element: Option<Bytes>) -> Self {

@@ -5,6 +5,8 @@
 //! own module.
 
 mod change;
+#[doc(hidden)]
+pub mod collected;
 mod feature;
 mod identity;
 mod log_view;
@@ -25,8 +27,8 @@ pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogProgress, LogView};
 pub use merged::{ELEMENT_SEPARATOR, MergedChange};
 pub use seeding::{
-    Imported, PartialSeed, ResumePoint, SEED_PIECE_BYTES, SeedPartners, SeedPin, SeedReader, SeedWish,
-    Staging,
+    Imported, PartialSeed, ResumePoint, SEED_PIECE_BYTES, SeedPartners, SeedPin, SeedReader, SeedScope,
+    SeedWish, Staging,
 };
 pub use start::Start;
 pub use target::{Applied, ApplyTarget, Applying, Parking, Progress};

@@ -21,6 +21,25 @@ pub struct SeedWish {
     pub from: Option<ClusterId>,
 }
 
+/// What a seed may change in the tree that receives it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum SeedScope {
+    /// It is merged with the writes of all origins.
+    #[default]
+    Whole,
+    /// It brings only the writes of these origins. The tree must already have those of all others that it covers.
+    Limited(BTreeSet<OriginTag>),
+    /// It replaces a read-only copy that has writes which this origin, the sender, has lost.
+    Replacing(OriginTag),
+}
+
+impl SeedScope {
+    /// Returns whether the seed may bring writes of `origin`.
+    pub fn admits(&self, origin: OriginTag) -> bool {
+        !matches!(self, Self::Limited(origins) if !origins.contains(&origin))
+    }
+}
+
 /// What a seed says about the batches across trees whose parts it contains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SeedPartners {
@@ -160,6 +179,9 @@ pub trait Staging: Send {
     ///
     /// Call it before the import. The default implementation ignores it.
     fn partners(&mut self, _partners: SeedPartners) {}
+
+    /// Sets what the seed may change. Call it before the first piece.
+    fn set_scope(&mut self, scope: SeedScope);
 
     /// Notes a resume point within the bytes written so far or in the next piece. The default implementation ignores it.
     fn note_resume_point(&mut self, _point: ResumePoint) {}

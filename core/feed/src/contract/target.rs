@@ -197,6 +197,11 @@ pub trait ApplyTarget: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether the target is an edge site's copy of a tree that it may only read.
+    fn is_read_only_copy(&self) -> bool {
+        false
+    }
+
     /// Returns the pending request for a seed, which applies regardless of the contents of the peers' logs.
     fn seed_wish(&self) -> Option<SeedWish> {
         None

@@ -15,7 +15,7 @@ pub use decoders::DECODERS;
 pub use expiry_marks::ExpiryMarks;
 pub use reader_user::ReaderUser;
 pub use readers::{OpenReader, READER, ReaderInfo, Readers, consumer_of_reader};
-pub use registry::{Consumer, Registry, ReportOutcome, SINK, Window, consumer_of};
+pub use registry::{Consumer, Registry, ReportOutcome, SINK, SOURCE, Window, consumer_of};
 pub use stored_sink::StoredSink;
 
 /// The prefix of a peer's name among the consumers of a log.

@@ -20,6 +20,8 @@ use crate::meta::{MetaChange, MetaStore, keys};
 
 /// The prefix of a sink's name among the consumers of a log.
 pub const SINK: &str = "sink ";
+/// The prefix of the name of a source that collects the tree.
+pub const SOURCE: &str = "source ";
 
 /// Returns the name under which a sink is registered as a consumer of the log.
 pub fn consumer_of(sink: &SinkName) -> String {
@@ -81,6 +83,8 @@ pub struct Consumer {
 }
 
 type LogWindow = Box<dyn Fn() -> Window + Send + Sync>;
+/// Computes the position of a consumer, or returns `None` if it is unknown at the moment.
+type DerivedPosition = Arc<dyn Fn() -> Option<Cursor> + Send + Sync>;
 
 /// Tracks the consumers of one tree's log and stores their positions.
 pub struct Registry {
@@ -91,6 +95,8 @@ pub struct Registry {
     pub(super) consumers: Mutex<BTreeMap<String, Position>>,
     /// The state that is stored with each sink's position.
     pub(super) sinks: Mutex<BTreeMap<String, StoredSink>>,
+    /// The consumers that report nothing, because their positions follow from other data.
+    derived: Mutex<BTreeMap<String, DerivedPosition>>,
     expiry_marks: ExpiryMarks,
     pub(super) log: Option<LogWindow>,
     /// The end of the log when it was opened. A stored position past it refers to changes that the log has lost.
@@ -141,6 +147,7 @@ impl Registry {
             sinks_prefix,
             consumers,
             sinks,
+            derived: Mutex::default(),
             log: None,
             opened_at: None,
             reported,
@@ -187,6 +194,16 @@ impl Registry {
         self.meta.commit(puts.collect()).await?;
         let mut known = self.consumers.lock();
         new.into_iter().for_each(|consumer| _ = known.entry(consumer.clone()).or_default());
+        Ok(())
+    }
+
+    /// [Registers](Self::register) a consumer whose position each [`flush`](Self::flush) computes, so that it needs no task.
+    ///
+    /// # Errors
+    /// Fails if the registration cannot be stored.
+    pub async fn register_derived(&self, consumer: &str, position: DerivedPosition) -> Result<(), Error> {
+        self.register(consumer).await?;
+        self.derived.lock().insert(consumer.to_owned(), position);
         Ok(())
     }
 
@@ -271,6 +288,10 @@ impl Registry {
     /// # Errors
     /// Fails if the positions cannot be stored. The next flush retries them.
     pub async fn flush(&self) -> Result<(), Error> {
+        let derived = self.derived.lock().clone();
+        for (consumer, position) in derived {
+            position().inspect(|cursor| _ = self.hold(&consumer, *cursor));
+        }
         let changed: Vec<(String, Cursor)> = {
             let consumers = self.consumers.lock();
             let moved = consumers.iter().filter(|(_, position)| position.reported != position.stored);
@@ -360,6 +381,7 @@ impl Registry {
         self.expiry_marks.forget(consumer);
         self.consumers.lock().remove(consumer);
         self.sinks.lock().remove(consumer);
+        self.derived.lock().remove(consumer);
         Ok(())
     }
 

@@ -162,7 +162,7 @@ async fn a_link_sends_each_report_once_and_at_most_once_a_second() {
     let (here, there) = (board(&[("b", FULL)]), Arc::new(ReportBoard::new(id("b"), Hlc::new(1))));
     let mut sender = ReportLink::new(here.clone(), id("b"), SessionNumber::new(3), true);
     let mut receiver = ReportLink::new(there.clone(), id("a"), SessionNumber::new(3), true);
-    let message = wire::Goodbye { reason: "attached".to_owned() };
+    let message = wire::Goodbye { reason: "attached".to_owned(), is_stuck: false };
     here.attach("note", &message).expect("small");
     here.publish(local(5, 5), Hlc::new(10));
     sender.due().await;

@@ -9,7 +9,22 @@
     reason = "the comments are those of the .proto, which is written for every language"
 )]
 
+use crate::id::{ClusterId, Incarnation};
+
 include!("../../proto/replication.rs");
+
+impl SnapshotBegin {
+    /// Describes a new snapshot of a tree without partners.
+    pub fn of(origins: Vec<(ClusterId, Incarnation)>, dropped: bytes::Bytes, cross_tree: bool) -> Self {
+        let origins = origins
+            .into_iter()
+            .map(|(name, log)| ForwardedOrigin { name: name.to_string(), incarnation: log.get() });
+        Self { origins: origins.collect(), dropped, cross_tree, ..Self::default() }
+    }
+}
+
+/// The capability of an applier whose copy is read-only, so that a snapshot can replace it.
+pub const REPLACE: &str = "replace";
 
 /// The path of the service's only method.
 pub const REPLICATE: &str = "/tidewire.replication.v1.Replication/Replicate";

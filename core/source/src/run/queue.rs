@@ -14,7 +14,7 @@ use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::id::Version;
 use tidewire_core::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
 use tidewire_core::record::{Kind, Mutation};
-use tidewire_core::tree::{SourceChanges, SourceKeys, SourceWrite, Tree};
+use tidewire_core::tree::{CopiedBatch, SourceChanges, SourceKeys, SourceWrite, Tree};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -48,17 +48,23 @@ struct QueuedBatch {
 
 impl QueuedBatch {
     fn records(&self) -> usize {
-        self.write.changes.len() + self.write.internal.len() + 1
+        self.write.changes.len() + self.write.internal.len() + self.write.items.records() + 1
     }
 
     fn new_marks(&self) -> impl Iterator<Item = &Bytes> {
-        self.write.internal.iter().filter(|mark| mark.kind == Kind::Set).map(|mark| &mark.key)
+        self.write
+            .internal
+            .iter()
+            .filter(|mark| mark.kind == Kind::Set && mark.value.is_empty())
+            .map(|mark| &mark.key)
     }
 }
 
 struct QueueState {
     /// Includes the batches in flight.
     batches: VecDeque<QueuedBatch>,
+    /// The number of batches that have been stored.
+    stored: usize,
     bytes: usize,
     records: usize,
     /// This site's record after the last queued batch, and its encoding.
@@ -96,6 +102,7 @@ impl BatchQueue {
         let encoded = record.encode();
         let state = QueueState {
             batches: VecDeque::new(),
+            stored: 0,
             bytes: 0,
             records: 0,
             tail: (record, encoded),
@@ -152,6 +159,20 @@ impl BatchQueue {
 
     pub(crate) async fn flush(&self) {
         self.wait_until(|state| state.batches.is_empty()).await;
+    }
+
+    /// Like [`flush`](Self::flush), but does not wait for batches that are queued later.
+    pub(crate) async fn flush_queued(&self) {
+        let queued = {
+            let state = self.state.lock();
+            state.stored + state.batches.len()
+        };
+        self.wait_until(|state| state.stored >= queued).await;
+    }
+
+    /// Returns the epoch in which this site runs the source.
+    pub(crate) fn epoch(&self) -> u32 {
+        self.state.lock().tail.0.active.unwrap_or(0)
     }
 
     pub(crate) async fn blocked_for(&self, duration: Duration) {
@@ -242,6 +263,28 @@ impl BatchQueue {
         // Blocks carry their own descriptions, so such a write does no harm to them.
         let is_counted =
             !changes.is_empty() || internal.iter().any(is_shared) && !self.shared.status.lock().writes_blocks;
+        self.push_write(
+            SourceWrite { changes, internal, ..SourceWrite::default() },
+            is_counted,
+            position,
+            is_partial,
+        );
+    }
+
+    /// Queues a batch of a source of the type `trees`.
+    pub(crate) fn push_copy(&self, CopiedBatch { changes, items, position }: CopiedBatch) {
+        let (changes, internal) = (SourceChanges::from_iter(changes), vec![position]);
+        self.push_write(
+            SourceWrite { changes, internal, items, ..SourceWrite::default() },
+            true,
+            None,
+            false,
+        );
+    }
+
+    /// Completes a write with this site's record, and queues it. A counted write is late if a successor does not have it.
+    fn push_write(&self, write: SourceWrite, is_counted: bool, position: Option<Bytes>, is_partial: bool) {
+        let SourceWrite { changes, internal, items, .. } = write;
         let mut state = self.state.lock();
         let (record, encoded) = &mut state.tail;
         record.batches += u64::from(is_counted);
@@ -253,10 +296,12 @@ impl BatchQueue {
         if expected == *encoded && internal.is_empty() {
             return;
         }
-        let bytes =
-            changes.bytes() + internal.iter().map(Mutation::record_bytes).sum::<usize>() + encoded.len();
+        let bytes = changes.bytes()
+            + internal.iter().map(Mutation::record_bytes).sum::<usize>()
+            + items.bytes()
+            + encoded.len();
         let write =
-            SourceWrite { expected: Some(expected), record: Some(encoded.clone()), changes, internal };
+            SourceWrite { expected: Some(expected), record: Some(encoded.clone()), changes, internal, items };
         let is_joined = state.joining.is_some_and(|count| count > 0);
         state.joining = state.joining.map(|count| count + 1);
         let batch = QueuedBatch { write: Arc::new(write), position, bytes, is_joined };
@@ -333,6 +378,7 @@ impl BatchQueue {
         let (mut position, mut changes, mut batches) = (None, 0, 0);
         {
             let state = &mut *self.state.lock();
+            state.stored += count;
             for batch in state.batches.drain(..count) {
                 state.bytes -= batch.bytes;
                 state.records -= batch.records();
@@ -342,8 +388,8 @@ impl BatchQueue {
                         _ => _ = state.queued_marks.remove(mark),
                     }
                 }
-                changes += batch.write.changes.len() as u64;
-                batches += u64::from(!batch.write.changes.is_empty());
+                let count = batch.write.changes.len() + batch.write.items.count();
+                (changes, batches) = (changes + count as u64, batches + u64::from(count > 0));
                 position = batch.position.or(position);
             }
         }

@@ -293,6 +293,7 @@ impl SourceShared {
     pub(super) fn report(&self) -> SourceReport {
         let (ownership, min_replicas) = (self.ownership().ok(), self.min_replicas());
         let mut report = self.report_activity(min_replicas);
+        report.lag = self.source.lag().unwrap_or(report.lag);
         let Some(ownership) = ownership else { return report };
         if let Some((site, current)) = ownership.current() {
             let timeline = self.host.timeline(&self.name, site).unwrap_or_default();

@@ -162,7 +162,9 @@ impl Supervisor {
         if let Some(reason) = self.shared.late_writes(ownership) {
             return Ok(Step::Wait(SourceState::Halted, Some(reason), None));
         }
-        let Some(own) = ownership.own_record().filter(|_| ownership.is_active()) else {
+        let Some(own) =
+            ownership.own_record().filter(|_| ownership.is_active() && ownership.late_site().is_none())
+        else {
             return Ok(Step::Store(ownership.activation(epoch)));
         };
         self.takeover.end();

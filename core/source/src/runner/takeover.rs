@@ -51,7 +51,7 @@ impl SourceShared {
         Some(format!(
             "{} wrote changes that its successor did not know of, so some changes may have been applied twice or out \
              of order; run {} on the owner to start over",
-            ownership.late_site()?,
+            ownership.late_site().filter(|_| !self.source.corrects_late_writes())?,
             self.command("reset")
         ))
     }

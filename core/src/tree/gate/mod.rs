@@ -104,6 +104,10 @@ impl Tree {
         self.gate().set(reason, error);
     }
 
+    pub(in crate::tree) fn is_closed_for(&self, reason: GateReason) -> bool {
+        self.gate().slots.lock().errors[reason as usize].is_some()
+    }
+
     /// Returns whether a request may proceed at once.
     #[doc(hidden)]
     #[inline]

@@ -303,6 +303,7 @@ impl Tree {
             identity: config.identity(incarnation),
             reports: open_board(&known.get(), &config.clock),
             partial_interest: RarelySet::new(Some(config.interest).filter(|interest| !interest.is_all())),
+            has_accepted_lost_writes: false.into(),
             dropping: AtomicBool::new(false),
             gauges,
             gc_metrics,

@@ -2,7 +2,6 @@
 //!
 //! Where `Changes` falls back to snapshot rows, this reader stops, so that its caller can start over.
 
-use super::changes::STEP_BYTES;
 use crate::error::Error;
 use crate::feed::{FeedError, FeedReader, KeyRange};
 use crate::id::{Lsn, SeedNumber};
@@ -30,7 +29,7 @@ impl Tree {
 impl ChangePages {
     /// Returns `None` for a position within rows that only correct an existing copy.
     pub(in crate::tree) fn new(tree: &Tree, position: ReadPosition) -> Option<Self> {
-        let log = tree.feed_in_steps(position.cursor, STEP_BYTES);
+        let log = tree.small_feed(position.cursor);
         let is_supported = position.rows.as_ref().is_none_or(|rows| rows.which == WhichRows::All);
         is_supported.then(|| Self { tree: tree.clone(), log, position })
     }

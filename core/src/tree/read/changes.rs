@@ -33,7 +33,7 @@ use crate::tree::store::{HeldChanges, ReapGuard};
 const MARK_PAUSE: Duration = Duration::from_millis(500);
 
 /// The number of log bytes decoded at once. A reader holds several times this much until its caller takes the changes.
-pub(super) const STEP_BYTES: usize = 64 * 1024;
+const STEP_BYTES: usize = 64 * 1024;
 
 /// The maximum number of entries examined under one lock.
 const ROWS_AT_ONCE: usize = if cfg!(test) { 5 } else { 1_024 };
@@ -140,7 +140,7 @@ impl Tree {
         loop {
             let epoch = self.0.seeds.epoch();
             let (reached, latest) = self.completed(position.clone());
-            let reader = self.feed_in_steps(reached.cursor, STEP_BYTES);
+            let reader = self.small_feed(reached.cursor);
             // Neither the position nor the reader would notice a seed or a replay between the two calls.
             if self.0.seeds.epoch() != epoch {
                 continue;
@@ -183,8 +183,13 @@ impl Tree {
         range.version.hlc <= state.progress().reaped && !state.remembers(range.lsn)
     }
 
+    /// Returns a reader of the log whose batches are small enough to be decoded at once.
+    pub(in crate::tree) fn small_feed(&self, from: Cursor) -> Box<dyn FeedReader> {
+        self.feed_in_steps(from, STEP_BYTES)
+    }
+
     /// Decodes a batch, and reads no file.
-    pub(super) fn held_changes(&self, batch: &Batch, from: Lsn) -> HeldChanges {
+    pub(in crate::tree) fn held_changes(&self, batch: &Batch, from: Lsn) -> HeldChanges {
         let mut changes = Vec::with_capacity(usize::try_from(batch.records()).unwrap_or(0));
         decode_rows(batch, &mut changes);
         let known_log = self.0.known.get();

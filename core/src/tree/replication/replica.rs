@@ -21,7 +21,9 @@ use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId
 use crate::limits::{DiskUse, MAX_KNOWN_CLUSTERS};
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
 use crate::reports::ReportBoard;
+use crate::tree::gate::GateReason;
 use crate::tree::handle::Tree;
+use crate::tree::write::loss_causes;
 use crate::tree::{SeedReader, SeedWish, Staging};
 use crate::wal::Chain;
 
@@ -146,6 +148,10 @@ impl ApplyTarget for Tree {
 
     fn takes_seeds(&self) -> bool {
         true
+    }
+
+    fn is_read_only_copy(&self) -> bool {
+        self.is_closed_for(GateReason::ReadOnly)
     }
 
     fn seed_wish(&self) -> Option<SeedWish> {
@@ -340,6 +346,18 @@ impl LogView for Tree {
         state.parked().covered(&state.progress().watermarks)
     }
 
+    fn has_given_up(&self, write: Hlc) -> bool {
+        !self.is_catching_up() && self.0.streams.restore_end() > write
+    }
+
+    async fn note_replaced_copy(&self, peer: &ClusterId) -> Result<(), Error> {
+        if self.seeds().has_accepted_lost_writes() {
+            return Ok(());
+        }
+        self.loss_notes().note(loss_causes::REPLACED_COPY.id, || peer.to_string());
+        self.loss_notes().store().await
+    }
+
     fn is_catching_up(&self) -> bool {
         self.closed_limit().is_some()
     }
@@ -441,7 +459,7 @@ impl Tree {
 
     /// Returns whether a receiver lacks a record that this log cannot send, because the record was trimmed or arrived
     /// in a seed.
-    pub(super) fn lacks_trimmed(&self, origin: OriginTag, held: Option<&OriginMarks>) -> bool {
+    pub(in crate::tree) fn lacks_trimmed(&self, origin: OriginTag, held: Option<&OriginMarks>) -> bool {
         (0..self.0.identity.partitions).map(PartitionId::new).any(|partition| {
             let next = held.map_or(Offset::ZERO, |marks| marks.get(partition).next);
             let gone = self.0.storage.trimmed_end(origin, partition);

@@ -14,6 +14,7 @@ use super::sink_items::SelectedStreams;
 use super::sink_items::blocks::SourceBlocks;
 use crate::causal::VersionVector;
 use crate::contract::Change;
+use crate::contract::collected::COLLECTED;
 use crate::contract::stream_keys::{SINK_OWNERS, is_stream_key};
 use crate::dead_letters::{DroppedWrites, Letter, Stretch};
 use crate::error::Error;
@@ -212,6 +213,10 @@ impl SinkHost for Tree {
 
     fn replicated_part(&self, sites: usize, held: &VersionVector) -> VersionVector {
         self.0.reports.replicated(sites, held, &self.interest())
+    }
+
+    fn has_copies(&self) -> bool {
+        self.local_value(COLLECTED).is_some()
     }
 
     fn other_writers(&self) -> Vec<OriginTag> {

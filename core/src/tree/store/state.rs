@@ -21,6 +21,7 @@ mod range_scan;
 mod reaping;
 mod reclaimable;
 mod removed_contributions;
+mod repeated_copies;
 mod sampling;
 mod spilling;
 mod totals;

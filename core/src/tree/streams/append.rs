@@ -290,7 +290,7 @@ impl Stream {
                 if matches!(wanted.creates, Creates::Only(_)) {
                     return Ok(Prepared::Said(Appended::Exists));
                 }
-                if now.options.keys.is_some() {
+                if now.options.keys.is_some() || chain.is_collected {
                     self.check_appendable()?;
                 }
                 // Check before forwarding too, because the home may run an older version that does not check.

@@ -388,6 +388,10 @@ impl Streams {
             || epoch.begun <= self.opened && self.has_other_sites.load(Ordering::Acquire)
     }
 
+    pub(in crate::tree) fn restore_end(&self) -> Hlc {
+        Hlc::new(self.restore_end.load(Ordering::Acquire))
+    }
+
     pub(super) fn set_restore_end(&self, end: Hlc) {
         self.restore_end.fetch_max(end.get(), Ordering::AcqRel);
     }

@@ -32,7 +32,7 @@ impl<'t> StreamCatalog<'t> {
 
     /// Returns the paths with `prefix` that sort after `after` and have, or had, a stream. Each path is looked up only
     /// when it is needed, so the caller may wait between two of them and still finds the streams created meanwhile.
-    pub(super) fn paths(self, prefix: &str, after: Option<&str>) -> impl Iterator<Item = String> {
+    pub(in crate::tree) fn paths(self, prefix: &str, after: Option<&str>) -> impl Iterator<Item = String> {
         let mut after = after.map(str::to_owned);
         std::iter::from_fn(move || {
             let path = self.next_path(prefix, after.as_deref())?;

@@ -36,6 +36,7 @@ pub(super) struct Epoch {
     /// The number of the first item that its state retains.
     pub(super) first: u64,
     pub(super) deleted: bool,
+    is_collected: bool,
 }
 
 impl Epoch {
@@ -51,6 +52,7 @@ impl Epoch {
             sealed: record.sealed,
             first: state.first,
             deleted: state.deleted,
+            is_collected: state.copied.is_some(),
         }
     }
 }
@@ -96,6 +98,8 @@ pub(super) struct Chain {
     pub(super) fork: Option<ForkRecord>,
     /// Whether the stream was deleted but is kept because forks still need it.
     pub(super) is_kept: bool,
+    /// Whether the stream is a source's copy of a stream in another tree.
+    pub(super) is_collected: bool,
     /// The last failover of the stream.
     pub(super) failover: Option<Failover>,
     /// The items that a site can still remove without knowing that this stream needs them.
@@ -157,6 +161,8 @@ impl Chain {
             }
         }
         chain.rivals.retain(|id| chain.stretches.iter().all(|stretch| stretch.epoch != *id));
+        let current = chain.stretches.last().map(|now| now.epoch);
+        chain.is_collected = epochs.iter().any(|epoch| epoch.is_collected && Some(epoch.id) == current);
         chain.known = epochs.iter().map(|epoch| epoch.id).collect();
         let remover = |id: &StreamEpoch| {
             let root = begun_by.get(id)?;

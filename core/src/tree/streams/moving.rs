@@ -46,6 +46,7 @@ impl Stream {
         now.options.keys.is_none()
             && self.check_home(now).is_ok()
             && self.tree.0.streams.may_lack_items(now.epoch)
+            && !self.is_collected()
     }
 
     /// Ends the current epoch, and starts a new one with the given home. That can be this site, if it
@@ -59,6 +60,9 @@ impl Stream {
                 return Ok(());
             }
             self.check_home(now)?;
+            if chain.is_collected {
+                return self.move_copy(home).await;
+            }
             let epoch = self.tree.0.streams.new_epoch(&self.tree.0.clock).await?;
             let state_of = |epoch| keys::of_part(self.path(), epoch, Part::State);
             let (old, new) = (state_of(now.epoch), state_of(epoch));

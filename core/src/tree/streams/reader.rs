@@ -298,6 +298,7 @@ impl StreamReader {
                 }
             }
             let path = self.stream.path();
+            let number = if chain.is_collected { self.stream.skip_gap(&chain, now, number)? } else { number };
             if let Some(stretch) = chain.stretch_of(number)
                 && let Some(found) = tree.key_reader().held(&stretch.item(path, number))
             {

@@ -192,6 +192,25 @@ pub(super) struct StreamState {
     /// A trim of finished items that is waiting for other sites.
     #[prost(message, optional, tag = "10")]
     pub(super) waiting_trim: Option<WaitingTrim>,
+    /// Set in a collected stream.
+    #[prost(message, optional, tag = "11")]
+    pub(super) copied: Option<CopiedItem>,
+}
+
+/// The last item that a source has copied into a stream.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(super) struct CopiedItem {
+    /// The origin of the write that appended the original.
+    #[prost(fixed64, tag = "1")]
+    pub(super) origin: u64,
+    /// The timestamp of that write.
+    #[prost(fixed64, tag = "2")]
+    pub(super) hlc: u64,
+    #[prost(uint64, tag = "3")]
+    pub(super) original_number: u64,
+    /// The number of the copy.
+    #[prost(uint64, tag = "4")]
+    pub(super) number: u64,
 }
 
 impl StreamState {

@@ -11,6 +11,7 @@ use super::handle::Stream;
 use super::keys::{self};
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
+use crate::tree::handle::Tree;
 
 /// Entries that are counted under one lock.
 const COUNTED_AT_ONCE: usize = 4_096;
@@ -23,9 +24,16 @@ pub(super) type Largest = Option<(Instant, String, u64)>;
 impl Stream {
     /// Rejects new items while the tree's streams are at their size limit.
     pub(super) async fn check_room(&self, append: &Append) -> Result<(), Error> {
-        let (inner, most) = (&self.tree.0, self.tree.0.limits.stream_bytes);
+        if append.items.is_empty() { Ok(()) } else { self.tree.check_room_for_items().await }
+    }
+}
+
+impl Tree {
+    /// Fails while the tree's streams are at their size limit.
+    pub(in crate::tree) async fn check_room_for_items(&self) -> Result<(), Error> {
+        let (inner, most) = (&self.0, self.0.limits.stream_bytes);
         let kept = u64::try_from(inner.streams.gauges.bytes.get()).unwrap_or_default();
-        if most == 0 || kept < most || append.items.is_empty() {
+        if most == 0 || kept < most {
             return Ok(());
         }
         // Seeds and moves to disk free memory without updating the gauge, so confirm the size before refusing.
@@ -34,7 +42,7 @@ impl Stream {
         if kept < most {
             return Ok(());
         }
-        let (path, bytes) = StreamCatalog::of(&self.tree).largest_stream().await;
+        let (path, bytes) = StreamCatalog::of(self).largest_stream().await;
         let said = format!(
             "the streams of tree {} use {kept} bytes, and streams.max_bytes is {most}: \
              trim or delete some; {path:?} is the largest, with {bytes} bytes",

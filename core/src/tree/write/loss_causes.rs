@@ -26,6 +26,13 @@ crate::health::causes! {
         message: "tree {tree}: this site may lack writes that it or the sender of a seed had dropped: {example}",
         remedy: "if a peer has them, run `tidewire verify {tree} --peer PEER --repair`",
     }
+    /// An edge site had writes that this site lost in a restore. See `docs/guides/shops.md#restore-the-hub`.
+    REPLACED_COPY = "restore.replaced_copy", SEED_LACKED_KEYS {
+        ends: OnAccept,
+        message: "tree {tree}: an edge site has returned with writes that this site lost in its restore, and its copy was \
+            replaced: {example}",
+        remedy: "write the values again that were changed between the backup and the loss",
+    }
     /// A seed has brought back deleted values.
     RETURNED_KEY = "seed.returned_keys", DELETED_KEY_RETURNED {
         ends: OnAccept,

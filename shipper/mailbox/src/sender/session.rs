@@ -72,8 +72,10 @@ impl SenderTask {
     /// Makes the shipper start a new session, so that it gets a new Welcome.
     pub(super) fn reconnect(&mut self) {
         if let Some(session) = &self.session {
-            let goodbye =
-                Body::Goodbye(wire::Goodbye { reason: "the mailbox starts a new session".to_owned() });
+            let goodbye = Body::Goodbye(wire::Goodbye {
+                reason: "the mailbox starts a new session".to_owned(),
+                is_stuck: false,
+            });
             // The shipper also reconnects if the link just ends.
             let _full = session.pipe.outgoing.try_send(Frame::new(session.number, goodbye));
         }

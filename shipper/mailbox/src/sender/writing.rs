@@ -151,8 +151,11 @@ impl SenderTask {
             self.schedule.idle.reset();
             self.schedule.idle.delay();
             self.publish();
-            self.answer(Body::Goodbye(wire::Goodbye { reason: "the snapshot is in the mailbox".to_owned() }))
-                .await;
+            self.answer(Body::Goodbye(wire::Goodbye {
+                reason: "the snapshot is in the mailbox".to_owned(),
+                is_stuck: false,
+            }))
+            .await;
             self.end_session();
         } else if let Some(session) = &mut self.session {
             session.seed = Some(seed);

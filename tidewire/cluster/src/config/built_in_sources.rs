@@ -2,11 +2,16 @@
 //!
 //! To add a connector, add a row to [`BUILT_IN`] and to `schema/connectors.rs`. A test compares the two.
 
+use std::sync::Arc;
+
 use serde::de::DeserializeOwned;
 use tidewire_connectors::InvalidSettings;
-use tidewire_source::Source;
+use tidewire_core::id::TreeName;
+use tidewire_core::latest::Latest;
+use tidewire_source::{OpenTrees, Source, TreesSource};
 
 use super::plugins::{BuildResult, PluginType, hint, quoted};
+use super::sections::trees_source::TreesSourceConfig;
 use super::{SourceConfig, Types};
 
 /// Parses and validates the settings and creates the source. This must not open a file or a connection, or start a
@@ -23,7 +28,21 @@ const BUILT_IN: &[(&str, Build)] = &[
     ("postgres", |table| {
         Ok(Box::new(tidewire_connectors::postgres::PostgresSource::new(super::plugins::deserialize(table)?)?))
     }),
+    (TREES, |table| trees_source(("", ""), table, Arc::new(Latest::new(Vec::new())))),
 ];
+
+/// The type of source that collects other trees.
+const TREES: &str = "trees";
+
+fn trees_source(names: (&str, &str), table: toml::Table, open: OpenTrees) -> BuildResult<Box<dyn Source>> {
+    let TreesSourceConfig { from, deletes } = super::plugins::deserialize(table)?;
+    if TreeName::new(from.replace('*', "a")).is_err() {
+        let message =
+            format!("{from:?} can match no tree; use one name with `*` for any text, such as \"shop-*\"");
+        InvalidSettings::unless_empty(vec![("from".to_owned(), message)])?;
+    }
+    Ok(Box::new(TreesSource::new(names, &from, deletes, open)))
+}
 
 /// The built-in types that a build can leave out. Each has a Cargo feature of the same name.
 const OPTIONAL: [&str; 2] = ["kafka", "postgres"];
@@ -54,17 +73,33 @@ impl Types {
         }
     }
 
+    /// Like [`source`](Self::source), for a site whose trees are `open`.
+    pub(crate) fn source_on_site(
+        &self,
+        source: &SourceConfig,
+        open: &OpenTrees,
+    ) -> BuildResult<Box<dyn Source>> {
+        match self.collected_by(source) {
+            Some(_) => trees_source((&source.name, &source.tree), source.settings.clone(), open.clone()),
+            None => self.source(source),
+        }
+    }
+
+    /// Returns the pattern of the trees that a source collects, if it is of that type.
+    pub(crate) fn collected_by<'s>(&self, source: &'s SourceConfig) -> Option<&'s str> {
+        source
+            .settings
+            .get("from")?
+            .as_str()
+            .filter(|_| source.kind == TREES && !self.is_plugin_source(TREES))
+    }
+
     fn unknown_source(&self, kind: &str) -> String {
         if OPTIONAL.contains(&kind) {
             return tidewire_connectors::missing_feature(&format!("sources of type {kind:?}"), kind);
         }
         let built_in = BUILT_IN.iter().map(|(name, _)| *name);
         let names: Vec<&str> = built_in.chain(self.sources.iter().map(|plugin| plugin.name)).collect();
-        if names.is_empty() {
-            return format!(
-                "{kind:?} is not known: no source type is built in; remove this [[sources]] entry"
-            );
-        }
         let hint = hint(kind, names.iter().copied());
         format!("{kind:?} is not known{hint}; allowed: {}", quoted(names.into_iter()))
     }

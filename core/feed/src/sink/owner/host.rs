@@ -37,6 +37,9 @@ pub trait SinkHost: Send + Sync + 'static {
     /// Returns the part of `held`, which this site has, that at least `sites` sites have.
     fn replicated_part(&self, sites: usize, held: &VersionVector) -> VersionVector;
 
+    /// Returns whether a source has collected other trees into this one.
+    fn has_copies(&self) -> bool;
+
     /// Returns the other sites from which writes may still arrive.
     fn other_writers(&self) -> Vec<OriginTag>;
 

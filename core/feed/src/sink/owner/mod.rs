@@ -27,6 +27,7 @@ pub(super) mod items;
 mod ledger;
 pub(super) mod owned_sink;
 pub(super) mod ownership;
+mod passed_copies;
 pub(super) mod progress;
 mod rewind;
 pub(super) mod standby;

@@ -15,6 +15,7 @@ use super::failover::{Failover, LISTEN_EVERY, OwnerWatch};
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
 use super::ownership::{Ownership, SinkOwner, SinkReport, SinkRole};
+use super::passed_copies::PassedCopies;
 use super::progress::SinkProgress;
 use super::stored::StoredOwner;
 use super::tenure::SinkTenure;
@@ -40,12 +41,13 @@ pub(crate) struct Mandate {
     owned: Arc<OwnedSink>,
     ownership: Ownership,
     inherited: Option<Inherited>,
+    copies: PassedCopies,
 }
 
 impl Mandate {
     /// Starts the tenure of the sink's instance `instance` at the position `from`.
     pub(crate) fn begin(self, from: Cursor, instance: SinkInstance) -> Arc<SinkTenure> {
-        let Self { owned, ownership, inherited } = self;
+        let Self { owned, ownership, inherited, copies } = self;
         let mut state = owned.state.lock();
         state.follow_instance(instance);
         let progress = state.progress.clone().unwrap_or_else(|| {
@@ -55,7 +57,7 @@ impl Mandate {
             progress
         });
         drop(state);
-        SinkTenure::new(owned, ownership, (from.lsn, progress), inherited)
+        SinkTenure::new(owned, ownership, (from.lsn, progress), inherited, copies)
     }
 }
 
@@ -255,7 +257,19 @@ impl Standby {
                 Some(Err(error)) => return Err(unreadable(error)),
             }
         }
-        Ok(Some(Mandate { owned, ownership, inherited }))
+        let mut copies = PassedCopies::default();
+        if let Some((from, progress)) = owned.stored_position().zip(owned.progress())
+            && owned.host.has_copies()
+            && !owned.log.origins().is_empty()
+        {
+            match self.unless_woken(PassedCopies::read(owned.log.as_ref(), from, &progress)).await {
+                None => return Ok(None),
+                Some(Ok(passed)) => copies = passed,
+                Some(Err(error @ FeedError::Failed(_))) => return Err(unreadable(error)),
+                Some(Err(_)) => {}
+            }
+        }
+        Ok(Some(Mandate { owned, ownership, inherited, copies }))
     }
 
     /// Catches up with the owner's progress, then waits for a change. Returns false if the runner is woken.

@@ -111,7 +111,8 @@ impl Standby {
     pub(super) fn context_between_runs(&self, ownership: &Ownership) -> SinkContext {
         let OwnedSink { name, log, .. } = &*self.owned;
         let nothing = (Lsn::ZERO, SinkProgress::new(ownership.owner.clone(), 0));
-        let tenure = SinkTenure::new(self.owned.clone(), ownership.clone(), nothing, None);
+        let tenure =
+            SinkTenure::new(self.owned.clone(), ownership.clone(), nothing, None, Default::default());
         let start = Cursor { lsn: Lsn::ZERO, ..log.first() };
         let (tasks, random) = (self.tasks.clone(), self.random.clone());
         let context = SinkContext::new(name.as_str(), log.clone(), log.clone(), start, tasks, random);

@@ -13,6 +13,7 @@ use super::items::view::ItemView;
 use super::ledger::{ProgressLedger, ProvisionalValue, Step};
 use super::owned_sink::OwnedSink;
 use super::ownership::{Ownership, SinkOwner};
+use super::passed_copies::PassedCopies;
 use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span, key_checksum};
 use super::rewind::rewind_to;
 use crate::contract::{Change, ChangeView, LogProgress, SourceView};
@@ -33,6 +34,7 @@ pub struct SinkTenure {
     owned: Arc<OwnedSink>,
     ownership: Ownership,
     inherited: Option<Inherited>,
+    pub(super) copies: PassedCopies,
     ledger: Mutex<ProgressLedger>,
     /// The incarnation of each origin's log.
     incarnations: Mutex<SmallMap<OriginTag, Incarnation>>,
@@ -56,12 +58,14 @@ impl SinkTenure {
         ownership: Ownership,
         (from, progress): (Lsn, SinkProgress),
         inherited: Option<Inherited>,
+        copies: PassedCopies,
     ) -> Arc<Self> {
         let ledger = Mutex::new(ProgressLedger::new(from, progress));
         Arc::new(Self {
             owned,
             ownership,
             inherited,
+            copies,
             ledger,
             incarnations: Mutex::default(),
             is_retrying_events: false.into(),
@@ -363,6 +367,7 @@ impl TenureView {
         if let Some(inherited) = &self.0.inherited {
             inherited.filter(self.0.owned.host.as_ref(), batch, &mut changes);
         }
+        self.0.copies.remove_repeats(batch, &mut changes);
         if !changes.is_empty() {
             *self.0.owned.delivered_ms.lock() = Some(self.0.owned.log.expiry_clock());
         }

@@ -18,7 +18,7 @@ fn id(name: &str) -> ClusterId {
 }
 
 fn frame(number: u64) -> Frame {
-    Frame::new(number, Body::Goodbye(Goodbye { reason: "x".repeat(100) }))
+    Frame::new(number, Body::Goodbye(Goodbye { reason: "x".repeat(100), is_stuck: false }))
 }
 
 /// A network with a link from `a` to `b`: the two ends.

@@ -30,6 +30,9 @@ impl MergeRules {
         here: Option<Contribution<'a>>,
         row: Option<Contribution<'a>>,
     ) -> Option<Contribution<'a>> {
+        if let Some(forced) = self.forced_contribution(here, row) {
+            return forced;
+        }
         let is_only_in = |one: Contribution<'_>, other: Option<Contribution<'_>>| {
             one.is_live() && other.is_none_or(|other| other.hlc < one.hlc)
         };

@@ -43,6 +43,11 @@ impl Floors {
         }
     }
 
+    /// Removes the marks of an origin.
+    pub(in crate::tree) fn remove(&mut self, origin: OriginTag) {
+        self.0.retain(|(of, _), _| *of != origin);
+    }
+
     /// Raises every mark to where `other` has it.
     pub(in crate::tree) fn join(&mut self, other: &Self) {
         for ((origin, partition), mark) in other.iter() {

@@ -22,7 +22,7 @@ use super::join::{Join, JoinedKey, stand};
 use super::memory::{MemoryChange, SeedReservation};
 use super::record::SeedRecord;
 use super::rescue::tick;
-use super::rules::{KeyStatus, MergeChoice, MergeRules, joined};
+use super::rules::{KeyStatus, MergeChoice, MergeRules};
 use super::survey::SeedSummary;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
@@ -35,7 +35,7 @@ use crate::tree::snapshot::{
     SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
 use crate::tree::store::{EntryImage, NewEntry, RangeImage, RangeTombstones, State};
-use crate::tree::{Imported, SeedPartners};
+use crate::tree::{Imported, SeedPartners, SeedScope};
 
 /// The number of merged chunks to write before syncing and yielding.
 const CHUNKS_PER_STEP: usize = 4;
@@ -52,16 +52,16 @@ impl Seeds<'_> {
         self,
         bytes: u64,
         mut dropped: DroppedWrites,
-        partners: &SeedPartners,
+        (partners, scope): (&SeedPartners, SeedScope),
         began: Instant,
     ) -> Result<Imported, Error> {
-        let (file, theirs) = self.survey().await?;
+        let (file, theirs) = self.survey(&scope).await?;
         let theirs = Arc::new(theirs);
         let one = self.tree.0.snapshots.writing.lock().await;
         let _reading = self.applied.read().begin_reading();
         let lacking_trees = self.trees_lacking_own_parts(&dropped, partners, &theirs.progress);
         let mut lone_parts = self.split_lone_parts(&mut dropped, &theirs.progress);
-        let rules = Arc::new(self.rules(&file, &theirs, dropped).await?);
+        let rules = Arc::new(self.rules(&file, &theirs, dropped, scope).await?);
         let repeats_recovered =
             self.tree.history().has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
@@ -136,6 +136,7 @@ impl Seeds<'_> {
         file: &Arc<SnapshotFile>,
         theirs: &SeedSummary,
         dropped_there: DroppedWrites,
+        scope: SeedScope,
     ) -> Result<MergeRules, Error> {
         let own = self.identity.origin();
         let mine = self.applied.read().claimed();
@@ -165,10 +166,11 @@ impl Seeds<'_> {
             progress.reaped = progress.reaped.min(Hlc::new(first.get().saturating_sub(1)));
         }
         let mut ranges = theirs.cuts.clone();
-        for range in self.applied.read().ranges() {
-            range.add_to(&mut ranges);
+        if !matches!(scope, SeedScope::Replacing(_)) {
+            self.applied.read().ranges().iter().for_each(|range| range.add_to(&mut ranges));
         }
         Ok(MergeRules {
+            scope,
             own,
             partitions: self.identity.partitions,
             mine,
@@ -233,6 +235,10 @@ impl Seeds<'_> {
         let header = self.joined_header(number, theirs, rules);
         let mut floors = seeds.floors();
         floors.join(&Floors::between(&rules.mine.watermarks, &theirs.progress.watermarks));
+        if let SeedScope::Replacing(sender) = rules.scope {
+            floors.remove(sender);
+            theirs.progress.watermarks.origin(sender).inspect(|marks| floors.raise_to(sender, marks));
+        }
         if rules.widening.is_some() {
             // The log lacks the records that were filtered out under the narrower interest.
             let foreign = rules.mine.watermarks.iter().filter(|(origin, _)| *origin != rules.own);
@@ -241,7 +247,9 @@ impl Seeds<'_> {
         let lacking = seeds.owes(&theirs.progress.watermarks).into_iter().map(|owed| owed.origin);
         let forgone: BTreeSet<_> = lacking.filter(|origin| *origin != rules.own).collect();
         let pending = (number, floors);
+        let replaced = if let SeedScope::Replacing(sender) = rules.scope { Some(sender) } else { None };
         let begin = move |record: &mut SeedRecord| {
+            replaced.inspect(|sender| record.floors.remove(*sender));
             record.forgo(forgone);
             record.pending = Some(pending);
         };
@@ -296,11 +304,11 @@ impl Seeds<'_> {
     fn joined_header(self, number: u64, theirs: &SeedSummary, rules: &MergeRules) -> SnapshotHeader {
         let (header, _reading) = self.tree.snapshot_header(number);
         let mut ranges = rules.ranges.clone();
-        for range in &header.ranges {
+        for range in header.ranges.iter().filter(|_| !rules.replaces()) {
             range.add_to(&mut ranges);
         }
         SnapshotHeader {
-            progress: joined(&header.progress, &theirs.progress, rules.partitions),
+            progress: rules.progress_after(&header.progress, &theirs.progress),
             ranges: ranges.iter().map(RangeImage::of).collect(),
             ..header
         }
@@ -333,7 +341,9 @@ impl Seeds<'_> {
                 }
                 pairs.iter().for_each(|pair| add(&mut writer, &rules, &ranges, pair));
                 writer.write()?;
-                review.examine(&rules, &pairs);
+                if !rules.replaces() {
+                    review.examine(&rules, &pairs);
+                }
                 Ok::<_, SnapshotFault>((writer, join, review, bytes))
             });
             let (back, rest, found, bytes) = step.await?.map_err(|fault| self.unkept(fault))?;
@@ -388,7 +398,7 @@ impl Seeds<'_> {
             changed += self.merge_keys(file, rules, |change| change.freed > 0, &mut reservation).await?;
         }
         changed += self.merge_keys(file, rules, |_| true, &mut reservation).await?;
-        self.finish_joining(theirs, rules.partitions);
+        self.finish_joining(theirs, rules);
         self.book.status.end_merge();
         self.tree.0.consumers.wake_all();
         self.tree.0.merging.watchers.wake_all();
@@ -435,11 +445,14 @@ impl Seeds<'_> {
         }
     }
 
-    fn finish_joining(self, theirs: &SeedSummary, partitions: u16) {
+    fn finish_joining(self, theirs: &SeedSummary, rules: &MergeRules) {
         {
             let mut state = self.applied.decide();
+            if rules.replaces() {
+                state.clear_ranges();
+            }
             theirs.ranges.iter().for_each(|range| state.install_range(range));
-            let progress = joined(state.progress(), &theirs.progress, partitions);
+            let progress = rules.progress_after(state.progress(), &theirs.progress);
             state.set_progress(progress);
             self.book.has_joined();
             // Advance the epoch together with the marks, so that an earlier reader never sees a later record.

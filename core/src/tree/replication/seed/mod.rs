@@ -29,6 +29,7 @@ mod record;
 mod rescue;
 mod resume;
 mod rules;
+mod scope;
 mod staging;
 mod survey;
 

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use super::findings::DeleteHorizons;
 use super::record::{SeedRecord, Widening};
 use crate::causal::OriginMarks;
-use crate::contract::Progress;
+use crate::contract::{Progress, SeedScope};
 use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::id::{Hlc, Lsn, OriginTag, PartitionId, Version};
 use crate::tree::store::RangeTombstones;
@@ -53,6 +53,7 @@ pub(super) enum MergeChoice {
 
 /// The progress and the deletes of both sides.
 pub(super) struct MergeRules {
+    pub(super) scope: SeedScope,
     pub(super) own: OriginTag,
     pub(super) partitions: u16,
     /// The progress here before the import.
@@ -76,6 +77,9 @@ pub(super) struct MergeRules {
 impl MergeRules {
     /// Decides the result for a key, from its entry here and its row in the seed.
     pub(super) fn resolve(&self, key: &[u8], here: Option<KeyStatus>, row: Option<KeyStatus>) -> MergeChoice {
+        if let Some(choice) = self.forced_choice(here, row) {
+            return choice;
+        }
         let dead = here.is_some_and(|here| {
             // A tombstone from a discard or an earlier merge has the same version as the value that it replaced.
             let lacks =
@@ -120,7 +124,8 @@ impl MergeRules {
         key: &[u8],
         row: KeyStatus,
     ) -> Option<MergeChoice> {
-        let cut = current.covering(key).filter(|cut| row.live && cut.version > row.version)?;
+        let cut =
+            current.covering(key).filter(|cut| row.live && cut.version > row.version && !self.replaces())?;
         let is_new = self.ranges.covering(key).is_none_or(|known| known.version < cut.version);
         is_new.then_some(MergeChoice::Grave(cut.version, cut.lsn))
     }

@@ -1,6 +1,6 @@
 //! [`Staging`]: a seed that is being received, kept in a file until it is complete.
 
-use crate::tree::{Imported, PartialSeed, ResumePoint, SeedPartners, SeedWish, Staging, Tree};
+use crate::tree::{Imported, PartialSeed, ResumePoint, SeedPartners, SeedScope, SeedWish, Staging, Tree};
 use std::io::IoSlice;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -55,6 +55,7 @@ pub(super) struct TreeStaging {
     /// The writes that the sender covers but never had.
     dropped: DroppedWrites,
     partners: SeedPartners,
+    scope: SeedScope,
     /// When the transfer began.
     began: Instant,
     /// Whether the tree was already requesting a seed before this one began.
@@ -117,6 +118,23 @@ impl<'a> Seeds<'a> {
         })
     }
 
+    /// Withdraws the request for a seed that no peer will answer, unless the seed is arriving.
+    pub async fn give_up_seed(self) {
+        if let Ok(_one) = self.book.staging.try_lock() {
+            self.clear_seed(true).await;
+        }
+    }
+
+    /// Notes that an operator has given up the later writes that only the tree's readers have.
+    pub fn accept_lost_writes(self) {
+        self.tree.0.has_accepted_lost_writes.store(true, Ordering::Release);
+    }
+
+    /// Returns whether that has happened since the tree was opened.
+    pub fn has_accepted_lost_writes(self) -> bool {
+        self.tree.0.has_accepted_lost_writes.load(Ordering::Acquire)
+    }
+
     pub(super) fn seed_dir(self) -> PathBuf {
         self.book.partial.dir().to_owned()
     }
@@ -175,6 +193,7 @@ impl<'a> Seeds<'a> {
             looked: resumed_at > 0,
             dropped,
             partners: SeedPartners::default(),
+            scope: SeedScope::Whole,
             began,
             was_requested,
             one,
@@ -229,7 +248,9 @@ impl TreeStaging {
         let header =
             SnapshotHeader::front(&self.slice).map_err(|fault| self.tree.seeds().unusable(&fault.into()))?;
         self.looked = header.is_some() || self.slice.len() >= SLICE_BYTES;
-        header.map_or(Ok(()), |header| self.tree.seeds().check_header(&header))
+        let (Some(header), seeds) = (header, self.tree.seeds()) else { return Ok(()) };
+        seeds.check_header(&header)?;
+        seeds.check_scope(&self.scope, &header.progress, &header.observed)
     }
 
     /// Writes the buffered bytes, and then the resume point. A failure discards the seed, which frees its disk space.
@@ -319,6 +340,10 @@ impl Staging for TreeStaging {
         self.partners = partners;
     }
 
+    fn set_scope(&mut self, scope: SeedScope) {
+        self.scope = scope;
+    }
+
     fn bytes(&self) -> u64 {
         self.at + self.slice.len() as u64
     }
@@ -328,7 +353,7 @@ impl Staging for TreeStaging {
         if self.resumed_at > 0 {
             self.complete().await?;
         }
-        let Self { tree, at, one, interest, dropped, partners, began, was_requested, .. } = *self;
+        let Self { tree, at, one, interest, dropped, partners, scope, began, was_requested, .. } = *self;
         if interest != tree.interest() {
             let said = "the tree's interest changed during the seed; it will be requested again";
             return Err(Error::new(ErrorKind::Unavailable, said));
@@ -336,7 +361,7 @@ impl Staging for TreeStaging {
         // The merge must finish even if the caller is dropped, because a partial merge is inconsistent.
         let (tasks, name) = (tree.0.tasks.clone(), format!("seed of {}", tree.0.identity.tree));
         let merge = async move {
-            let imported = tree.seeds().import_seed(at, dropped, &partners, began).await;
+            let imported = tree.seeds().import_seed(at, dropped, (&partners, scope), began).await;
             tree.0.seeds.import_reads.store(0, Ordering::Relaxed);
             // Peers offer seeds to a full site unasked. If one does not help, the site can still continue from the log.
             let is_unhelpful =

@@ -8,7 +8,7 @@ use super::lacking::covered_by;
 use super::late::{LateRows, lacks_deletes_up_to};
 use super::rules::comes_too_late;
 use crate::causal::VersionVector;
-use crate::contract::{Feature, FeatureSet, Progress};
+use crate::contract::{Feature, FeatureSet, Progress, SeedScope};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Incarnation, Lsn, OriginTag, Version};
 use crate::limits::MAX_KNOWN_CLUSTERS;
@@ -38,7 +38,7 @@ pub(super) struct SeedSummary {
 
 impl Seeds<'_> {
     /// Reads and validates the whole staged seed before any of it is imported.
-    pub(super) async fn survey(self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
+    pub(super) async fn survey(self, scope: &SeedScope) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
         let (seeds, dir) = (self.book.clone(), self.seed_dir());
         let (own, known) = (self.identity.origin(), self.identity.incarnation);
         let (applied, observed) = (self.applied.clone(), self.writer.observed());
@@ -72,7 +72,16 @@ impl Seeds<'_> {
             theirs.read_through(&file, own, late)?;
             Ok::<_, SnapshotFault>((Arc::new(file), theirs))
         });
-        let (file, theirs) = surveyed.await?.map_err(|fault| self.unusable(&fault))?;
+        let (file, mut theirs) = surveyed.await?.map_err(|fault| self.unusable(&fault))?;
+        self.check_scope(scope, &theirs.progress, &theirs.observed)?;
+        match scope {
+            SeedScope::Whole => {}
+            SeedScope::Limited(_) => {
+                self.check_clock(theirs.progress.reaped)?;
+                theirs.limit(scope, &self.applied.read().progress().clone());
+            }
+            SeedScope::Replacing(_) => theirs.late = None,
+        }
         self.check(&file.header, &theirs)?;
         Ok((file, theirs))
     }

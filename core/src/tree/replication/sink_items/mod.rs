@@ -18,7 +18,7 @@ use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, StateRows};
 use crate::id::{Dot, Hlc, Lsn, Offset};
 use crate::record::{Kind, RecordView};
-use crate::sink::{ScanBounds, SettledTree, StreamItems};
+use crate::sink::{ScanBounds, SettledTree, SinkHost, StreamItems};
 use crate::tree::consumers::Source;
 use crate::tree::formats::stream_keys::{of_path, parse_item, parse_item_name};
 use crate::tree::formats::stream_position::StreamPosition;
@@ -81,6 +81,18 @@ impl SelectedStreams {
                 || dropped.lists_individually(record.version, &record.key);
             !was_dropped || state.has_since(&record.key, record.version)
         });
+    }
+
+    /// Removes the second copies of collected items.
+    fn remove_repeats(&self, records: &mut Vec<Change>) {
+        let is_superseded =
+            |record: &Change| self.tree.0.applied.read().superseded_records().contains(record.lsn);
+        let is_collected = |record: &Change| {
+            parse_item(&record.key).is_some_and(|(path, _)| self.tree.stream(path).is_collected())
+        };
+        if self.tree.has_copies() {
+            records.retain(|record| !is_superseded(record) || !is_collected(record));
+        }
     }
 
     /// Returns the result of `read` as of a moment at which no seed is half merged or waits for further writes.
@@ -191,6 +203,7 @@ impl StreamItems for SelectedStreams {
             );
         }
         self.remove_dropped(&mut records);
+        self.remove_repeats(&mut records);
         let (mut names, mut items) = (ItemNames::new(&self.tree), Vec::with_capacity(records.len()));
         decode_rows(batch, &mut items);
         // A trim is a range delete that starts at the key of an item.

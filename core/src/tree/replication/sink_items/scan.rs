@@ -78,14 +78,21 @@ impl ItemScan<'_> {
         let (applied, prefix) = (&self.streams.tree.0.applied, of_prefix(&self.streams.prefix));
         let (mut rows, mut last, mut examined, mut bytes) = (Vec::new(), None, 0, 0);
         applied.settle();
-        applied.read().walk(
+        let state = applied.read();
+        state.walk(
             |key| key < &prefix[..] || after.is_some_and(|after| key <= after),
             |entry| {
                 let (key, version) = (entry.key(), entry.version);
                 if !key.starts_with(&prefix) {
                     return false;
                 }
-                if let Some(value) = entry.value().filter(|_| self.is_due(key, version)) {
+                // The log hides the second copy of a collected item, which may have replaced the first during the scan.
+                let is_hidden = || {
+                    !covers(&self.bounds.target, version)
+                        && state.superseded_records().contains(entry.lsn)
+                        && self.streams.item_of(key).is_some()
+                };
+                if let Some(value) = entry.value().filter(|_| self.is_due(key, version) || is_hidden()) {
                     bytes += key.len() + value.len();
                     rows.push(HeldRow {
                         key: Bytes::copy_from_slice(key),

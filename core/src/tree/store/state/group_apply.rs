@@ -2,6 +2,7 @@
 //! records of merged values are joined.
 
 use super::State;
+use super::repeated_copies::CopyBatches;
 use crate::contract::stream_keys::is_stream_key;
 use crate::id::{Hlc, Lsn, OriginTag, Version};
 use crate::limits::MAX_PARTITIONS;
@@ -87,7 +88,7 @@ impl State {
             None => true,
             Some(deps) => other.origin == origin || deps.get(other.origin) >= other.hlc,
         };
-        let mut lsn = framed.frame.first_lsn;
+        let (mut lsn, copies) = (framed.frame.first_lsn, CopyBatches::of(&framed.block, self));
         let mut left_out = self.parked.left_out_of(&framed.block);
         let mut skip = framed.frame.skip;
         let mut records = framed.block.records();
@@ -101,7 +102,11 @@ impl State {
                     continue;
                 }
                 let version = Version { hlc: record.hlc, origin };
-                if parked || !self.apply_sought(record, (*tag, *found), (version, lsn), seen, outcome) {
+                let is_repeat = copies.is_repeat(record, origin, self);
+                if parked
+                    || !self.apply_sought(record, (*tag, *found), (version, lsn), seen, outcome)
+                    || is_repeat
+                {
                     self.superseded.push(lsn);
                     outcome.lost = true;
                 }

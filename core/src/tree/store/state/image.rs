@@ -143,6 +143,11 @@ impl State {
         image.add_to(&mut self.ranges);
     }
 
+    /// Forgets all deleted ranges, for a seed that replaces the state.
+    pub(crate) fn clear_ranges(&mut self) {
+        self.ranges = Default::default();
+    }
+
     /// Returns the positions of the records that lost on arrival. Call this under the same lock as `next_lsn`, after
     /// exporting all entries.
     pub(crate) fn superseded(&self) -> Vec<Range<Lsn>> {

@@ -84,6 +84,11 @@ fn gaps_between(keys: &[Bytes], after: Option<&[u8]>, is_last: bool) -> Vec<(Byt
 }
 
 impl State {
+    /// Returns whether an entry is due as a row. A repeated copy is due at a later position too, because the log hides it.
+    fn is_row(&self, within: &Range<Lsn>, lsn: Lsn) -> bool {
+        within.contains(&lsn) || lsn >= within.end && self.superseded.contains(lsn)
+    }
+
     /// Returns the entries in `keys` whose log position is in `within`, in key order. Examines at most `most` entries
     /// and returns about `bytes` of keys and values. Entries from a seed are not in the log, and count as being at its
     /// start. The internal keys of streams are left out.
@@ -100,7 +105,7 @@ impl State {
                 return false;
             }
             (looked, last) = (looked + 1, Some(entry.key()));
-            if within.contains(&entry.lsn) {
+            if self.is_row(&within, entry.lsn) {
                 let (key, value) =
                     (Bytes::copy_from_slice(entry.key()), entry.value().map(|value| value.hold()));
                 taken += found.push(key, value, entry.deadline_ms(), entry.version);
@@ -131,7 +136,7 @@ impl State {
             }
             last = Some(key.clone());
             let entries = self.entries_of(&key);
-            if !entries.iter().any(|entry| within.contains(&entry.lsn)) {
+            if !entries.iter().any(|entry| self.is_row(&within, entry.lsn)) {
                 continue;
             }
             let version = entries.iter().map(|entry| entry.version).max().unwrap_or_default();
@@ -163,7 +168,7 @@ impl State {
 
     /// Returns the lowest `limit` joined keys in `range` that have an entry. A range that ends directly after a key
     /// includes the elements of that key.
-    fn joined_keys(&self, range: &KeyRange, limit: usize) -> Vec<Bytes> {
+    pub(crate) fn joined_keys(&self, range: &KeyRange, limit: usize) -> Vec<Bytes> {
         let mut lowest = LowestKeys { keys: BTreeSet::new(), limit };
         self.walk_outside_streams(
             |key| range.is_above(key),

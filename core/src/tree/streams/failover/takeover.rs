@@ -71,7 +71,11 @@ impl Stream {
             if stream.check_home(now).is_ok() || !is_lost(&now.home) {
                 return Ok(Some(false));
             }
-            stream.fail_over(&chain, now, beginning).await?;
+            if chain.is_collected {
+                stream.move_copy(stream.tree.identity().cluster.as_str()).await?;
+            } else {
+                stream.fail_over(&chain, now, beginning).await?;
+            }
             Ok(Some(true))
         })
         .await

@@ -56,6 +56,9 @@ impl Stream {
     #[doc(hidden)]
     pub fn check_appendable(&self) -> Result<(), Error> {
         let chain = self.chain()?;
+        if chain.is_collected {
+            return Err(self.is_a_copy());
+        }
         let (Some(source), Some(now)) = (chain.key_source(), chain.stretches.last()) else { return Ok(()) };
         if self.is_over(now)? {
             return Ok(());

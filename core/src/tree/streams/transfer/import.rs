@@ -270,6 +270,8 @@ impl Stream {
     /// of each run are looked up again, so that many forks of a long stream stay cheap.
     async fn last_missing_item(&self, last: u64, check_shared: bool) -> Result<Option<u64>, Error> {
         let (chain, first) = (self.chain()?, self.existing()?.first);
+        // A collected stream may have gaps, so only its last item tells whether the import is complete.
+        let first = if chain.is_collected { first.max(last) } else { first };
         for stretch in chain.stretches.iter().rev().filter(|stretch| stretch.options.keys.is_none()) {
             let (from, to) =
                 (first.max(stretch.after.saturating_add(1)), last.min(stretch.last.unwrap_or(last)));

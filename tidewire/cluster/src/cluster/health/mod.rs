@@ -137,8 +137,7 @@ impl Cluster {
             for link in &mut links {
                 if self.0.links.log_went_back(link) {
                     link.reason = Some(format!(
-                        "this site is requesting its later writes from {0} after a restore or a rejoin; \
-                         if {0} is not allowed to send here, allow it or seal it",
+                        "{} has later writes of this site, which was restored or is rejoining",
                         link.id
                     ));
                 }

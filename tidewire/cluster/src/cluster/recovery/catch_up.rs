@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::error::Error;
-use tidewire_core::id::Hlc;
+use tidewire_core::id::{Hlc, TreeTag};
 use tidewire_core::logging::log_at;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::Tree;
@@ -22,7 +22,9 @@ use crate::cluster::recovery_status::LostTrees;
 use crate::status::HealthProblem;
 
 /// The first word of [`keys::RESTORED`] once the site has started. Every restore writes another one.
-const STARTED: &str = "started";
+pub(super) const STARTED: &str = "started";
+/// The number of reasons that a refusal lists. A hub may wait for hundreds of trees.
+const SHOWN_WAITS: usize = 10;
 /// The interval between checks of which peers have responded.
 pub(super) const LOOK: Duration = Duration::from_millis(500);
 
@@ -64,6 +66,15 @@ impl Recovery {
         self.trees.all().into_iter().filter(|tree| self.recovery_status.may_lack_writes(tree)).collect()
     }
 
+    /// Returns the open trees that are recovering or have recovered.
+    fn restored_trees(&self) -> Vec<Tree> {
+        let (recovered, mut trees) = (self.recovery_status.lost.lock().recovered.clone(), self.trees.all());
+        trees.retain(|tree| {
+            self.recovery_status.may_lack_writes(tree) || recovered.contains(&tree.identity().tree)
+        });
+        trees
+    }
+
     /// Blocks writes to the recovering trees, or updates the reason for that.
     pub(super) fn block_writes(&self, reason: String, dead_ends: Vec<HealthProblem>) {
         *self.recovery_status.reason.lock() = Some(reason);
@@ -81,6 +92,7 @@ impl Recovery {
         );
         let (weak, mut rounds) = (std::sync::Arc::downgrade(self), self.context.tasks.background_loop(LOOK));
         let mut seals = OldSeals::of(self);
+        self.add_late_trees();
         self.context.tasks.spawn("catch up after a restore", async move {
             let mut requests = WriteRequests::default();
             loop {
@@ -114,17 +126,27 @@ impl Recovery {
         let (mut waits, mut dead_ends) = (seals.waits(self), Vec::new());
         let (has_doubts, additions) = (!waits.is_empty(), self.recovery_status.lost.lock().additions);
         waits.extend(self.open_lost_trees().await?);
-        let (mut complete, mut behind) = (Vec::new(), BTreeSet::new());
+        let (mut complete, mut behind, is_all_open) = (Vec::new(), BTreeSet::new(), waits.is_empty());
+        let unanswered = self.recovery_status.lost.lock().unanswered.clone();
+        let mut waiting: BTreeSet<String> = unanswered.into_iter().map(|tree| tree.name).collect();
+        waits.extend(waiting.iter().map(|tree| format!("tree {tree} is created when its edge site calls")));
         for tree in self.recovering_trees() {
             let recovery = requests.request(self, &tree).await?;
             behind.extend(recovery.is_behind.then(|| tree.identity().tree.clone()));
+            waiting.extend((!recovery.waits.is_empty()).then(|| tree.identity().tree.to_string()));
             complete.extend(recovery.waits.is_empty().then_some(tree));
             waits.extend(recovery.waits);
             dead_ends.extend(recovery.dead_end);
         }
         self.recovery_status.lost.lock().behind = behind;
         // Only its partners can tell a tree whether they have the rest of its batches.
-        complete.retain(|tree| !has_doubts && (waits.is_empty() || tree.partners().trees().is_empty()));
+        let awaits_only_edges = is_all_open && waiting.iter().all(|tree| self.links.is_edge_tree(tree));
+        let has_all_parts = |tree: &Tree| {
+            let partners = tree.partners().trees();
+            partners.is_empty()
+                || awaits_only_edges && waiting.iter().all(|it| !partners.contains(&TreeTag::of(it)))
+        };
+        complete.retain(|tree| !has_doubts && has_all_parts(tree));
         let checks_seals = seals.is_check_due(!waits.is_empty() && complete.is_empty());
         if checks_seals {
             waits.push("checking whether the seals in the backup still apply".to_owned());
@@ -132,11 +154,19 @@ impl Recovery {
         if waits.is_empty() {
             return self.end_catching_up(seals, additions).await;
         }
+        if waits.len() > SHOWN_WAITS {
+            let others = waits.split_off(SHOWN_WAITS).len();
+            waits.push(format!("and {others} more"));
+        }
         self.block_writes(waits.join("; "), dead_ends);
         if checks_seals {
             self.context.tasks.stop_token().run_until_cancelled(seals.check(self)).await;
         } else if !complete.is_empty() {
             self.open_complete_trees(&complete, seals).await?;
+        } else if awaits_only_edges && requests.has_waited_for_calls() {
+            // This includes the trees that share batches with a waiting one.
+            waiting.extend(self.recovering_trees().iter().map(|tree| tree.identity().tree.to_string()));
+            self.narrow_to_edge_trees(waiting).await?;
         }
         Ok(false)
     }
@@ -145,10 +175,14 @@ impl Recovery {
     async fn open_complete_trees(&self, trees: &[Tree], seals: &OldSeals) -> Result<(), Error> {
         let _closed = self.trees.opening.lock().await;
         seals.store_unasked(self).await?;
+        for tree in trees.iter().filter(|tree| !tree.partners().trees().is_empty()) {
+            tree.partners().settle_own_parts(&self.restored_trees()).await?;
+        }
         self.record_restore_end().await?;
         for tree in trees {
             self.recovery_status.lost.lock().recovered.insert(tree.identity().tree.clone());
             self.recovery_status.hold_writes(tree);
+            self.replace_copies_of_readers(tree);
             tracing::info!(tree = %tree.identity().tree, "a restored tree has caught up and accepts writes");
         }
         Ok(())
@@ -157,16 +191,12 @@ impl Recovery {
     /// Accepts writes again and returns `true`, unless another tree has begun to rejoin since `additions` was read.
     async fn end_catching_up(&self, seals: &OldSeals, additions: u64) -> Result<bool, Error> {
         let _closed = self.trees.opening.lock().await;
-        let lost = self.recovery_status.lost.lock().clone();
-        if lost.additions != additions {
+        if self.recovery_status.lost.lock().additions != additions {
             return Ok(false);
         }
         seals.store_unasked(self).await?;
-        let mut trees = self.trees.all();
-        trees.retain(|tree| {
-            self.recovery_status.may_lack_writes(tree) || lost.recovered.contains(&tree.identity().tree)
-        });
-        for tree in self.recovering_trees() {
+        let (trees, recovering) = (self.restored_trees(), self.recovering_trees());
+        for tree in &recovering {
             tree.partners().settle_own_parts(&trees).await?;
         }
         self.record_restore_end().await?;
@@ -174,6 +204,7 @@ impl Recovery {
         *self.recovery_status.reason.lock() = None;
         *self.recovery_status.lost.lock() = LostTrees::default();
         self.trees.all().iter().for_each(|tree| self.recovery_status.hold_writes(tree));
+        recovering.iter().for_each(|tree| self.replace_copies_of_readers(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
         Ok(true)
     }

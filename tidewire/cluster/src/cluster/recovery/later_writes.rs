@@ -15,14 +15,18 @@ use tokio::time::{Instant, sleep};
 
 use super::Recovery;
 use super::catch_up::LOOK;
+use super::edge_sites::CALLING_TIME;
 use super::seed_retries::SeedRetries;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::cluster::recovery::refused_logs::has_another_tree;
+use crate::config::Dial;
 use crate::status::causes::site as causes;
-use crate::status::{HealthProblem, ProblemSubject};
+use crate::status::{Facts, HealthProblem, ProblemSubject};
 
 /// How long a reachable peer may take to respond.
 const ANSWER: Duration = Duration::from_secs(3);
+/// The number of edge sites that a problem names.
+const SHOWN_READERS: usize = 5;
 
 /// The seeds that the trees of a site have requested in order to recover their later writes.
 #[derive(Default)]
@@ -30,6 +34,8 @@ pub(super) struct WriteRequests {
     /// The trees that were seeded, with the time at which their peers were contacted again.
     seeded: SmallMap<TreeName, Option<Instant>>,
     retries: SeedRetries,
+    /// When the first request was made.
+    began: Option<Instant>,
 }
 
 /// How far one tree is with recovering its later writes.
@@ -42,15 +48,24 @@ pub(super) struct TreeRecovery {
 }
 
 impl WriteRequests {
+    /// Returns whether the edge sites have had time to call.
+    pub(super) fn has_waited_for_calls(&mut self) -> bool {
+        self.began.get_or_insert_with(Instant::now).elapsed() >= CALLING_TIME
+    }
+
     /// Takes the next step for one tree.
     pub(super) async fn request(&mut self, recovery: &Recovery, tree: &Tree) -> Result<TreeRecovery, Error> {
-        let (Self { seeded, retries }, links) = (self, &recovery.links);
-        let (name, mut waits) = (&tree.identity().tree, Vec::new());
-        let (missing, writes, wish) = (links.missing_of(name), tree.tails().covered(), tree.seed_wish());
+        recovery.forget_interrupted_fetch(tree).await;
+        let (name, links, mut waits) = (&tree.identity().tree, &recovery.links, Vec::new());
+        let mut missing = links.missing_of(name);
+        missing.excuse_readers(links, tree, self.has_waited_for_calls());
+        let (Self { seeded, retries, .. }, writes, wish) = (self, tree.tails().covered(), tree.seed_wish());
         let is_behind = !missing.ahead.is_empty() || wish.as_ref().is_some_and(|wish| wish.from.is_some());
         // Peers take turns, because the writes that are dead letters on one of them may be applied on another.
         let givers = missing.ahead.iter().filter(|peer| links.seed_obstacle(name, peer).is_none());
-        let giver = givers.min_by_key(|peer| retries.asked_in_vain(name, peer, writes));
+        // A hub comes before an edge site, whose seed cannot bring the writes of other hubs.
+        let giver =
+            givers.min_by_key(|peer| (retries.asked_in_vain(name, peer, writes), links.is_edge_site(peer)));
         let promising = giver.filter(|peer| retries.asked_in_vain(name, peer, writes).is_none());
         // It may have become fit since its last Hello, unless this site's own settings are in the way.
         let unfit_giver = missing.ahead.iter().find(|peer| !links.is_edge_reader(name, peer));
@@ -127,6 +142,10 @@ impl Recovery {
 struct AwaitedPeers {
     /// Peers that have not responded yet.
     unheard: BTreeSet<ClusterId>,
+    /// Those of them that are edge sites, and so have to call this one.
+    absent: BTreeSet<ClusterId>,
+    /// Whether an edge site that reads the tree has responded.
+    has_heard_reader: bool,
     /// One of them that cannot respond, because its link is paused on either side.
     paused: Option<ClusterId>,
     /// Peers that have writes from this site that the backup lacks.
@@ -136,6 +155,21 @@ struct AwaitedPeers {
 }
 
 impl AwaitedPeers {
+    /// Leaves out the readers of a shared tree that it no longer waits for.
+    fn excuse_readers(&mut self, links: &Links, tree: &Tree, has_waited: bool) {
+        let (name, is_accepted) = (&tree.identity().tree, tree.seeds().has_accepted_lost_writes());
+        let is_awaited = |peer: &ClusterId| !links.is_edge_reader(name, peer);
+        if is_accepted {
+            self.ahead.retain(is_awaited);
+        }
+        // Once a reader is ahead, the tree waits for an operator anyway.
+        if is_accepted || self.has_heard_reader && has_waited || !self.ahead.iter().all(is_awaited) {
+            self.unheard.retain(is_awaited);
+            self.absent.retain(is_awaited);
+            self.paused.take_if(|peer| !is_awaited(peer));
+        }
+    }
+
     /// Says what the tree `name` of the site `here` waits for while it requests no seed, or returns `None` if it has
     /// caught up. `giver` is a peer whose seed has not helped, and `dead_end` explains why no peer can send one.
     fn describe(
@@ -152,8 +186,12 @@ impl AwaitedPeers {
                 "tree {name} has not heard from {paused}, because the link is paused; run `tidewire peers resume \
                  {paused}` here, or `tidewire peers resume {here}` on {paused} if it was paused there"
             )
-        } else if let Some(unheard) = self.unheard.first() {
+        } else if let Some(unheard) = self.unheard.difference(&self.absent).next() {
             format!("tree {name} has not heard from {unheard}: start that site, or seal it if it is gone")
+        } else if let Some(absent) = self.absent.first() {
+            format!(
+                "tree {name} is waiting for a call from the edge site {absent}, which may have its later writes"
+            )
         } else if let Some(giver) = giver {
             format!(
                 "tree {name} lacks later writes that {giver} has received but leaves out of its snapshots, as it does \
@@ -169,15 +207,9 @@ impl AwaitedPeers {
 }
 
 impl Links {
-    fn is_edge_reader(&self, tree: &TreeName, peer: &ClusterId) -> bool {
-        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.is_edge_reader(tree))
-    }
-
     fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
         if self.is_edge_reader(tree, peer) {
-            let reason = "it may only read that tree; give it the right to write the tree and accept_forwarded = true here, \
-                and remove read = false for the tree there, until this site has caught up";
-            return Some(reason.to_owned());
+            return Some("it may only read that tree".to_owned());
         }
         self.server()?.seed_obstacle(tree, peer)
     }
@@ -186,6 +218,12 @@ impl Links {
     fn explain_dead_end(&self, tree: &TreeName, missing: &AwaitedPeers) -> Option<HealthProblem> {
         let have_all_answered = missing.unheard.is_empty() && missing.busy.is_none();
         let peer = missing.ahead.first().filter(|_| have_all_answered)?;
+        if missing.ahead.iter().all(|peer| self.is_edge_reader(tree, peer)) {
+            let shown: Vec<&str> = missing.ahead.iter().take(SHOWN_READERS).map(ClusterId::as_str).collect();
+            let others = if missing.ahead.len() > SHOWN_READERS { " and others" } else { "" };
+            let facts: Facts<'_> = &[("readers", &(shown.join(", ") + others)), ("reader", peer)];
+            return Some(causes::ONLY_READERS_HAVE_WRITES.problem(ProblemSubject::of_tree(tree), facts));
+        }
         let obstacles: Option<Vec<String>> =
             missing.ahead.iter().map(|peer| self.seed_obstacle(tree, peer)).collect();
         let subject = ProblemSubject::of_tree(tree).peer(peer);
@@ -205,6 +243,9 @@ impl Links {
                 continue;
             }
             let shipper = state.shippers.get(&(peer.clone(), tree.clone()));
+            let settings = state.roll.peer(&peer).ok();
+            let (unheard_before, is_reader) =
+                (missing.unheard.len(), settings.is_some_and(|it| it.is_edge_reader(tree)));
             match (shipper.and_then(|shipper| shipper.failure()), shipper.map(|shipper| shipper.status())) {
                 (Some(ShipError::LogWentBack { .. }), _) => _ = missing.ahead.insert(peer),
                 (Some(ShipError::Refused { kind, detail, .. }), _)
@@ -228,9 +269,11 @@ impl Links {
                     if status.is_some_and(|status| status.state == ShipperState::Paused) {
                         missing.paused = Some(peer.clone());
                     }
+                    missing.absent.extend(settings.filter(|it| it.dial == Dial::In).map(|_| peer.clone()));
                     missing.unheard.insert(peer);
                 }
             }
+            missing.has_heard_reader |= is_reader && missing.unheard.len() == unheard_before;
         }
         missing
     }

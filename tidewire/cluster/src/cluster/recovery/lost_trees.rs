@@ -20,6 +20,7 @@ use tokio::time::timeout;
 
 use super::Recovery;
 use crate::cluster::trees::registry::{StoredTree, change_to};
+use crate::config::members::Members;
 use crate::config::{Merge, Peer, TreeConfig};
 use crate::status::Member;
 
@@ -96,6 +97,12 @@ impl Recovery {
         self.trees.stored_trees().contains(tree)
             || self.trees.is_damaged(tree)
             || self.recovery_status.lost.lock().incarnations.contains_key(tree)
+    }
+
+    /// Returns whether a peer knows which log of a tree this site had, or all can tell that it had none.
+    pub(super) async fn has_answer(&self, settings: &TreeConfig) -> Result<bool, Error> {
+        let answers = self.ask_all(settings, &self.active_peers(&Members::default()).await?, None).await?;
+        Ok(answers.is_conclusive())
     }
 
     /// Returns the incarnation that the peers know. With `needs_answer`, fails if none of them can say so right now.

@@ -3,11 +3,12 @@
 //! `catch_up` closes the trees of a restored site until `later_writes` has recovered their writes from the peers, and
 //! `old_seals` checks the peers that the backup has sealed. `rejoin` restores a site that has no backup from its peers
 //! alone, and `lost_trees` does that for a single tree. `members_file` supplies the peers and trees that such a site has
-//! forgotten. `refused_logs` closes a tree whose log a peer refuses.
+//! forgotten. `refused_logs` closes a tree whose log a peer refuses. `edge_sites` has the rules for a hub.
 //!
 //! Two related checks are on lower floors, because opening a tree needs them: `log_ends` and `first_catch_up`.
 
 mod catch_up;
+mod edge_sites;
 mod later_writes;
 mod lost_trees;
 pub(crate) mod members_file;

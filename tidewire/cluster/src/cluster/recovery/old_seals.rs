@@ -137,11 +137,16 @@ impl FindingSource for Recovery {
         let sites = self.recovery_status.unchecked_seals.sites.lock().clone();
         // An older release resumes a site without removing its entry.
         let excluded = sites.iter().filter(|site| excluded_sites(self).contains(*site));
-        excluded.map(|site| losses::UNCHECKED_SEAL.problem(ProblemSubject::site().peer(site), &[])).collect()
+        let seals =
+            excluded.map(|site| losses::UNCHECKED_SEAL.problem(ProblemSubject::site().peer(site), &[]));
+        seals.chain(self.recovery_status.dead_ends_where(true)).collect()
     }
 
     fn accept<'a>(&'a self, problem: &'a HealthProblem) -> Accepting<'a> {
         Box::pin(async move {
+            if problem.subject.tree.is_some() {
+                return Ok(self.accept_lost_writes(problem));
+            }
             let site = ClusterId::new(problem.subject.peer.as_deref().unwrap_or_default())?;
             self.recovery_status
                 .unchecked_seals

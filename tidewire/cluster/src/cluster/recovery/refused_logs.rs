@@ -141,6 +141,13 @@ impl Links {
         let is_open = match shipper.failure() {
             Some(failure) if failure.is_log_recreated(&self.context.id) => return PeerAnswer::Recreated,
             Some(failure) if failure.is_site_duplicate() => return PeerAnswer::TwoCopies,
+            // A reader that was away during a restore gets another copy, and does not stop the tree.
+            Some(ShipError::LogWentBack { held, .. })
+                if state.roll.peer(peer).is_ok_and(|it| it.is_edge_reader(&identity.tree))
+                    && enrolled.tree.has_given_up(held.hlc) =>
+            {
+                false
+            }
             Some(ShipError::LogWentBack { .. }) => return PeerAnswer::WentBack,
             Some(_) => false,
             None => {

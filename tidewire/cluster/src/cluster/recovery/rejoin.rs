@@ -19,6 +19,7 @@ use tidewire_core::tree::LogView;
 use tokio::time::sleep;
 
 use super::Recovery;
+use super::edge_sites::is_edge_tree;
 use super::members_file::MembersFile;
 use crate::cluster::site_tree::refusal::{LogRefusalCause, RefusedLog};
 use crate::cluster::trees::registry::{StoredTree, store};
@@ -44,7 +45,7 @@ pub(super) struct NoAnswer {
 }
 
 /// The peers' answers about one tree.
-struct Answers {
+pub(super) struct Answers {
     /// The log that this site had.
     log: Option<Incarnation>,
     heard: Vec<KnownLog>,
@@ -53,6 +54,11 @@ struct Answers {
 }
 
 impl Answers {
+    /// Returns whether a peer knows the log, or all have said that there was none.
+    pub(super) fn is_conclusive(&self) -> bool {
+        self.log.is_some() || self.waits.is_empty()
+    }
+
     /// Returns whether the peers lack this tree, or have a later one of its name.
     fn is_gone(&self, tree: &TreeConfig) -> bool {
         let is_other =
@@ -68,6 +74,8 @@ struct Inquiry {
     lost: Vec<(TreeConfig, Incarnation)>,
     /// Why some peers have not answered, if a tree depends on them.
     waits: BTreeSet<String>,
+    /// The trees of edge sites that have not answered. They are added later.
+    unanswered: Vec<TreeConfig>,
 }
 
 impl Rejoin {
@@ -96,7 +104,8 @@ impl Recovery {
         } else if self.recovery_status.catching_up().is_some() {
             // A restored site must start even if all peers are down, so it asks only once.
             let mut missing = self.missing_members().await?;
-            let Inquiry { lost, waits } = self.inquire(&[], &mut missing).await?;
+            let Inquiry { lost, waits, unanswered } = self.inquire(&[], &mut missing).await?;
+            self.recovery_status.lost.lock().unanswered = unanswered;
             if !waits.is_empty() {
                 tracing::warn!(reasons = ?waits, "some trees of {} were left out; run `tidewire doctor --fix`", Members::FILE);
             }
@@ -112,7 +121,7 @@ impl Recovery {
         } else {
             return Ok(Members::default());
         };
-        if !lost.is_empty() {
+        if !lost.is_empty() || !self.recovery_status.lost.lock().unanswered.is_empty() {
             for (settings, incarnation) in &lost {
                 self.recovery_status.lost.lock().incarnations.insert(settings.name.clone(), *incarnation);
             }
@@ -165,8 +174,9 @@ impl Recovery {
                 return Err(Error::new(ErrorKind::Invalid, message));
             }
             let mut missing = file.clone();
-            let Inquiry { lost, waits } = self.inquire(&trees, &mut missing).await?;
+            let Inquiry { lost, waits, unanswered } = self.inquire(&trees, &mut missing).await?;
             if waits.is_empty() {
+                self.recovery_status.lost.lock().unanswered = unanswered;
                 self.rejoin.show_wait(None);
                 return Ok((missing, lost));
             }
@@ -218,6 +228,10 @@ impl Recovery {
                     continue;
                 }
                 Ok(answers) if answers.waits.is_empty() => continue,
+                Ok(_) if is_added && is_edge_tree(peers.iter(), &tree.name) => {
+                    inquiry.unanswered.push(tree.clone());
+                    Vec::new()
+                }
                 Ok(answers) => answers.waits,
                 Err(error) if self.rejoin.is_confirmed => return Err(error),
                 Err(error) => vec![error.to_string()],
@@ -253,7 +267,7 @@ impl Recovery {
     }
 
     /// Asks each peer once which log this site had, other than `refused`.
-    async fn ask_all(
+    pub(super) async fn ask_all(
         &self,
         settings: &TreeConfig,
         peers: &[Peer],

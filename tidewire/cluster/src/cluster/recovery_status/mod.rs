@@ -100,8 +100,23 @@ impl RecoveryStatus {
     /// Returns the health problems of a restored site that blocks writes.
     pub(super) fn restore_problems(&self) -> Vec<HealthProblem> {
         let Some(reason) = self.catching_up() else { return Vec::new() };
-        let mut problems = vec![causes::RESTORING.problem(ProblemSubject::site(), &[("reason", &reason)])];
-        problems.extend(self.dead_ends.lock().clone());
+        let is_narrowed = self.lost.lock().awaits_only_edge_trees();
+        let (cause, reason) = if is_narrowed {
+            (&causes::EDGE_TREES_RESTORING, self.reason.lock().clone().unwrap_or_default())
+        } else {
+            (&causes::RESTORING, reason)
+        };
+        let mut problems = vec![cause.problem(ProblemSubject::site(), &[("reason", &reason)])];
+        problems.extend(self.dead_ends_where(false));
+        problems
+    }
+
+    /// Returns the dead ends that an operator can accept, or the others.
+    pub(super) fn dead_ends_where(&self, can_accept: bool) -> Vec<HealthProblem> {
+        let mut problems =
+            if self.catching_up().is_some() { self.dead_ends.lock().clone() } else { Vec::new() };
+        problems
+            .retain(|it| (it.cause.as_deref() == Some(causes::ONLY_READERS_HAVE_WRITES.id)) == can_accept);
         problems
     }
 
@@ -131,6 +146,7 @@ impl RecoveryStatus {
         let mut lost = self.lost.lock();
         lost.incarnations.remove(tree);
         lost.recovered.retain(|name| name.as_str() != tree);
+        lost.edge_trees.remove(tree);
         lost.failed.remove(tree);
     }
 }

@@ -76,6 +76,7 @@ impl Cluster {
         for tree in self.trees() {
             self.0.sinks.list_removed_sinks(&tree.identity().tree).await;
         }
+        self.0.sources.retain_collected_logs().await?;
         self.0.sources.list_removed_sources().await
     }
 

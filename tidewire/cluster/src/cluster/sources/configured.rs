@@ -29,11 +29,17 @@ impl Sources {
         }
         let invalid =
             |cause: String| Error::new(ErrorKind::Invalid, format!("source {}: {cause}", source.name));
-        let built = self.context.types.source(source).map_err(|error| invalid(error.to_string()))?;
+        let built = self
+            .context
+            .types
+            .source_on_site(source, &self.open_trees)
+            .map_err(|error| invalid(error.to_string()))?;
         let owner = source.owner.as_ref().map(ClusterId::new).transpose();
         let mut settings = SourceSettings::default();
         settings.owner = owner.map_err(|error| invalid(format!("owner: {error}")))?;
-        settings.min_replicas = source.min_replicas.map(usize::from);
+        // Each site retains the logs of collected trees by itself, so nothing waits for a confirmation.
+        let default_replicas = self.context.types.collected_by(source).map(|_| 1);
+        settings.min_replicas = source.min_replicas.map(usize::from).or(default_replicas);
         if self.abandons_slot(&key_of(source), Some(source)) {
             return Ok(false);
         }

@@ -1,5 +1,6 @@
 //! [`Sources`]: runs the sources that bring the changes of other systems into each tree.
 
+mod collected;
 mod commands;
 mod configured;
 #[cfg(all(test, feature = "server"))]
@@ -15,9 +16,10 @@ use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::health::Ending;
 use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::latest::Latest;
 use tidewire_core::meta::keys;
 use tidewire_core::small_map::SmallMap;
-use tidewire_source::{SourceHandle, SourceState, SourceTable, TableEventCounts};
+use tidewire_source::{OpenTrees, SourceHandle, SourceState, SourceTable, TableEventCounts};
 
 use super::context::SiteContext;
 use super::site_tree::TreeTable;
@@ -36,6 +38,8 @@ pub(crate) struct Sources {
     context: Arc<SiteContext>,
     trees: Arc<TreeTable>,
     running: Mutex<SmallMap<SourceKey, SourceHandle>>,
+    /// The connected trees, which sources can collect.
+    open_trees: OpenTrees,
     /// The stored sections of each source that may have a replication slot, newest first. There are none for a source
     /// of which only the position is left.
     sections: Mutex<SmallMap<SourceKey, Vec<SourceConfig>>>,
@@ -49,6 +53,7 @@ impl Sources {
             context: context.clone(),
             trees: trees.clone(),
             running: Mutex::default(),
+            open_trees: Arc::new(Latest::new(Vec::new())),
             sections: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
         }
@@ -116,6 +121,7 @@ impl Sources {
     /// Forgets the sources of a deleted tree. They end with its tasks.
     pub(super) fn forget_tree(&self, tree: &TreeName) {
         self.running.lock().retain(|(of, _), _| of != tree.as_str());
+        self.open_trees.modify(|open| open.retain(|known| known.identity().tree != *tree));
     }
 }
 

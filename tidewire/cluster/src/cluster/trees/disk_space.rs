@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_core::cursors::{PEER, READER, SINK};
+use tidewire_core::cursors::{PEER, READER, SINK, SOURCE};
 use tidewire_core::disk::Disk;
 use tidewire_core::error::Error;
 use tidewire_core::gc::{self, Holder, PassOptions};
@@ -53,6 +53,9 @@ impl LogOutlook {
             return Some(format!(
                 "let the sink catch up, or give it up with `tidewire sinks remove {sink} --tree {tree}`"
             ));
+        }
+        if consumer.starts_with(SOURCE) {
+            return Some("let the source catch up, or remove it from the configuration".to_owned());
         }
         if let Some(reader) = consumer.strip_prefix(READER) {
             return Some(format!(

@@ -89,6 +89,7 @@ impl TreeLifecycle {
             self.eviction.start_evicting(tree);
         }
         self.retention.keep_readers(tree).await?;
+        self.sources.offer_tree(tree).await?;
         self.sinks.accept_destinations(tree);
         self.repairs.let_compare(tree);
         self.first_catch_up.guard_creation(tree);

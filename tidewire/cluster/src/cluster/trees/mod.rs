@@ -6,6 +6,7 @@ pub(super) mod disk_space;
 mod drills;
 pub(super) mod eviction;
 mod features;
+mod fetching;
 pub(super) mod gauges;
 pub(super) mod gc;
 pub(super) mod interest;

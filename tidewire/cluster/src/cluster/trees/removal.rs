@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use tidewire_core::cross_tree::Paused;
-use tidewire_core::cursors::{Registry, SINK};
+use tidewire_core::cursors::{Registry, SINK, SOURCE};
 use tidewire_core::disk::remove_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{Claim, Retention};
@@ -218,7 +218,9 @@ impl TreeLifecycle {
             let lacks = known.claim.lowest(&bounds).map_or(0, |from| tree.bytes_after(from));
             if known.consumer.starts_with(SINK) {
                 needs.push(known.consumer);
-            } else if known.consumer.starts_with(PEER) && (lacks > 0 || known.claim == Claim::FellOff) {
+            } else if [PEER, SOURCE].iter().any(|kind| known.consumer.starts_with(kind))
+                && (lacks > 0 || known.claim == Claim::FellOff)
+            {
                 needs.push(format!("{} lacks {lacks} bytes of its log", known.consumer));
             }
         }

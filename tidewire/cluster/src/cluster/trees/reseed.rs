@@ -28,6 +28,12 @@ impl Repairs {
             if tree.is_none() {
                 self.trees.check_no_tree_is_skipped("reseed all trees")?;
             }
+            if let Some(found) = tree.and_then(|tree| self.trees.find(tree))
+                && self.links.is_edge_reader(&found.identity().tree, &id)
+            {
+                let name = found.identity().tree.to_string();
+                return self.fetch_from_reader(found, id).await.map(|()| vec![name]);
+            }
             let mut trees = Vec::new();
             for found in self.trees.all() {
                 let name = &found.identity().tree;

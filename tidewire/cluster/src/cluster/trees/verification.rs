@@ -12,7 +12,7 @@ use tidewire_applier::KnownLog;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::record::Interest;
-use tidewire_core::tree::{Replica, Tree, Verified};
+use tidewire_core::tree::{ApplyTarget, Replica, Tree, Verified};
 
 use crate::cluster::context::SiteContext;
 use crate::cluster::peers::links::Links;
@@ -58,7 +58,11 @@ impl Repairs {
         let repairs = Arc::downgrade(self);
         server.let_compare(Arc::new(move |peer, name, keys| {
             let repairs = running(&repairs)?;
-            repairs.links.check_reader(peer, name)?;
+            // A read-only copy has nothing but the writes of its hubs, which may need them back.
+            let is_copy = repairs.trees.find(name.as_str()).is_some_and(|tree| tree.is_read_only_copy());
+            if !is_copy || !repairs.links.brings(peer, name).unwrap_or(false) {
+                repairs.links.check_reader(peer, name)?;
+            }
             repairs.links.check_read_prefixes(peer, name, keys)?;
             repairs.trees.check_intact(name.as_str())?;
             let missing =

@@ -6,6 +6,7 @@ use super::SettingSchema;
 use super::setting::settings_of;
 use crate::config::SinkType;
 use crate::config::declaration::DeclaredSettings;
+use crate::config::sections::trees_source::TreesSourceConfig;
 
 /// The name of each type of sink, with the settings that it has in addition to those of every sink.
 pub(crate) static SINK_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> =
@@ -18,6 +19,7 @@ pub(crate) static SOURCE_TYPES: LazyLock<Vec<(&str, Vec<SettingSchema>)>> = Lazy
         ("kafka", schema_of::<tidewire_connectors::kafka::KafkaSourceConfig>()),
         #[cfg(feature = "postgres")]
         ("postgres", schema_of::<tidewire_connectors::postgres::PostgresSourceConfig>()),
+        ("trees", schema_of::<TreesSourceConfig>()),
     ]
 });
 
@@ -39,7 +41,6 @@ pub(in crate::config) fn with_event_keys(mut keys: Vec<SettingSchema>) -> Vec<Se
     keys
 }
 
-#[allow(dead_code, reason = "a build may have no connector")]
 pub(in crate::config) fn schema_of<C: DeclaredSettings>() -> Vec<SettingSchema> {
     let mut schema = settings_of::<C>();
     // Every sink has this setting, so it is declared in `SinkConfig`.

@@ -17,3 +17,4 @@ pub(super) mod site;
 pub(super) mod source;
 pub(super) mod streams;
 pub(super) mod tree;
+pub(super) mod trees_source;

@@ -91,6 +91,7 @@ impl Peer {
             writable.filter_map(|right| TreeName::new(&right.tree).ok()).collect();
         tidewire_applier::PeerRights {
             accept_forwarded: self.accept_forwarded,
+            is_edge_site: self.dial == Dial::In,
             writes: (!self.rights.is_empty()).then_some(writes),
         }
     }

@@ -150,6 +150,15 @@ settings! {
 }
 
 impl SinkConfig {
+    /// Returns the advice for a sink whose `tree` is a pattern.
+    pub(crate) fn pattern_refusal(&self) -> Option<String> {
+        let pattern = Some(&self.tree).filter(|tree| tree.contains('*'))?;
+        Some(format!(
+            "a sink follows one tree, not a pattern; collect the trees into one with a source that has type = \"trees\" and \
+             from = {pattern:?}, and give the sink that tree"
+        ))
+    }
+
     /// Returns the settings that hide fields, which every type of sink names alike. A plugin may use one of those names
     /// for something else.
     #[cfg(any(feature = "server", feature = "jsonl", feature = "http"))]

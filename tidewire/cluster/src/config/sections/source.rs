@@ -31,7 +31,7 @@ settings! {
         /// The tree that the source writes to.
         pub tree: String,
         #[required]
-        /// The kind of system to read from: "kafka", "postgres", or a type from a plugin.
+        /// The kind of system to read from: "kafka", "postgres", "trees" for other trees of this site, or a type from a plugin.
         ///
         /// Each type has additional keys. See docs/reference/connectors.md.
         #[serde(rename = "type")]

@@ -316,8 +316,13 @@ impl ClusterConfig {
                 problems.push(Problem::new(at("name"), message));
             }
             if !known.contains(&sink.tree.as_str()) {
-                problems
-                    .push_relying_on(&["trees"], Problem::new(at("tree"), no_such_tree(&sink.tree, &known)));
+                problems.push_relying_on(
+                    &["trees"],
+                    Problem::new(
+                        at("tree"),
+                        sink.pattern_refusal().unwrap_or_else(|| no_such_tree(&sink.tree, &known)),
+                    ),
+                );
             }
             if sink.key_prefixes.iter().any(String::is_empty) {
                 let message = "contains an empty string, which matches every key; remove it";

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use tidewire_source::matches_tree;
+
 use crate::config::{ClusterConfig, Problem, SinkConfig, SourceConfig, Types};
 
 impl ClusterConfig {
@@ -22,7 +24,9 @@ impl ClusterConfig {
                     .extend(message.map(|message| Problem::new(format!("sources[{index}].url"), message)));
             }
         }
-        let edges: Vec<_> = routes.iter().map(|(_, source, sink, _)| (&*sink.tree, &*source.tree)).collect();
+        let mut edges: Vec<_> =
+            routes.iter().map(|(_, source, sink, _)| (&*sink.tree, &*source.tree)).collect();
+        problems.extend(self.collection_loops(&mut edges, types));
         for (index, source, sink, topic) in &routes {
             let remedy = if source.tree != sink.tree {
                 // The header names only the last tree that a change has passed through.
@@ -58,6 +62,35 @@ impl ClusterConfig {
             Problem::new(format!("sources[{index}].url"), message)
         }));
         problems
+    }
+
+    /// Adds to `edges` the routes from each collected tree to its copy. Returns a problem for each source whose tree leads
+    /// back to one that it collects.
+    fn collection_loops<'c>(&'c self, edges: &mut Vec<(&'c str, &'c str)>, types: &Types) -> Vec<Problem> {
+        let mut routes = Vec::new();
+        for (index, source) in self.sources.iter().enumerate() {
+            let Some(from) = types.collected_by(source) else { continue };
+            // Only a tree that a source writes can be part of a loop.
+            let written = self.sources.iter().map(|other| &*other.tree);
+            routes.extend(
+                written.filter(|tree| matches_tree(from, tree)).map(|tree| (index, tree, &*source.tree)),
+            );
+        }
+        edges.extend(routes.iter().map(|(_, tree, target)| (*tree, *target)));
+        routes.retain(|(_, tree, target)| leads_to(edges, *target, *tree));
+        routes.dedup_by_key(|(index, ..)| *index);
+        let describe = |(index, tree, target): (usize, &str, &str)| {
+            let route = if tree == target {
+                "it writes".to_owned()
+            } else {
+                format!("gets the changes of tree {target}")
+            };
+            let message = format!(
+                "matches tree {tree}, which {route}; that would form a loop, so use a narrower pattern"
+            );
+            Problem::new(format!("sources[{index}].from"), message)
+        };
+        routes.into_iter().map(describe).collect()
     }
 
     /// Returns a warning for each PostgreSQL source that may form a loop. That depends on the tables of its

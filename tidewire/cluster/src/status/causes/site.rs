@@ -1,5 +1,6 @@
 //! The causes of problems with the site as a whole: its process, clock, files and certificates.
 
+use tidewire_core::health::Ending::OnAccept;
 use tidewire_core::health::{causes, problem_kinds as kinds};
 
 causes! {
@@ -96,6 +97,18 @@ causes! {
             sends no snapshot before it has caught up; if it is permanent, stop the clients of {peer} and save its keys with \
             `tidewire dump {tree} FILE --allow-incomplete` there; then stop {peer}, run `tidewire peers retire {peer}`, write \
             the values that this site lacks again from the file, and add the peer under a new ID",
+    }
+    /// Only edge sites that read a tree have the restored hub's later writes. See `docs/guides/shops.md#restore-the-hub`.
+    ONLY_READERS_HAVE_WRITES = "restore.only_readers_have_writes", RESTORE_BLOCKED {
+        ends: OnAccept,
+        message: "tree {tree} lacks writes that were made after the backup, and only edge sites have them: {readers}",
+        remedy: "fetch them once from one that you trust, as with `tidewire peers reseed {reader} --tree {tree}`; if you \
+            accept the loss instead, the edge sites lose those writes too",
+    }
+    /// The trees of edge sites are still catching up on a restored hub. All other trees accept writes.
+    EDGE_TREES_RESTORING = "restore.edge_trees", RESTORE_BLOCKED {
+        message: "some trees of edge sites accept no writes on this site yet: {reason}",
+        remedy: "they catch up when their sites call",
     }
     /// A new site is fetching its peers' data.
     CATCHING_UP = "catch_up.running", CATCHING_UP {

@@ -24,6 +24,7 @@ impl ChangeView for ItemView {
         let mut items = self.source.decode(batch, from)?;
         // A sink of blocks recognizes repeats itself, and its empty scans pass blocks that it still needs.
         items.retain(|item| owned.block_source().is_some() || !passed.covers_item(item));
+        self.tenure.copies.remove_repeats(batch, &mut items);
         if !items.is_empty() {
             *owned.delivered_ms.lock() = Some(owned.log.expiry_clock());
         }

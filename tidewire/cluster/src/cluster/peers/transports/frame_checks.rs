@@ -180,7 +180,7 @@ fn add_marker(frame: &mut Frame) {
         Some(Body::Welcome(welcome)) => welcome.capabilities.push(OFFER.to_owned()),
         Some(
             Body::Refusal(wire::Refusal { detail: text, .. })
-            | Body::Goodbye(wire::Goodbye { reason: text })
+            | Body::Goodbye(wire::Goodbye { reason: text, .. })
             | Body::AppendAnswer(wire::AppendAnswer { message: text, .. }),
         ) => text.push_str(MARKER),
         Some(Body::RangeDigests(digests)) => digests.interest.push(MARKER.into()),
@@ -194,7 +194,7 @@ fn take_marker(frame: &mut Frame) -> Option<bool> {
     Some(match frame.body.as_mut()? {
         Body::Welcome(welcome) => welcome.capabilities.pop_if(|name| name == OFFER).is_some(),
         Body::Refusal(wire::Refusal { detail: text, .. })
-        | Body::Goodbye(wire::Goodbye { reason: text })
+        | Body::Goodbye(wire::Goodbye { reason: text, .. })
         | Body::AppendAnswer(wire::AppendAnswer { message: text, .. }) => {
             text.strip_suffix(MARKER).map(str::len).inspect(|length| text.truncate(*length)).is_some()
         }

@@ -22,7 +22,7 @@ fn welcome() -> Frame {
 fn first_replies() -> Vec<Frame> {
     let bodies = [
         Body::Refusal(wire::Refusal { kind: "sealed".into(), detail: "no".into(), retry: false }),
-        Body::Goodbye(wire::Goodbye { reason: "bye".into() }),
+        Body::Goodbye(wire::Goodbye { reason: "bye".into(), is_stuck: false }),
         Body::AppendAnswer(wire::AppendAnswer { outcome: "done".into(), id: 1, ..Default::default() }),
         Body::RangeDigests(wire::RangeDigests { interest: vec!["eu/".into()], ..Default::default() }),
         Body::RangeEntries(wire::RangeEntries { ranges: vec![5], ..Default::default() }),
