@@ -233,6 +233,9 @@ impl Shipper {
         }
         let start = match start {
             Err(stuck @ ShipError::FellOff { .. }) => return Err(close_with(link, &welcomed, stuck).await),
+            Err(stuck @ ShipError::LogWentBack { held, .. }) if log.has_given_up(held.hlc) => {
+                return Err(close_with(link, &welcomed, stuck).await);
+            }
             start => start?,
         };
         let from = match start {

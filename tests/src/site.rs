@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_cluster::config::{ByteSize, Forward, TreeConfig, ValueStorage};
+use tidewire_cluster::config::{ByteSize, Forward, SourceConfig, TreeConfig, ValueStorage};
 use tidewire_cluster::internal::MembersFile;
 use tidewire_cluster::{Cluster, ClusterConfig, Peer, Reloaded, Tree};
 use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
@@ -40,6 +40,8 @@ pub struct Site {
     settings: TreeConfig,
     /// The settings of the trees that it has in addition to [`TREE`].
     other_trees: Vec<TreeConfig>,
+    /// The sources in its configuration, from the next start.
+    pub sources: Vec<SourceConfig>,
     /// The incoming links that are cut for one tree only.
     pub(crate) cut_trees: CutTrees,
     /// Its wall clock.
@@ -82,6 +84,7 @@ impl Site {
             limits,
             settings: TreeConfig { partitions: 4, ..TreeConfig::new(TREE) },
             other_trees: Vec::new(),
+            sources: Vec::new(),
             cut_trees: CutTrees::default(),
             clock,
             disk: MemDisk::new(),
@@ -271,6 +274,7 @@ impl Site {
         if self.lists_peers {
             config.peers.clone_from(&self.peers);
         }
+        config.sources.clone_from(&self.sources);
         config.backup.dir = Some(backups::BACKUP_DIR.into());
         config
     }

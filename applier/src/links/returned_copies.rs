@@ -1,6 +1,6 @@
-//! Fetches a seed from an edge site that may only read the tree, when an operator trusts it with a hub's lost writes.
+//! Fetches a seed from an edge site, when an operator trusts it with the lost writes of the hubs.
 //!
-//! Such a site opens no link for the tree, so the hub asks for the seed as it would for a comparison. No right changes.
+//! A site that only reads the tree opens no link for it, so the hub asks for the seed as it would for a comparison. No right changes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::record::Interest;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkSender};
-use tidewire_core::tree::{ApplyTarget, Feature, LogView, SeedScope, Tree};
+use tidewire_core::tree::{Feature, LogView, SeedScope, Tree};
 use tokio::time::timeout;
 
 use crate::apply::applier::Applier;
@@ -24,9 +24,6 @@ const SILENCE: Duration = Duration::from_secs(30);
 
 /// Sends a seed of the keys in `interest`.
 pub(super) async fn send(tree: &Tree, interest: &Interest, sender: &mut dyn LinkSender) -> Result<(), Error> {
-    if !tree.is_read_only_copy() {
-        return Err(Error::new(ErrorKind::Refused, "this site sends the tree over its own links"));
-    }
     let mut seed = tree.seed(interest, None).await?;
     seed.discard();
     let lost = |error| Error::new(ErrorKind::Unavailable, "the link broke").with_source(error);

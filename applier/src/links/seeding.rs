@@ -121,8 +121,7 @@ impl ServerInner {
         let state = self.state.lock();
         let trees = state.rights.seeded_trees(peer)?;
         // The writes of a retired site arrive from nowhere else, and those of this site may have been lost here.
-        let gone = state.sealed.iter().chain(state.retired.keys());
-        let origins = gone.chain([peer, &self.config.cluster]).map(ClusterId::tag).collect();
+        let origins = state.retired.keys().chain([peer, &self.config.cluster]).map(ClusterId::tag).collect();
         Some(SeedLimits { origins, trees })
     }
 }

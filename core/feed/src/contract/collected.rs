@@ -60,9 +60,9 @@ pub struct TreePosition {
     /// The earliest time at which a copied value may expire, in milliseconds since 1970.
     #[prost(uint64, optional, tag = "6")]
     pub deadline_ms: Option<u64>,
-    /// The copies up to this timestamp come from an earlier tree of the same name.
+    /// Copies up to this timestamp stay without an original, which was in an earlier tree of the same name or is lost.
     #[prost(fixed64, tag = "7")]
-    pub recreated_at: u64,
+    pub kept_until: u64,
 }
 
 /// The copied writes of one origin.

@@ -52,11 +52,7 @@ impl QueuedBatch {
     }
 
     fn new_marks(&self) -> impl Iterator<Item = &Bytes> {
-        self.write
-            .internal
-            .iter()
-            .filter(|mark| mark.kind == Kind::Set && mark.value.is_empty())
-            .map(|mark| &mark.key)
+        self.write.internal.iter().filter(|mark| mark.kind == Kind::Set).map(|mark| &mark.key)
     }
 }
 

@@ -168,7 +168,7 @@ impl Source for TreesSource {
     }
 
     fn lag(&self) -> Option<SourceLag> {
-        let entries = self.backlogs().iter().map(|(_, backlog)| backlog).sum();
+        let entries = self.backlogs().into_iter().map(|(_, backlog)| backlog).fold(0, u64::saturating_add);
         Some(SourceLag { entries: Some(entries), ..SourceLag::default() })
     }
 

@@ -14,6 +14,8 @@ use crate::tree::store::{HeldValue, State};
 
 /// The number of streams whose ends one copier remembers.
 const KNOWN_STREAMS: usize = 256;
+/// The most records in one batch. More could exceed the memory of a write, which would halt the whole source.
+const MAX_RECORDS: usize = 20 * MAX_BATCH_OPERATIONS;
 
 /// An atomic write of a source of the type `trees`.
 #[derive(Debug)]
@@ -116,7 +118,7 @@ impl TreeCopier<'_> {
         if original.rollbacks()?.contains(position) {
             return Ok(());
         }
-        if pair.prefix.len() + path.len() > MAX_PATH_BYTES || !self.fits(key.len(), value.len()) {
+        let too_large = || {
             let message = format!(
                 "the path or item {} of the stream {:?} is too large with the prefix {:?}; trim or delete the stream",
                 position.number,
@@ -124,7 +126,10 @@ impl TreeCopier<'_> {
                 pair.prefix
             );
             let is_stored = pair.tree.stored_version(key).is_some();
-            return if is_stored { Err(Error::new(ErrorKind::TooLarge, message)) } else { Ok(()) };
+            if is_stored { Err(Error::new(ErrorKind::TooLarge, message)) } else { Ok(()) }
+        };
+        if pair.prefix.len() + path.len() > MAX_PATH_BYTES {
+            return too_large();
         }
         let copied_path = || format!("{}{path}", pair.prefix);
         if !self.streams.contains_key(path) {
@@ -133,14 +138,29 @@ impl TreeCopier<'_> {
             self.streams
                 .insert(path.to_owned(), pair.target.stream(copied_path()).open_copy(write, content_type)?);
         }
+        let value = self.streams[path].encode(read_item(path, value)?);
+        if !self.fits(key.len(), value.len()) {
+            return too_large();
+        }
         let copy = self.streams.get_mut(path).expect("it was just opened");
         let had_items = copy.has_items();
-        let missing = copy.push(write, position.number, read_item(path, value)?)?;
+        let missing = copy.push(write, position, value)?;
         if missing > 0 {
             self.terms.output.note_gap(&copied_path(), missing);
         }
         draft.paths.extend((copy.has_items() && !had_items).then(|| path.to_owned()));
         Ok(())
+    }
+
+    pub(super) fn check_size(&self, bytes: usize, records: usize) -> Result<(), Error> {
+        let message = if bytes > self.pair.target.max_write_bytes() {
+            format!("a batch has at least {bytes} bytes with its prefixes; raise limits.pending_bytes")
+        } else if records > MAX_RECORDS {
+            format!("one write changes more than {MAX_RECORDS} keys")
+        } else {
+            return Ok(());
+        };
+        Err(Error::new(ErrorKind::TooLarge, message))
     }
 
     /// Queues a draft with the current position. `write` is the write that it copies, unless it is a correction.
@@ -154,10 +174,7 @@ impl TreeCopier<'_> {
             target.check_room_for_items().await?;
         }
         let bytes = changes.iter().map(Mutation::record_bytes).sum::<usize>() + items.bytes();
-        if bytes > target.max_write_bytes() {
-            let message = format!("a batch has {bytes} bytes with its prefixes; raise limits.pending_bytes");
-            return Err(Error::new(ErrorKind::TooLarge, message));
-        }
+        self.check_size(bytes, changes.len() + items.records())?;
         let key = self.pair.positions.key(target.identity().origin());
         let position = Mutation::set(key, self.position.encode_for(write));
         self.terms.output.write(CopiedBatch { changes, items, position }).await;

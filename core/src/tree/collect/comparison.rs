@@ -64,6 +64,10 @@ impl<'a> TreeCopier<'a> {
         let mut deadline_ms = None;
         if self.position.compared != circumstances {
             self.show(CopyActivity::Comparing);
+            // The copy is all that is left of such writes.
+            if !self.pair.lacking_origins(&self.position).is_empty() {
+                self.position.kept_until = self.pair.target.0.clock.last().get();
+            }
             self.adopt_streams().await?;
             deadline_ms = self.correct_values().await?;
         }
@@ -174,8 +178,7 @@ impl<'a> TreeCopier<'a> {
                 Some((_, deadline_ms)) => {
                     orphans.deadline_ms = orphans.deadline_ms.into_iter().chain(deadline_ms).min()
                 }
-                // The rows of a deleted tree stay.
-                None if entries.is_empty() && version.hlc.get() <= self.position.recreated_at => {}
+                None if entries.is_empty() && version.hlc.get() <= self.position.kept_until => {}
                 None => orphans.keys.push(key),
             }
         }

@@ -72,7 +72,7 @@ impl CollectedTree {
         });
         let replaced: Vec<(OriginTag, Incarnation)> = logs.collect();
         if !replaced.is_empty() {
-            position.recreated_at = self.target.0.clock.last().get();
+            position.kept_until = self.target.0.clock.last().get();
         }
         // This site's log is always listed, so that a tree which is created again is recognized before its first write.
         for (origin, log) in replaced.into_iter().chain([(self.tree.identity().origin(), known.incarnation)])
@@ -131,19 +131,26 @@ impl CollectedTree {
             held.iter()
                 .map(|(partition, mark)| mark.next.get().saturating_sub(copied.get(partition).next.get()))
         });
-        behind.sum()
+        behind.fold(0, u64::saturating_add)
+    }
+
+    /// Returns the origins of which this site lacks a write that `position` covers.
+    pub(super) fn lacking_origins(&self, position: &TreePosition) -> Vec<OriginTag> {
+        let state = self.tree.0.applied.read();
+        let progress = state.progress();
+        let lacking = position.last_writes().filter(|(last, _)| {
+            let marks = progress.watermarks.origin(last.origin).into_iter().flat_map(OriginMarks::iter);
+            last.hlc > marks.map(|(_, mark)| mark.hlc).fold(progress.frontier.get(last.origin), Hlc::max)
+        });
+        lacking.map(|(last, _)| last.origin).collect()
     }
 
     /// Returns whether this site has every write that `position` covers, apart from those that can no longer arrive.
     pub(super) fn has_writes_of(&self, position: &TreePosition) -> bool {
-        let (members, state) = (self.tree.members(), self.tree.0.applied.read());
-        let (own, progress) = (self.tree.identity().origin(), state.progress());
-        position.last_writes().all(|(last, _)| {
-            let marks = progress.watermarks.origin(last.origin).into_iter().flat_map(OriginMarks::iter);
-            let newest = marks.map(|(_, mark)| mark.hlc).fold(progress.frontier.get(last.origin), Hlc::max);
-            last.hlc <= newest
-                || last.origin == own && self.tree.check_writable().is_ok()
-                || members.as_ref().is_some_and(|members| !members.contains_key(&last.origin))
+        let (members, own) = (self.tree.members(), self.tree.identity().origin());
+        self.lacking_origins(position).into_iter().all(|origin| {
+            origin == own && self.tree.check_writable().is_ok()
+                || members.as_ref().is_some_and(|members| !members.contains_key(&origin))
         })
     }
 }

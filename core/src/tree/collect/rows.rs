@@ -135,7 +135,7 @@ impl TreeCopier<'_> {
 
     /// Copies the rows of one version. The log has the newer write of a key that has changed in the meantime.
     async fn copy_write(&mut self, rows: &[(Version, Bytes)], end: Lsn) -> Result<(), Error> {
-        let (write, mut draft) = (rows[0].0, Draft::default());
+        let (write, mut draft, mut bytes) = (rows[0].0, Draft::default(), 0);
         for (_, key) in rows {
             let found = {
                 let state = self.pair.tree.0.applied.read();
@@ -143,6 +143,8 @@ impl TreeCopier<'_> {
                 is_unchanged.then(|| current_value(&state, key, self.now_ms())).flatten()
             };
             let Some((value, deadline_ms)) = found else { continue };
+            bytes += value.len();
+            self.check_size(bytes, rows.len())?;
             let value = value.fetch().await?;
             if parse_item(key).is_some() {
                 self.append(&mut draft, write, key, &value)?;

@@ -21,7 +21,7 @@ use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::tree::gate::Access;
 
-const MAX_CONTENT_TYPE_BYTES: usize = 256;
+pub(super) const MAX_CONTENT_TYPE_BYTES: usize = 256;
 pub(super) const MAX_SEQUENCE_BYTES: usize = 256;
 
 /// An atomic append of items to a stream, for [`Stream::write`] and [`Stream::create`].

@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::append::MAX_CONTENT_TYPE_BYTES;
 use super::chain::{Chain, Stretch};
 use super::handle::{Stream, StreamOptions};
 use super::json::fit_item;
 use super::keys::{self, Part};
-use super::position::StreamEpoch;
+use super::position::{StreamEpoch, StreamPosition};
 use super::records::{CopiedItem, EpochRecord, StreamState, WaitingTrim, read, write, write_item};
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
@@ -56,6 +57,11 @@ impl Stream {
                 let tree = &self.tree.identity().tree;
                 let message = format!("tree {tree} already has another stream {path:?}; delete that stream");
                 Err(Error::new(ErrorKind::Conflict, message))
+            }
+            None if content_type.len() > MAX_CONTENT_TYPE_BYTES => {
+                let message =
+                    format!("the content type of the stream {path:?} is too long; delete the original");
+                Err(Error::new(ErrorKind::TooLarge, message))
             }
             None => {
                 let options = StreamOptions { content_type, ..StreamOptions::default() };
@@ -123,11 +129,26 @@ impl Stream {
 }
 
 impl StreamCopy {
-    /// Adds the item that `version` has appended to the original as `number`, unless the copy has it. Returns how many
-    /// items are missing before it.
-    pub(in crate::tree) fn push(&mut self, version: Version, number: u64, item: Bytes) -> Result<u64, Error> {
+    /// Returns the value under which this stream stores an item.
+    pub(in crate::tree) fn encode(&self, item: Bytes) -> Bytes {
+        write_item(&fit_item(&self.options, item))
+    }
+
+    /// Adds the [encoded](Self::encode) item that `version` has appended to the original, unless the copy has it. Returns
+    /// how many items are missing before it.
+    pub(in crate::tree) fn push(
+        &mut self,
+        version: Version,
+        at: StreamPosition,
+        value: Bytes,
+    ) -> Result<u64, Error> {
         let (origin, hlc, previous) = (version.origin.get(), version.hlc.get(), &self.copied);
-        if origin == previous.origin && (hlc, number) <= (previous.hlc, previous.original_number) {
+        let (number, epoch_begun, epoch_site) = (at.number, at.epoch.begun.get(), at.epoch.site);
+        // An original that is itself collected can have the same item from two writes.
+        let is_same_epoch = (epoch_begun, epoch_site) == (previous.epoch_begun, previous.epoch_site);
+        if is_same_epoch && number <= previous.original_number
+            || origin == previous.origin && (hlc, number) <= (previous.hlc, previous.original_number)
+        {
             return Ok(0);
         }
         let own = match number.checked_sub(previous.original_number) {
@@ -139,9 +160,10 @@ impl StreamCopy {
             return Err(Error::new(ErrorKind::Conflict, message));
         }
         let missing = if self.last == 0 { 0 } else { own.saturating_sub(self.last + 1) };
-        self.items.push((own, write_item(&fit_item(&self.options, item))));
+        self.items.push((own, value));
         self.last = self.last.max(own);
-        self.copied = CopiedItem { origin, hlc, original_number: number, number: own };
+        self.copied =
+            CopiedItem { origin, hlc, original_number: number, number: own, epoch_begun, epoch_site };
         Ok(missing)
     }
 

@@ -211,6 +211,12 @@ pub(super) struct CopiedItem {
     /// The number of the copy.
     #[prost(uint64, tag = "4")]
     pub(super) number: u64,
+    /// The start of the original's epoch.
+    #[prost(fixed64, tag = "5")]
+    pub(super) epoch_begun: u64,
+    /// The site of that epoch.
+    #[prost(fixed32, tag = "6")]
+    pub(super) epoch_site: u32,
 }
 
 impl StreamState {

@@ -3,58 +3,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use async_trait::async_trait;
 use prost::Message;
-use tidewire_cluster::Tree;
-use tidewire_cluster::config::{Forward, TreeRight};
 use tidewire_cluster::retirement::{RetireOptions, RetirementState, ReturnMode};
 use tidewire_cluster::status::PeerState;
 use tidewire_core::error::LinkError;
-use tidewire_core::limits::Limits;
 use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::{Link, LinkReceiver, TappedTransport};
-use tidewire_tests::{SimClock, Site, World, virtual_time};
+use tidewire_tests::{World, stream_items, virtual_time};
 use tokio::time::{Instant, sleep};
 
-use super::{MINUTE, SECOND, cluster, problems, reverse, tree};
-
-/// The tree that every simulated site has.
-const CATALOGUE: &str = "t";
-const WEEK: Duration = Duration::from_hours(7 * 24);
-
-/// Returns `hubs` sites in a mesh, followed by `shops` sites with the settings that `tidewire invite --edge` writes.
-fn fleet(hubs: usize, shops: usize) -> World {
-    let limits = Limits { reap_after: MINUTE, ..Limits::default() };
-    let mut world = World::with_default_peers(1, hubs, &limits);
-    world.network.set_default(SECOND / 10, SECOND / 10, 0.0);
-    for shop in hubs..hubs + shops {
-        let (name, clock) = (format!("shop-{shop:03}"), SimClock::new(Instant::now(), 0));
-        world.sites.push(Site::new(&name, &world.network, clock, world.random.fork(), limits.clone()));
-        for site in (0..hubs).chain([shop]) {
-            world.sites[site].add_tree(&name);
-        }
-        for hub in 0..hubs {
-            for (site, other) in [(hub, shop), (shop, hub)] {
-                let (id, is_hub) = (world.sites[other].id().clone(), site == hub);
-                let right = |tree: &str, read, write| TreeRight { tree: tree.to_owned(), read, write };
-                world.sites[site].link(&id, true, Forward::OnDemand);
-                world.sites[site].exchange(&id, |peer| {
-                    peer.rights = vec![right(&name, true, true), right(CATALOGUE, is_hub, !is_hub)];
-                    (peer.expect_every, peer.accept_forwarded) = (Some(WEEK.into()), !is_hub);
-                });
-            }
-            reverse(&mut world, hub, shop);
-        }
-    }
-    world
-}
-
-/// Returns the copy of a shop's tree on a site.
-fn tree_of(world: &World, shop: usize, at: usize) -> Tree {
-    cluster(world, at).find_tree(world.sites[shop].id().as_str()).expect("it has the tree")
-}
+use super::{CATALOGUE, MINUTE, SECOND, cluster, demand_calm, fleet, tree, tree_of};
 
 struct CountingReceiver(Box<dyn LinkReceiver>, Arc<AtomicUsize>);
 
@@ -112,12 +72,6 @@ async fn cost_for_the_first_shop(world: &mut World) -> ShopCost {
         received_bytes: [connecting, working],
         tombstones: trees.iter().map(|tree| tree.dead.tombstones).collect(),
         has_pinned_log: trees.iter().any(|tree| tree.log.pinned_by.as_ref().is_some_and(|pin| pin.bytes > 0)),
-    }
-}
-
-fn demand_calm(world: &World) {
-    for at in (0..world.sites.len()).filter(|at| world.sites[*at].is_up()) {
-        assert_eq!(problems(world, at), [""; 0], "on {}", world.sites[at].id());
     }
 }
 
@@ -273,21 +227,29 @@ fn a_restart_of_the_hub_hides_no_lost_shop_and_raises_no_alarm_about_the_others(
 }
 
 #[test]
-fn a_shop_is_readmitted_with_its_late_sale_while_another_is_absent() {
+fn a_shop_is_readmitted_with_its_late_sales_and_streams_while_another_is_absent() {
     for hubs in [1, 2] {
         virtual_time(async {
             let (mut world, shop) = (fleet(hubs, 3), hubs);
             let name = world.sites[shop].id().to_string();
             world.start_all().await;
             sleep(20 * SECOND).await;
+            let own = tree_of(&world, shop, shop);
+            for path in ["receipts", "notes"] {
+                own.stream(path).append("early").await.expect("appended");
+            }
+            sleep(5 * SECOND).await;
             world.sites[shop + 1].crash().await;
             world.isolate(shop);
+            own.put("old-sale", "paid").await.expect("written");
+            own.stream("receipts").append("late").await.expect("appended");
             sleep(MINUTE).await;
             let options = RetireOptions::default();
             let retired = cluster(&world, 0).retire_peers(&[&name], &options).await.expect("announced");
             assert_eq!(retired.state, RetirementState::Complete, "{retired:?}");
-            // A sale that is older than `reap_after` would need a seed from the shop.
-            tree_of(&world, shop, shop).put("sale", "paid").await.expect("written");
+            tree_of(&world, shop, 0).stream("notes").append("continued").await.expect("appended");
+            sleep(3 * MINUTE).await;
+            own.put("sale", "paid").await.expect("written");
             world.network.heal_all();
             sleep(15 * SECOND).await;
 
@@ -300,10 +262,16 @@ fn a_shop_is_readmitted_with_its_late_sale_while_another_is_absent() {
                 mode = ReturnMode::Continue;
             };
             assert_eq!(summary.state, RetirementState::Complete, "{summary:?}");
-            assert!((0..hubs).all(|hub| tree_of(&world, shop, hub).get("sale").is_some()));
+            for key in ["old-sale", "sale"] {
+                assert!((0..hubs).all(|hub| tree_of(&world, shop, hub).get(key).is_some()), "{key}");
+            }
             tree(&world, 0).put("price", "7").await.expect("written");
             sleep(MINUTE).await;
             assert!(tree(&world, shop).get("price").is_some());
+            let homes =
+                ["receipts", "notes"].map(|path| own.stream(path).existing().expect("it exists").home);
+            assert_eq!(homes, [name, world.sites[0].id().to_string()]);
+            assert_eq!(stream_items(&own, "receipts").0.len(), 2);
             demand_calm(&world);
         });
     }

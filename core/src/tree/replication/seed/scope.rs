@@ -42,7 +42,10 @@ impl Seeds<'_> {
                 let mut others = origins.filter(|origin| !scope.admits(*origin));
                 others.find(|origin| is_ahead(theirs, &mine, *origin) || is_unknown(*origin)).map(|origin| {
                     let name = self.tree.origin_name(origin);
-                    format!("a seed of {tree} has writes of {name}, which must first arrive from that site")
+                    format!(
+                        "a seed of {tree} has writes of {name}, which must first arrive from that site; if it has lost them \
+                         too, and you trust the sender, run `tidewire peers reseed SENDER --tree {tree}` on the restored hub"
+                    )
                 })
             }
             SeedScope::Replacing(sender) => {
@@ -54,7 +57,7 @@ impl Seeds<'_> {
                 })
             }
         };
-        message.map_or(Ok(()), |message| Err(Error::new(ErrorKind::Busy, message)))
+        message.map_or(Ok(()), |message| Err(Error::new(ErrorKind::Unavailable, message)))
     }
 }
 

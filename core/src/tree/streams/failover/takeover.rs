@@ -5,19 +5,45 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
+use super::late::LateRecords;
 use super::lineage::Failover;
 use crate::error::Error;
 use crate::id::ClusterId;
 use crate::record::Mutation;
 use crate::tree::formats::exported::in_chunks;
+use crate::tree::streams::catalog::StreamCatalog;
 use crate::tree::streams::chain::{Chain, Stretch};
 use crate::tree::streams::expiring::can_expire;
 use crate::tree::streams::handle::Stream;
 use crate::tree::streams::keys::{self, Part};
+use crate::tree::streams::methods::StreamAdmin;
 use crate::tree::streams::position::{StreamEpoch, StreamPosition};
 use crate::tree::streams::records::{EpochRecord, ProducerState, StreamState, read, write};
 
+impl StreamAdmin<'_> {
+    /// Returns the streams that this site has taken over from `former`, and that have got no items since, apart from
+    /// rolled-back ones.
+    pub fn unused_takeovers(self, former: &ClusterId) -> Vec<String> {
+        let is_unused = |path: &String| self.tree.stream(path.as_str()).is_unused_takeover(former);
+        StreamCatalog::of(self.tree).paths("", None).filter(|path| is_unused(path).unwrap_or(false)).collect()
+    }
+}
+
 impl Stream {
+    fn is_unused_takeover(&self, former: &ClusterId) -> Result<bool, Error> {
+        let chain = self.chain()?;
+        let [.., before, now] = &chain.stretches[..] else { return Ok(false) };
+        // A home that has handed the stream over has ended its epoch.
+        if before.home != former.as_str() || self.check_home(now).is_err() || self.stored_state(before)?.ended
+        {
+            return Ok(false);
+        }
+        let copies = self.copies(&chain, &LateRecords::default())?.into_iter();
+        let copied: u64 =
+            copies.filter(|copies| copies.first.epoch == now.epoch).map(|copies| copies.count).sum();
+        Ok(self.local_info()?.is_some() && self.stored_state(now)?.last <= now.after + copied)
+    }
+
     /// Makes this site the home of a stream whose home is permanently lost. Seal the old home first.
     ///
     /// The stream continues after the last item that this site has received without a gap. If the old home ever

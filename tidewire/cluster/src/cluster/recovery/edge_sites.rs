@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tidewire_core::error::Error;
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::TreeName;
 use tidewire_core::meta::{MetaChange, keys};
 use tidewire_core::tree::Tree;
 
 use super::Recovery;
 use super::catch_up::STARTED;
 use crate::cluster::peers::links::Links;
+use crate::config::members::Members;
 use crate::config::{Dial, Peer, TreeConfig};
 use crate::status::HealthProblem;
 
@@ -33,10 +34,6 @@ pub(super) fn is_edge_tree<'p>(mut peers: impl Iterator<Item = &'p Peer>, tree: 
 impl Links {
     pub(super) fn is_edge_tree(&self, tree: &str) -> bool {
         is_edge_tree(self.state.lock().roll.active().map(|(_, peer, _)| peer), tree)
-    }
-
-    pub(super) fn is_edge_site(&self, peer: &ClusterId) -> bool {
-        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.dial == Dial::In)
     }
 }
 
@@ -92,12 +89,21 @@ impl Recovery {
     async fn add_late_tree(self: &Arc<Self>, settings: TreeConfig) {
         let name = settings.name.clone();
         let added = async {
-            if self.is_wanted(&name) && self.has_answer(&settings).await? {
-                let _one = self.context.lock_settings().await?;
-                if self.is_wanted(&name) {
-                    let is_rejoining = self.prepare_creation(&settings, false).await?;
-                    self.lifecycle.create(settings, is_rejoining).await?;
-                }
+            if !self.is_wanted(&name) {
+                return Ok(());
+            }
+            let answers =
+                self.ask_all(&settings, &self.active_peers(&Members::default()).await?, None).await?;
+            if answers.log.is_none() && !answers.waits.is_empty() {
+                return Ok(());
+            }
+            let _one = self.context.lock_settings().await?;
+            if self.is_wanted(&name) {
+                let is_rejoining = match answers.log {
+                    Some(log) => self.begin_rejoin(&settings, log, true).await?,
+                    None => false,
+                };
+                self.lifecycle.create(settings, is_rejoining).await?;
             }
             Ok::<_, Error>(())
         };

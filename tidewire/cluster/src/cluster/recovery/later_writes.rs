@@ -58,7 +58,7 @@ impl WriteRequests {
         recovery.forget_interrupted_fetch(tree).await;
         let (name, links, mut waits) = (&tree.identity().tree, &recovery.links, Vec::new());
         let mut missing = links.missing_of(name);
-        missing.excuse_readers(links, tree, self.has_waited_for_calls());
+        missing.excuse_readers(recovery, tree, self.has_waited_for_calls());
         let (Self { seeded, retries, .. }, writes, wish) = (self, tree.tails().covered(), tree.seed_wish());
         let is_behind = !missing.ahead.is_empty() || wish.as_ref().is_some_and(|wish| wish.from.is_some());
         // Peers take turns, because the writes that are dead letters on one of them may be applied on another.
@@ -156,9 +156,18 @@ struct AwaitedPeers {
 
 impl AwaitedPeers {
     /// Leaves out the readers of a shared tree that it no longer waits for.
-    fn excuse_readers(&mut self, links: &Links, tree: &Tree, has_waited: bool) {
+    fn excuse_readers(&mut self, recovery: &Recovery, tree: &Tree, has_waited: bool) {
         let (name, is_accepted) = (&tree.identity().tree, tree.seeds().has_accepted_lost_writes());
-        let is_awaited = |peer: &ClusterId| !links.is_edge_reader(name, peer);
+        let is_awaited = |peer: &ClusterId| !recovery.links.is_edge_reader(name, peer);
+        // Without a backup or another hub, a reader that has nothing does not prove that the others have nothing.
+        if has_waited
+            && self.ahead.is_empty()
+            && recovery.recovery_status.is_rejoining(name)
+            && tree.size().entries == 0
+            && recovery.links.has_only_readers(name)
+        {
+            self.ahead.clone_from(&self.absent);
+        }
         if is_accepted {
             self.ahead.retain(is_awaited);
         }
@@ -251,14 +260,22 @@ impl Links {
                 (Some(ShipError::Refused { kind, detail, .. }), _)
                     if RefusalKind::from_name(&kind) == Some(RefusalKind::Busy) =>
                 {
-                    missing.busy = Some(format!("{peer} is busy: {detail}"));
+                    if is_reader {
+                        missing.absent.insert(peer.clone());
+                        missing.unheard.insert(peer);
+                    } else {
+                        missing.busy = Some(format!("{peer} is busy: {detail}"));
+                    }
                 }
                 (Some(failure), _) if has_another_tree(&failure, takers.contains(&peer)) => {}
                 (_, Some(status))
                     if status.sessions > 0
                         && !matches!(status.state, ShipperState::Paused | ShipperState::Connecting) =>
                 {
-                    if shipper.is_some_and(|shipper| shipper.peer_holds_lost_writes()) {
+                    let holds_lost_writes = shipper.is_some_and(|shipper| shipper.peer_holds_lost_writes());
+                    if holds_lost_writes && is_reader {
+                        missing.ahead.insert(peer);
+                    } else if holds_lost_writes {
                         missing.busy = Some(format!(
                             "{peer} has received writes from this site that are newer than the backup, and has not \
                              applied them yet; `tidewire status` on {peer} shows what they are waiting for"

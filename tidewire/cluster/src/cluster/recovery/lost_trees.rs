@@ -20,7 +20,6 @@ use tokio::time::timeout;
 
 use super::Recovery;
 use crate::cluster::trees::registry::{StoredTree, change_to};
-use crate::config::members::Members;
 use crate::config::{Merge, Peer, TreeConfig};
 use crate::status::Member;
 
@@ -97,12 +96,6 @@ impl Recovery {
         self.trees.stored_trees().contains(tree)
             || self.trees.is_damaged(tree)
             || self.recovery_status.lost.lock().incarnations.contains_key(tree)
-    }
-
-    /// Returns whether a peer knows which log of a tree this site had, or all can tell that it had none.
-    pub(super) async fn has_answer(&self, settings: &TreeConfig) -> Result<bool, Error> {
-        let answers = self.ask_all(settings, &self.active_peers(&Members::default()).await?, None).await?;
-        Ok(answers.is_conclusive())
     }
 
     /// Returns the incarnation that the peers know. With `needs_answer`, fails if none of them can say so right now.
@@ -184,7 +177,7 @@ impl Recovery {
 
     /// Stores that a tree rejoins, with its settings if it `is_kept`, and blocks writes. The caller then opens the tree.
     /// Returns `false` if it has got a log in the meantime.
-    async fn begin_rejoin(
+    pub(super) async fn begin_rejoin(
         self: &Arc<Self>,
         settings: &TreeConfig,
         incarnation: Incarnation,

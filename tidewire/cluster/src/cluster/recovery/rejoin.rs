@@ -47,18 +47,13 @@ pub(super) struct NoAnswer {
 /// The peers' answers about one tree.
 pub(super) struct Answers {
     /// The log that this site had.
-    log: Option<Incarnation>,
+    pub(super) log: Option<Incarnation>,
     heard: Vec<KnownLog>,
     /// Why the other peers have not answered.
-    waits: Vec<String>,
+    pub(super) waits: Vec<String>,
 }
 
 impl Answers {
-    /// Returns whether a peer knows the log, or all have said that there was none.
-    pub(super) fn is_conclusive(&self) -> bool {
-        self.log.is_some() || self.waits.is_empty()
-    }
-
     /// Returns whether the peers lack this tree, or have a later one of its name.
     fn is_gone(&self, tree: &TreeConfig) -> bool {
         let is_other =

@@ -29,6 +29,10 @@ impl Sources {
     }
 
     async fn retain_log(&self, tree: &Tree) -> Result<(), Error> {
+        // An isolated site runs no sources, but must keep what they need.
+        if self.context.is_isolated {
+            return Ok(());
+        }
         let (name, config) = (&tree.identity().tree, self.context.config());
         let Ok(cursors) = self.trees.cursors(name) else { return Ok(()) };
         let mut wanted = Vec::new();

@@ -1,4 +1,4 @@
-//! Fetches a tree once from an edge site that may only read it, for `peers reseed`.
+//! Fetches a tree once from an edge site, with the writes of the hubs, for `peers reseed`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{LogView, Tree};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::verification::Repairs;
 use crate::cluster::peers::links::Links;
+use crate::config::Dial;
 
 /// How long the command waits for the result. A larger tree arrives in the background, as any seed does.
 const RESULT_WAIT: Duration = Duration::from_secs(8);
@@ -19,6 +20,16 @@ const RESULT_WAIT: Duration = Duration::from_secs(8);
 impl Links {
     pub(in crate::cluster) fn is_edge_reader(&self, tree: &TreeName, peer: &ClusterId) -> bool {
         self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.is_edge_reader(tree))
+    }
+
+    pub(in crate::cluster) fn is_edge_site(&self, peer: &ClusterId) -> bool {
+        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.dial == Dial::In)
+    }
+
+    /// Returns whether the links of `peer` may not bring the writes that an operator asks it for.
+    pub(super) fn needs_fetch(&self, tree: &Tree, peer: &ClusterId) -> bool {
+        self.is_edge_reader(&tree.identity().tree, peer)
+            || self.is_edge_site(peer) && LogView::is_catching_up(tree) && tree.check_complete().is_err()
     }
 
     /// Returns whether a tree is sent to edge sites, and no peer sends it here.
@@ -37,8 +48,8 @@ impl Links {
 }
 
 impl Repairs {
-    /// Merges a reader's copy into a tree that has lost writes.
-    pub(super) async fn fetch_from_reader(
+    /// Merges an edge site's copy into a tree that has lost writes.
+    pub(super) async fn fetch_from_edge_site(
         self: &Arc<Self>,
         tree: Tree,
         peer: ClusterId,

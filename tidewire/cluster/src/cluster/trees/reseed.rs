@@ -29,10 +29,10 @@ impl Repairs {
                 self.trees.check_no_tree_is_skipped("reseed all trees")?;
             }
             if let Some(found) = tree.and_then(|tree| self.trees.find(tree))
-                && self.links.is_edge_reader(&found.identity().tree, &id)
+                && self.links.needs_fetch(&found, &id)
             {
                 let name = found.identity().tree.to_string();
-                return self.fetch_from_reader(found, id).await.map(|()| vec![name]);
+                return self.fetch_from_edge_site(found, id).await.map(|()| vec![name]);
             }
             let mut trees = Vec::new();
             for found in self.trees.all() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidewire_core::dead_letters::Letter;
+use tidewire_core::error::ErrorKind;
 use tidewire_core::health::ProblemKind;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::reports::SiteView;
@@ -15,7 +16,7 @@ use crate::cluster::retirement::notice::Notice;
 use crate::cluster::retirement::obstacle::writes;
 use crate::cluster::retirement::survey::writes_of;
 use crate::cluster::trees::gauges::tree_letters_problem;
-use crate::config::Peer;
+use crate::config::{Dial, Peer};
 use crate::status::{
     Direction, HealthProblem, Member, PeerState, PeerStatus, ProblemSeverity, problem_kinds,
 };
@@ -48,7 +49,10 @@ fn is_any(problem: &HealthProblem, kinds: &[ProblemKind]) -> bool {
 
 /// Returns whether a peer may seed a tree, and can be compared with first.
 fn can_seed(peer: &Peer, tree: &TreeName) -> bool {
-    peer.accept_forwarded && peer.brings(tree) && peer.gets(tree) && peer.mailbox.is_none()
+    (peer.accept_forwarded || peer.dial == Dial::In)
+        && peer.brings(tree)
+        && peer.gets(tree)
+        && peer.mailbox.is_none()
 }
 
 /// The state of this site when a request arrived, which all its trees share.
@@ -94,6 +98,8 @@ pub(super) enum Step {
     ReseedOverflow(ClusterId),
     /// Settles the dead letters of a stream, and appends its rolled-back items.
     AppendItems(String),
+    /// Makes a returning edge site the home of a stream again, so that it can append while its line is down.
+    ReturnStream(String),
     /// Recovers the values of stale dead letters from a peer that has applied them, and then removes the dead letters.
     SettleLetters {
         holder: ClusterId,
@@ -145,6 +151,9 @@ impl Planner<'_> {
             }
             Step::AppendItems(path) => {
                 format!("{me}: append the rolled-back items of stream {path:?} of tree {name}")
+            }
+            Step::ReturnStream(path) => {
+                format!("{me}: give stream {path:?} of tree {name} back to {}", self.site)
             }
             Step::SettleLetters { holder, letters } => format!(
                 "{me}: recover {} from the dead letters of tree {name}, with a seed from {holder} if needed",
@@ -202,7 +211,18 @@ impl Planner<'_> {
         }
         let mut steps: Vec<Step> = self.affected_streams().await.into_iter().map(Step::AppendItems).collect();
         steps.extend(self.plan_letters(findings));
+        if steps.is_empty() && findings.waits.is_empty() {
+            steps.extend(self.streams_to_return().into_iter().map(Step::ReturnStream));
+        }
         steps
+    }
+
+    /// Returns the streams that this site has inherited from the returning edge site, and has not continued.
+    fn streams_to_return(&self) -> Vec<String> {
+        let check = || self.retirements.homes.check_can_be_home(self.tree, &self.site);
+        let is_fit = self.state.peer(&self.site).is_some_and(|peer| peer.dial == Dial::In)
+            && !check().is_err_and(|error| error.kind() == ErrorKind::Refused);
+        if is_fit { self.tree.stream_admin().unused_takeovers(&self.site) } else { Vec::new() }
     }
 
     /// Returns whether the returning site's link is refused for lack of room for its dead letters, and a seed can help.

@@ -38,6 +38,7 @@ impl Planner<'_> {
                 Step::Reseed(giver) => self.compare_and_reseed(giver).await,
                 Step::ReseedOverflow(giver) => self.reseed_overflow(giver).await,
                 Step::AppendItems(path) => self.append_items(path).await,
+                Step::ReturnStream(path) => self.return_stream(path).await,
                 Step::SettleLetters { holder, letters } => self.settle_letters(holder, letters).await,
             };
             match taken {
@@ -231,6 +232,13 @@ impl Planner<'_> {
         } else {
             Outcome::Done(format!("settled the dead letters of stream {path:?} of tree {name}"))
         })
+    }
+
+    async fn return_stream(&self, path: &str) -> Result<Outcome, Error> {
+        let (name, site) = (&self.tree.identity().tree, &self.site);
+        self.retirements.homes.check_can_be_home(self.tree, site)?;
+        self.tree.stream(path).move_to(site).await?;
+        Ok(Outcome::Done(format!("gave stream {path:?} of tree {name} back to {site}")))
     }
 
     /// Compares the tree with `holder`, and requests a seed if that peer has a value of `letters` that is missing here.
