@@ -218,8 +218,8 @@ fn needs_kafka_the_guide_to_kafka_works() {
 }
 
 #[test]
-#[cfg(feature = "kafka")]
-#[ignore = "needs Kafka: scripts/test services"]
+#[cfg(all(feature = "kafka", feature = "postgres"))]
+#[ignore = "needs Kafka and PostgreSQL: scripts/test services"]
 fn needs_kafka_the_guide_to_shops_works() {
     follow("shops.md", 200);
 }

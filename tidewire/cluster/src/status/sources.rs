@@ -76,7 +76,8 @@ pub struct SourceStatus {
 pub struct SourceTableStatus {
     /// The table's name, with its schema unless that is `public`.
     pub name: String,
-    /// `waiting`, `copying`, `comparing`, `current`, `stale`, `left_out` or `removed`.
+    /// `waiting`, `copying`, `comparing`, `current`, `stale`, `left_out` or `removed`. A collected tree can also be `behind`
+    /// or `halted`.
     pub state: String,
     /// The number of rows that the current or last copy has read.
     pub rows: u64,

@@ -13,6 +13,7 @@ fn the_late_batches_of_a_former_collector_reach_no_sink_twice() {
     for moves_sinks in [false, true] {
         virtual_time(async {
             let mut chain = Chain::start(1, 2, 1).await;
+            tree_of(&chain.world, 2, 2).stream("notes").append("open").await.expect("appended");
             chain.sell(2, 1..4).await;
             sleep(10 * SECOND).await;
             chain.world.network.cut(chain.world.sites[0].id(), chain.world.sites[1].id());
@@ -25,8 +26,10 @@ fn the_late_batches_of_a_former_collector_reach_no_sink_twice() {
             }
             chain.sell(2, 7..10).await;
             sleep(10 * SECOND).await;
-            let copy = tree(&chain.world, 1).stream("shop-002/receipts").existing().expect("it exists");
-            assert_eq!((&*copy.home, copy.last.number), ("b", 9));
+            for (path, last) in [("shop-002/receipts", 9), ("shop-002/notes", 1)] {
+                let copy = tree(&chain.world, 1).stream(path).existing().expect("it exists");
+                assert_eq!((&*copy.home, copy.last.number), ("b", last));
+            }
 
             chain.world.network.heal_all();
             chain.start_all().await;
@@ -35,6 +38,30 @@ fn the_late_batches_of_a_former_collector_reach_no_sink_twice() {
             demand_calm(&chain.world);
         });
     }
+}
+
+#[test]
+fn a_sink_that_moves_repeats_no_write_of_which_it_has_delivered_the_other_copy() {
+    virtual_time(async {
+        let mut chain = Chain::start(1, 2, 1).await;
+        chain.world.network.cut(chain.world.sites[0].id(), chain.world.sites[1].id());
+        chain.sell(2, 1..4).await;
+        sleep(10 * SECOND).await;
+        cluster(&chain.world, 1).take_over_source(SALES, SOURCE).await.expect("taken over");
+        sleep(10 * SECOND).await;
+        // The first hub delivers its copies before it has those of the second.
+        chain.world.sites[0].stop().await;
+        chain.keys.options.settings.min_replicas = 1;
+        chain.start_all().await;
+        sleep(MINUTE).await;
+        assert!(chain.keys.contents().contains_key(&b"shop-002/sale-3"[..]));
+        cluster(&chain.world, 0).pause_sink(SALES, "keys").await.expect("paused");
+        chain.world.network.heal_all();
+        sleep(MINUTE).await;
+        chain.keys.take_over(&chain.world.sites[1]).await.expect("taken over");
+        chain.sell(2, 4..6).await;
+        chain.demand_delivered_once().await;
+    });
 }
 
 #[test]

@@ -101,7 +101,7 @@ settings! {
         ///
         /// Use `true` for sites that have no direct link to each other. See docs/operate/peers.md#relays.
         pub forward: Forward = Forward::OnDemand,
-        /// If false, only the peer's own writes are accepted from it, and it cannot seed a tree on this site.
+        /// If false, only the peer's own writes are accepted from it. It then cannot seed a tree on this site, unless it has dial = "in".
         #[serde(skip_serializing_if = "is_yes")]
         pub accept_forwarded: bool = true,
         /// The peer's permissions, such as [{ tree = "orders", write = false }]. Unlisted trees are denied. Default:
