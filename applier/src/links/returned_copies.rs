@@ -8,6 +8,7 @@ use std::time::Duration;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::record::Interest;
+use tidewire_core::transport::offers::OFFER_BITS;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkSender};
 use tidewire_core::tree::{Feature, LogView, SeedScope, Tree};
@@ -18,7 +19,7 @@ use crate::apply::exclusive_task::Work;
 use crate::protocol::seed_front::SeedFront;
 
 /// The `bits` of a comparison request that asks for a seed instead.
-pub(super) const ASK_SEED: u32 = u32::MAX - 1;
+pub(super) const ASK_SEED: u32 = OFFER_BITS - 1;
 /// How long the sender may be silent.
 const SILENCE: Duration = Duration::from_secs(30);
 

@@ -152,6 +152,24 @@ impl TreePosition {
         offsets[partition.index()] = offsets[partition.index()].max(next.get());
     }
 
+    /// Also covers the writes of `other`, except those of a log that this position knows to be replaced.
+    pub fn include(&mut self, other: &Self) {
+        self.kept_until = self.kept_until.max(other.kept_until);
+        for (theirs, (last, log)) in other.origins.iter().zip(other.last_writes()) {
+            if self
+                .origins
+                .iter()
+                .any(|it| it.origin == theirs.origin && it.incarnation != theirs.incarnation)
+            {
+                continue;
+            }
+            self.pass(last, log);
+            for (partition, next) in (0..).map(PartitionId::new).zip(&theirs.offsets) {
+                self.pass_offsets(last.origin, log, partition, Offset::new(*next));
+            }
+        }
+    }
+
     /// Encodes the position for a batch that copies `write`, or that only corrects the copy.
     pub fn encode_for(&mut self, write: Option<Version>) -> Bytes {
         (self.write_origin, self.write_hlc) = write.map_or((0, 0), |it| (it.origin.get(), it.hlc.get()));

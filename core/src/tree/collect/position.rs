@@ -58,9 +58,14 @@ impl CollectedTree {
             let unreadable = |_| Error::new(ErrorKind::Corrupt, "its stored position cannot be read");
             positions.push((TreePosition::decode(value).map_err(unreadable)?, version));
         }
-        let best =
-            positions.into_iter().max_by_key(|(it, version)| (it.epoch, version.origin == own, *version));
-        Ok(best.map(|(position, _)| position).unwrap_or_default())
+        let best = positions.iter().max_by_key(|(it, version)| (it.epoch, version.origin == own, *version));
+        let mut best = best.map(|(position, _)| position.clone()).unwrap_or_default();
+        // A site's position never goes back, because it is what shows that another site's copy is a repeat.
+        positions
+            .iter()
+            .filter(|(_, version)| version.origin == own)
+            .for_each(|(mine, _)| best.include(mine));
+        Ok(best)
     }
 
     /// Returns the position from which the owner in `epoch` continues.

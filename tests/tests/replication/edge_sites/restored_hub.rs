@@ -1,6 +1,8 @@
 //! A hub that is restored from a backup, or has none, recovers from its shops.
 
+use tempfile::TempDir;
 use tidewire_cluster::config::Forward;
+use tidewire_cluster::internal::{Members, MembersFile};
 use tidewire_cluster::status::HealthProblem;
 use tidewire_tests::{SimClock, Site, World, virtual_time};
 use tokio::time::{Instant, sleep};
@@ -228,21 +230,35 @@ fn the_seed_of_a_stolen_shop_brings_no_write_of_another_site_and_no_shared_tree(
     });
 }
 
+/// Returns a folder with the `members.toml` of a hub.
+#[expect(clippy::disallowed_methods, reason = "a site reads this file from the real file system")]
+fn members_of(shops: &[&str]) -> TempDir {
+    let entry = |shop| {
+        format!(
+            "[[trees]]\nname = '{shop}'\npartitions = 4\n[[peers]]\nid = '{shop}'\ndial = 'in'\nexpect_every = '7d'\n\
+             accept_forwarded = false\nrights = [{{ tree = '{shop}' }}, {{ tree = 't', write = false }}]\n"
+        )
+    };
+    let folder = TempDir::new().expect("a folder");
+    std::fs::write(folder.path().join(Members::FILE), String::from_iter(shops.iter().map(entry)))
+        .expect("written");
+    folder
+}
+
 #[test]
 fn a_hub_without_a_backup_opens_no_shared_tree_empty_and_waits_for_no_absent_shop() {
     virtual_time(async {
-        let mut world = fleet_with(1, (1, 2), &short_logs(), true);
-        world.sites[0].lists_peers = true;
-        let empty = world.sites[0].backup();
-        world.start_all().await;
-        sleep(20 * SECOND).await;
+        let mut world = started(1, 2).await;
         tree(&world, 0).put("price", "7").await.expect("written");
         for shop in [1, 2] {
             sell_and_trim(&world, shop).await;
         }
         world.sites[2].crash().await;
         world.sites[0].crash().await;
-        world.sites[0].restore(empty);
+        let folder = members_of(&["shop-001", "shop-002"]);
+        let (clock, random) = (world.sites[0].clock.clone(), world.random.fork());
+        world.sites[0] = Site::new("a", &world.network, clock, random, short_logs());
+        world.sites[0].members_file = Some(MembersFile::next_to(&folder.path().join("tidewire.toml")));
         world.sites[0].rejoins = true;
         let start = tokio::time::timeout(5 * MINUTE, world.start(0)).await;
         start.expect("it starts without the second shop");

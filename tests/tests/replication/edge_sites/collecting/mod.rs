@@ -30,9 +30,9 @@ fn rows(tree: &Tree, prefix: &str) -> BTreeMap<String, Bytes> {
         .collect()
 }
 
-/// Returns the items of a stream with their numbers, or none if it does not exist.
+/// Returns the items of a stream with their numbers, or none if it does not exist or cannot be read yet.
 fn items(tree: &Tree, path: &str) -> Vec<(u64, Bytes)> {
-    if tree.stream(path).local_info().expect("readable").is_none() {
+    if !matches!(tree.stream(path).info(), Ok(Some(_))) {
         return Vec::new();
     }
     stream_items(tree, path).0.into_iter().map(|(position, item)| (position.number, item)).collect()
@@ -60,10 +60,9 @@ impl Chain {
         let sinks = ["keys", "receipts"].map(|name| SharedSink::new(name, "a", hubs));
         let [mut keys, mut receipts] = sinks;
         receipts.options.settings.streams = vec!["*/receipts".to_owned()];
-        for sink in [&mut keys, &mut receipts] {
-            sink.destination.check_for_losses();
-            sink.options.settings.owner.take_if(|_| hubs == 1);
-        }
+        keys.options.settings.owner.take_if(|_| hubs == 1);
+        keys.destination.check_for_losses();
+        receipts.destination.check_for_losses();
         for hub in &mut world.sites[..hubs] {
             let mut source = source(SALES, "shop-*");
             source.owner.clone_from(&owner);
