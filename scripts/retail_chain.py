@@ -93,12 +93,10 @@ class Chain:
         owner = f'owner = "{self.hubs[0].name}"\n'
         for hub in self.hubs:
             hub.configure('[[sources]]\nname = "collect"\ntype = "trees"\ntree = "sales"\nfrom = "shop-*"\n' + owner * (len(hubs) > 1))
+            for sink in SINKS:
+                hub.configure(f'[[sinks]]\nname = "{sink}"\ntree = "sales"\n{owner}min_replicas = {len(hubs)}\n{self.destinations.settings(sink)}')
             hub.start()
         self.settle()
-        for hub, sink in itertools.product(self.hubs, SINKS):
-            file = self.root / "sink.toml"
-            file.write_text(f'name = "{sink}"\ntree = "sales"\n{owner}min_replicas = {len(hubs)}\n{self.destinations.settings(sink)}')
-            self.run_at(hub, "sinks", "add", file)
         for shop in self.shops[:-1]:
             self.open(shop)
         self.tills.start()
