@@ -182,8 +182,9 @@ class Chain:
         problems: list[dict[str, Any]] = json.loads(hub.request("GET", "/v1/status") or "{}").get("problems", [])
         for problem in problems:
             if problem.get("cause") == "restore.only_readers_have_writes" or problem["kind"] == "sink_halted":
-                print(f"  {problem['actions'][0]}", flush=True)
-                attempt(self.binary, self.root, *shlex.split(problem["actions"][0])[1:])
+                advice = f"{problem['description']} {problem['advice']}".split("`")[1]
+                print(f"  {advice}", flush=True)
+                attempt(self.binary, self.root, *shlex.split(advice)[1:])
                 time.sleep(5)
         return all(problem.get("cause") == "restore.edge_trees" for problem in problems)
 

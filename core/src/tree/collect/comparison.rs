@@ -48,7 +48,7 @@ impl<'a> TreeCopier<'a> {
         // A site that is behind would take the newer copies for wrong.
         loop {
             let applied = self.pair.tree.0.applied.moved.follow();
-            if self.pair.has_writes_of(&self.position) && is_settled(&self.pair.tree) {
+            if self.pair.has_copied_writes() && is_settled(&self.pair.tree) {
                 return self.terms.scans.acquire().await.ok();
             }
             applied.changed().await;
@@ -65,7 +65,7 @@ impl<'a> TreeCopier<'a> {
         if self.position.compared != circumstances {
             self.show(CopyActivity::Comparing);
             // The copy is all that is left of such writes.
-            if !self.pair.lacking_origins(&self.position).is_empty() {
+            if !self.pair.lacking_origins().is_empty() {
                 self.position.kept_until = self.pair.target.0.clock.last().get();
             }
             self.adopt_streams().await?;
@@ -166,6 +166,8 @@ impl<'a> TreeCopier<'a> {
             },
         );
         let rest = copies.last().filter(|_| copies.len() == PAGE_KEYS).map(|(last, ..)| range.after(last));
+        // A former owner's late batch can bring a copy before its original. It also makes another comparison due.
+        let is_behind = !pair.has_copied_writes();
         let (state, mut orphans) =
             (pair.tree.0.applied.read(), Orphans { keys: Vec::new(), deadline_ms: None, rest });
         for (copy, _, version) in copies.into_iter().filter(|(_, is_live, _)| *is_live) {
@@ -178,7 +180,8 @@ impl<'a> TreeCopier<'a> {
                 Some((_, deadline_ms)) => {
                     orphans.deadline_ms = orphans.deadline_ms.into_iter().chain(deadline_ms).min()
                 }
-                None if entries.is_empty() && version.hlc.get() <= self.position.kept_until => {}
+                None if entries.is_empty()
+                    && (is_behind || version.hlc.get() <= self.position.kept_until) => {}
                 None => orphans.keys.push(key),
             }
         }

@@ -139,21 +139,23 @@ impl CollectedTree {
         behind.fold(0, u64::saturating_add)
     }
 
-    /// Returns the origins of which this site lacks a write that `position` covers.
-    pub(super) fn lacking_origins(&self, position: &TreePosition) -> Vec<OriginTag> {
+    /// Returns the origins of which this site lacks a write that any site has copied.
+    pub(super) fn lacking_origins(&self) -> Vec<OriginTag> {
+        let stored = self.stored_positions().into_iter();
+        let positions = Vec::from_iter(stored.filter_map(|it| TreePosition::decode(it.value).ok()));
         let state = self.tree.0.applied.read();
         let progress = state.progress();
-        let lacking = position.last_writes().filter(|(last, _)| {
+        let lacking = positions.iter().flat_map(TreePosition::last_writes).filter(|(last, _)| {
             let marks = progress.watermarks.origin(last.origin).into_iter().flat_map(OriginMarks::iter);
             last.hlc > marks.map(|(_, mark)| mark.hlc).fold(progress.frontier.get(last.origin), Hlc::max)
         });
         lacking.map(|(last, _)| last.origin).collect()
     }
 
-    /// Returns whether this site has every write that `position` covers, apart from those that can no longer arrive.
-    pub(super) fn has_writes_of(&self, position: &TreePosition) -> bool {
+    /// Returns whether this site has every write that any site has copied, apart from those that can no longer arrive.
+    pub(super) fn has_copied_writes(&self) -> bool {
         let (members, own) = (self.tree.members(), self.tree.identity().origin());
-        self.lacking_origins(position).into_iter().all(|origin| {
+        self.lacking_origins().into_iter().all(|origin| {
             origin == own && self.tree.check_writable().is_ok()
                 || members.as_ref().is_some_and(|members| !members.contains_key(&origin))
         })

@@ -10,10 +10,11 @@ use crate::error::Error;
 use crate::feed::{StateRow, StateRows};
 use crate::id::Version;
 use crate::sink::{ScanBounds, SinkHost};
-use crate::tree::formats::stream_keys::{of_item, of_path, of_prefix, parse, parse_item};
+use crate::tree::formats::stream_keys::{Part, of_item, of_part, of_path, of_prefix, parse, parse_item};
 use crate::tree::formats::stream_position::StreamPosition;
 use crate::tree::handle::Tree;
 use crate::tree::store::HeldRow;
+use crate::tree::streams::StreamCatalog;
 
 /// The most entries that are examined under one lock, and the size at which a page ends.
 const PAGE_ENTRIES: usize = 1_024;
@@ -114,7 +115,7 @@ impl ItemScan<'_> {
     pub(super) fn find_gap(&self, after: Option<&[u8]>, last: Option<&[u8]>) -> Option<String> {
         // Reaping comes last, because it may remove a trim's tombstone while the trims are examined.
         self.unseen_trim(after, last).or_else(|| self.dropped_item()).or_else(|| {
-            self.may_have_forgotten_a_trim()
+            (self.may_have_forgotten_a_trim() && !self.are_copies_whole())
                 .then(|| "the tree no longer knows which streams were trimmed".to_owned())
         })
     }
@@ -156,6 +157,25 @@ impl ItemScan<'_> {
         let mut items = due.filter_map(|(_, key)| parse_item(key));
         let (path, at) = items.find(|(path, at)| !self.streams.is_rolled_back(path, *at))?;
         Some(format!("item {} of stream {path:?} was dropped as a dead letter", at.number))
+    }
+
+    /// Returns whether all streams are collected ones, and none has lost an undelivered item. Such a stream is never
+    /// deleted by itself, so what is left of it shows that without tombstones.
+    fn are_copies_whole(&self) -> bool {
+        let (tree, passed) = (&self.streams.tree, &self.bounds.passed);
+        let is_whole = |path: String| {
+            let last_change = || {
+                let epoch = tree.stream(&*path).local_info().ok()??.last.epoch;
+                tree.stored_version(of_part(&path, epoch, Part::State))
+            };
+            match next_item(tree, &path, &of_path(&path)) {
+                _ if !tree.stream(&*path).is_collected() => false,
+                Some((first, version)) => first.number == 1 || covers(passed, version),
+                None => last_change().is_some_and(|version| covers(passed, version)),
+            }
+        };
+        let paths = StreamCatalog::of(tree).paths(&self.streams.prefix, None);
+        tree.has_copies() && paths.filter(|path| self.streams.has(path)).all(is_whole)
     }
 
     /// Returns whether a trim that matters may be old enough for its tombstone to be gone.

@@ -135,7 +135,8 @@ impl Chain {
     /// Waits until the destinations are complete, and checks that they got each sale and each receipt once, in order.
     async fn demand_delivered_once(&self) {
         self.demand_collected().await;
-        self.keys.demand_equal(&self.world).await;
+        let is_equal = || self.keys.equals(&tree(&self.world, 0));
+        self.world.eventually(3 * MINUTE, SECOND, "the destination equals the tree", is_equal).await;
         tokio::time::sleep(30 * SECOND).await;
         let mut sales = self.keys.destination.changes();
         sales.retain(|change| change.kind == Kind::Set && change.value == "paid" && change.dot.is_some());

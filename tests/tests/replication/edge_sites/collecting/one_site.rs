@@ -5,6 +5,7 @@ use tidewire_cluster::config::{SourceConfig, TreeConfig};
 use tidewire_cluster::{Batch, Tree};
 use tidewire_core::limits::MAX_KEY_BYTES;
 use tidewire_core::record::Kind;
+use tidewire_core::tree::COLLECTED;
 use tidewire_tests::{SharedSink, World, virtual_time};
 use tokio::time::sleep;
 
@@ -81,6 +82,7 @@ fn removals_arrive_as_deletes_of_single_keys_unless_deletes_are_off() {
             shop.delete("a").await.expect("deleted");
             shop.delete_range("b", "c").await.expect("deleted");
             shop.remove("e", ["x"]).await.expect("removed");
+            assert_eq!(collected(&world).await.len(), if deletes { 3 } else { 7 });
             sleep(2 * MINUTE).await;
             let left = if deletes { vec!["shop-1/c=1".to_owned(), "shop-1/e.y=2".to_owned()] } else { all };
             assert_eq!(collected(&world).await, left);
@@ -182,10 +184,14 @@ fn idle_trees_cost_the_source_no_write() {
         let end = tree(&world, 0).size().log.next;
         sleep(60 * MINUTE).await;
         assert_eq!(tree(&world, 0).size().log.next, end);
+        let positions = |world: &World| {
+            Vec::from_iter(tree(world, 0).local_rows(&COLLECTED, None, 9).iter().map(|row| row.version))
+        };
+        let before = positions(&world);
         world.sites[0].crash().await;
         world.start(0).await;
         sleep(MINUTE).await;
-        assert_eq!(cluster(&world, 0).sources()[0].batches, 0);
+        assert_eq!(positions(&world), before);
     });
 }
 

@@ -65,6 +65,27 @@ fn a_sink_that_moves_repeats_no_write_of_which_it_has_delivered_the_other_copy()
 }
 
 #[test]
+fn a_late_batch_is_not_undone_by_a_collector_that_lacks_its_original() {
+    virtual_time(async {
+        let mut chain = Chain::start(1, 2, 1).await;
+        chain.world.isolate(1);
+        // Hubs would otherwise forward the shop's writes to each other.
+        chain.world.cut_tree(0, 1, "shop-002");
+        chain.sell(2, 1..4).await;
+        sleep(10 * SECOND).await;
+        cluster(&chain.world, 1).take_over_source(SALES, SOURCE).await.expect("taken over");
+        sleep(10 * SECOND).await;
+        chain.world.network.heal(chain.world.sites[0].id(), chain.world.sites[1].id());
+        sleep(MINUTE).await;
+        assert!(tree_of(&chain.world, 2, 1).get("sale-1").is_none());
+        assert!(tree(&chain.world, 1).get("shop-002/sale-1").is_some());
+        chain.world.heal().await;
+        chain.start_all().await;
+        chain.demand_delivered_once().await;
+    });
+}
+
+#[test]
 fn a_tree_that_two_hubs_have_collected_is_collected_again_without_repeats() {
     virtual_time(async {
         let mut chain = Chain::start(1, 2, 1).await;
@@ -144,11 +165,12 @@ fn a_single_restored_hub_collects_again_and_one_command_resumes_each_sink() {
         chain.demand_collected().await;
         sleep(MINUTE).await;
         let before = chain.receipts.destination.changes();
-        for (name, sink) in [("keys", &chain.keys), ("receipts", &chain.receipts)] {
+        for sink in [&chain.keys, &chain.receipts] {
             let status = sink.status(&chain.world.sites[0]).expect("the sink");
             assert_eq!(status.state, "halted", "{:?}", problems(&chain.world, 0));
-            cluster(&chain.world, 0).reset_sink(SALES, name, Start::Beginning).await.expect("reset");
         }
+        cluster(&chain.world, 0).reset_sink(SALES, "keys", Start::Beginning).await.expect("reset");
+        cluster(&chain.world, 0).accept_sink(SALES, "receipts").await.expect("accepted");
         sleep(MINUTE).await;
         let mut receipts = chain.delivered_receipts(1);
         receipts.sort();
@@ -180,7 +202,7 @@ fn a_stolen_shop_changes_no_collected_row_or_position_of_another() {
         own.put("../shop-002/sale-2", "void").await.expect("written");
         sleep(MINUTE).await;
         assert_eq!(rows(&tree(&chain.world, 0), "shop-001/").len(), 2);
-        own.delete_range("", "\u{10ffff}").await.expect("deleted");
+        own.delete_range("\x01", "\u{10ffff}").await.expect("deleted");
         chain.sell(2, 3..5).await;
         chain.demand_delivered_once().await;
     });
