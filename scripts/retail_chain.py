@@ -210,7 +210,7 @@ class Chain:
         self.closing.set()
         self.tills.join()
         # A till that gets no answer does not know whether it has sold, so the shop's tree says what must have arrived.
-        wanted = {}
+        wanted: dict[str, str] = {}
         for shop in self.shops:
             words = command(self.binary, self.root, "scan", shop.name, "--prefix", "sale-", "--at", shop.name).split()
             if not set(self.acknowledged[shop.name]) <= set(words):

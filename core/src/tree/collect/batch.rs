@@ -144,7 +144,7 @@ impl TreeCopier<'_> {
         }
         let copy = self.streams.get_mut(path).expect("it was just opened");
         let had_items = copy.has_items();
-        let missing = copy.push(write, position, value)?;
+        let missing = copy.push((&original, position), write, value)?;
         if missing > 0 {
             self.terms.output.note_gap(&copied_path(), missing);
         }

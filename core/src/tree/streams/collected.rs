@@ -18,7 +18,7 @@ use super::keys::{self, Part};
 use super::position::{StreamEpoch, StreamPosition};
 use super::records::{CopiedItem, EpochRecord, StreamState, WaitingTrim, read, write, write_item};
 use crate::error::{Error, ErrorKind};
-use crate::id::Version;
+use crate::id::{Hlc, Version};
 use crate::record::Mutation;
 use crate::wal::Conditional;
 
@@ -138,16 +138,19 @@ impl StreamCopy {
     /// how many items are missing before it.
     pub(in crate::tree) fn push(
         &mut self,
+        (original, at): (&Stream, StreamPosition),
         version: Version,
-        at: StreamPosition,
         value: Bytes,
     ) -> Result<u64, Error> {
         let (origin, hlc, previous) = (version.origin.get(), version.hlc.get(), &self.copied);
         let (number, epoch_begun, epoch_site) = (at.number, at.epoch.begun.get(), at.epoch.site);
-        // An original that is itself collected can have the same item from two writes.
-        let is_same_epoch = (epoch_begun, epoch_site) == (previous.epoch_begun, previous.epoch_site);
-        if is_same_epoch && number <= previous.original_number
-            || origin == previous.origin && (hlc, number) <= (previous.hlc, previous.original_number)
+        let epoch = StreamEpoch { begun: Hlc::new(previous.epoch_begun), site: previous.epoch_site };
+        let last = StreamPosition { epoch, number: previous.original_number };
+        // A source with another name reads all items again, and a collected original can have one from two writes.
+        let is_same_stream =
+            || original.chain().is_ok_and(|chain| chain.has_item(at) && chain.has_item(last));
+        if number <= last.number && (at.epoch == epoch || is_same_stream())
+            || origin == previous.origin && (hlc, number) <= (previous.hlc, last.number)
         {
             return Ok(0);
         }

@@ -110,6 +110,23 @@ fn a_tree_that_two_hubs_have_collected_is_collected_again_without_repeats() {
 }
 
 #[test]
+fn a_renamed_source_repeats_no_item_of_a_stream_that_has_moved() {
+    virtual_time(async {
+        let mut chain = Chain::start(1, 1, 1).await;
+        chain.sell(1, 1..3).await;
+        let receipts = tree_of(&chain.world, 1, 1).stream("receipts");
+        receipts.move_to(chain.world.sites[0].id()).await.expect("moved");
+        sleep(10 * SECOND).await;
+        tree_of(&chain.world, 1, 0).stream("receipts").append("refund").await.expect("appended");
+        sleep(10 * SECOND).await;
+        chain.world.sites[0].sources[0].name = "renamed".to_owned();
+        chain.world.sites[0].reload().await.expect("reloaded");
+        sleep(MINUTE).await;
+        assert_eq!(items(&tree(&chain.world, 0), "shop-001/receipts").len(), 3);
+    });
+}
+
+#[test]
 fn a_standby_retains_the_logs_that_a_takeover_needs() {
     virtual_time(async {
         let mut chain = Chain::start(1, 2, 1).await;

@@ -8,11 +8,11 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct TreesSourceConfig {
         #[required]
-        /// The trees to collect, including future ones. `*` matches any text, as in "shop-*".
+        /// Required: the trees to collect, including future ones. `*` matches any text, as in "shop-*".
         ///
         /// The key `sale-1` of the tree `shop-17` becomes `shop-17/sale-1`, and the paths of streams get the same prefix.
         pub from: String,
-        /// Whether a key that is deleted or expires in its tree is deleted from the copy too.
+        /// Whether a key that is deleted or expires in its tree is deleted from the copy too. Defaults to `true`.
         pub deletes: bool = true,
     }
 }
