@@ -18,12 +18,14 @@ use tidewire_core::reports::{Pulse, ReportBoard};
 use tidewire_core::sink::{Sink, SinkContext};
 use tidewire_core::transport::refusal::RefusalKind;
 use tidewire_core::transport::{Link, LinkReceiver};
-use tidewire_core::tree::{Feature, Located, LogView};
+use tidewire_core::tree::{Feature, LogView, TreeIdentity};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use self::config::{Hold, ShipperConfig};
 use self::renewal::LOST_WRITES_RECHECK;
-use self::start::{LinkStart, StartConditions, choose_start, seed_replaces_trimmed};
+use self::start::{
+    LinkStart, StartConditions, choose_start, is_stuck, plan_replacement, seed_replaces_trimmed,
+};
 use crate::dial::{DialedPeer, close_with};
 use crate::error::ShipError;
 use crate::forward::Forward;
@@ -210,42 +212,24 @@ impl Shipper {
         let closed = welcomed.frontier.get(me.origin());
         let position = log.locate_peer(welcomed.marks.as_ref(), closed, &welcomed.interest).await?;
         let terms = welcomed.snapshot.clone().unwrap_or_default();
-        if let Located::WentBack { held, .. } = position
-            && welcomed.is_replaceable
-            && has_all_keys
-            && terms.cover(me.origin())
-            && log.has_given_up(held.hlc)
-        {
-            log.note_replaced_copy(&peer).await?;
+        if has_all_keys && plan_replacement(log.as_ref(), (&peer, &welcomed), &position).await? {
             welcomed.snapshot = Some(SeedTerms { replaces: true, ..terms });
             return Ok(Dialed::Seed(link, Box::new(welcomed)));
         }
-        let conditions = StartConditions {
-            requests_seed: terms.now,
-            accepts_seed: terms.cover(me.origin()),
-            seed_frees_memory: self.relief.wants_seed(),
-            has_all_keys,
-            is_being_seeded: welcomed.is_being_seeded,
-        };
-        let start = choose_start(&peer, &position, conditions);
+        let start = choose_start(&peer, &position, self.start_conditions(&me, &welcomed, has_all_keys));
         if !matches!(start, Ok(LinkStart::CannotSeed)) {
             self.relief.begin_session(!welcomed.interest.includes(&interest));
         }
-        let start = match start {
-            Err(stuck @ ShipError::FellOff { .. }) => return Err(close_with(link, &welcomed, stuck).await),
-            Err(stuck @ ShipError::LogWentBack { held, .. }) if log.has_given_up(held.hlc) => {
-                return Err(close_with(link, &welcomed, stuck).await);
-            }
-            start => start?,
-        };
         let from = match start {
-            LinkStart::Pages(from) => from,
-            LinkStart::Seed => return Ok(Dialed::Seed(link, Box::new(welcomed))),
-            LinkStart::AwaitOtherSeed => {
+            Err(why) if is_stuck(log.as_ref(), &why) => return Err(close_with(link, &welcomed, why).await),
+            Err(why) => return Err(why),
+            Ok(LinkStart::Pages(from)) => from,
+            Ok(LinkStart::Seed) => return Ok(Dialed::Seed(link, Box::new(welcomed))),
+            Ok(LinkStart::AwaitOtherSeed) => {
                 drop(reports);
                 return Err(self.await_other_seed(link, &welcomed).await);
             }
-            LinkStart::CannotSeed => {
+            Ok(LinkStart::CannotSeed) => {
                 let (wanted, here, lowest) = (welcomed.interest.clone(), log.whole(), log.first().lsn);
                 let unseeded = ShipError::Unseeded { peer, wanted, here, lowest };
                 return Err(close_with(link, &welcomed, unseeded).await);
@@ -274,6 +258,22 @@ impl Shipper {
             }
         }
         Ok(Dialed::Open(self.open(link, &welcomed, route, log, reports)))
+    }
+
+    fn start_conditions(
+        &self,
+        me: &TreeIdentity,
+        welcomed: &PeerWelcome,
+        has_all_keys: bool,
+    ) -> StartConditions {
+        let terms = welcomed.snapshot.as_ref();
+        StartConditions {
+            requests_seed: terms.is_some_and(|terms| terms.now),
+            accepts_seed: terms.is_some_and(|terms| terms.cover(me.origin())),
+            seed_frees_memory: self.relief.wants_seed(),
+            has_all_keys,
+            is_being_seeded: welcomed.is_being_seeded,
+        }
     }
 
     fn forwards(&self) -> bool {

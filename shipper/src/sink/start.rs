@@ -15,9 +15,10 @@
 
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, OriginTag};
-use tidewire_core::tree::Located;
+use tidewire_core::tree::{Located, LogView};
 
 use crate::error::ShipError;
+use crate::handshake::PeerWelcome;
 use crate::seed::SeedTerms;
 
 /// What the choice depends on, in addition to the peer's position.
@@ -76,6 +77,30 @@ pub(super) fn choose_start(
 /// Returns whether the peer needs writes of `origin` that were trimmed here, and accepts a seed in their place.
 pub(super) fn seed_replaces_trimmed(origin: OriginTag, position: &Located, terms: &SeedTerms) -> bool {
     matches!(position, Located::FellOff { .. }) && terms.cover(origin)
+}
+
+/// Returns whether a seed is to replace the peer's read-only copy, which has writes that this site has given up. If so,
+/// reports that.
+pub(super) async fn plan_replacement(
+    log: &dyn LogView,
+    (peer, welcomed): (&ClusterId, &PeerWelcome),
+    position: &Located,
+) -> Result<bool, ShipError> {
+    let is_outdated = matches!(position, Located::WentBack { held, .. } if log.has_given_up(held.hlc));
+    let accepts_seed = welcomed.snapshot.as_ref().is_some_and(|terms| terms.cover(log.identity().origin()));
+    let is_due = is_outdated && welcomed.is_replaceable && accepts_seed;
+    if is_due {
+        log.note_replaced_copy(peer).await?;
+    }
+    Ok(is_due)
+}
+
+/// Returns whether the peer should be told why the link cannot start, because that does not end by itself.
+pub(super) fn is_stuck(log: &dyn LogView, why: &ShipError) -> bool {
+    match why {
+        ShipError::LogWentBack { held, .. } => log.has_given_up(held.hlc),
+        _ => matches!(why, ShipError::FellOff { .. }),
+    }
 }
 
 #[cfg(test)]

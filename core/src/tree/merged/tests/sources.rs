@@ -14,7 +14,7 @@ async fn try_write(tree: &Tree, batches: Vec<Vec<Mutation>>) -> (usize, Option<E
             expected,
             record,
             changes: changes.into_iter().collect(),
-            internal: Vec::new(),
+            ..SourceWrite::default()
         })
     });
     let key = SourceKeys::new("orders").record(&tree.identity().cluster);

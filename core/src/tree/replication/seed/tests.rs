@@ -51,6 +51,7 @@ fn progress(frontier: &[(OriginTag, u64)], mine: (u64, u64)) -> Progress {
 /// to 20, of 40.
 fn rules() -> MergeRules {
     MergeRules {
+        scope: crate::tree::SeedScope::Whole,
         own: ME,
         partitions: 1,
         mine: progress(&[(THIRD, 10), (ME, 45)], (8, 40)),
