@@ -95,7 +95,7 @@ pub(super) async fn plan_replacement(
     Ok(is_due)
 }
 
-/// Returns whether the peer should be told why the link cannot start, because that does not end by itself.
+/// Returns whether the peer should learn why the link cannot start, because that does not end by itself.
 pub(super) fn is_stuck(log: &dyn LogView, why: &ShipError) -> bool {
     match why {
         ShipError::LogWentBack { held, .. } => log.has_given_up(held.hlc),

@@ -1,7 +1,7 @@
 //! [`TreePosition`]: how far a source of the type `trees` has copied one tree, and the keys that hold it.
 //!
 //! Every batch of such a source contains the position of its site. It also names the write that the batch copies, so
-//! that two sites' copies of the same write can be told from different writes.
+//! that a site recognizes another site's copy of the same write.
 
 use bytes::Bytes;
 use prost::Message;

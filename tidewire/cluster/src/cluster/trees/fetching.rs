@@ -1,51 +1,18 @@
 //! Fetches a tree once from an edge site, with the writes of the hubs, for `peers reseed`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::tree::{LogView, Tree};
+use tidewire_core::id::ClusterId;
+use tidewire_core::tree::Tree;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::verification::Repairs;
-use crate::cluster::peers::links::Links;
-use crate::config::Dial;
 
 /// How long the command waits for the result. A larger tree arrives in the background, as any seed does.
 const RESULT_WAIT: Duration = Duration::from_secs(8);
-
-impl Links {
-    pub(in crate::cluster) fn is_edge_reader(&self, tree: &TreeName, peer: &ClusterId) -> bool {
-        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.is_edge_reader(tree))
-    }
-
-    pub(in crate::cluster) fn is_edge_site(&self, peer: &ClusterId) -> bool {
-        self.state.lock().roll.peer(peer).is_ok_and(|peer| peer.dial == Dial::In)
-    }
-
-    /// Returns whether the links of `peer` may not bring the writes that an operator asks it for.
-    pub(super) fn needs_fetch(&self, tree: &Tree, peer: &ClusterId) -> bool {
-        self.is_edge_reader(&tree.identity().tree, peer)
-            || self.is_edge_site(peer) && LogView::is_catching_up(tree) && tree.check_complete().is_err()
-    }
-
-    /// Returns whether a tree is sent to edge sites, and no peer sends it here.
-    pub(in crate::cluster) fn has_only_readers(&self, tree: &TreeName) -> bool {
-        let roll = &self.state.lock().roll;
-        roll.active().all(|(_, peer, _)| !peer.brings(tree))
-            && roll.active().any(|(_, peer, _)| peer.gets(tree) && peer.is_edge_reader(tree))
-    }
-
-    /// Returns this site, and the peers whose writes a tree may contain.
-    fn writers_of(&self, tree: &TreeName) -> BTreeSet<ClusterId> {
-        let roll = &self.state.lock().roll;
-        let others = roll.peers().filter(|(_, peer)| !peer.is_edge_reader(tree)).map(|(id, _)| id.clone());
-        others.chain([self.context.id.clone()]).collect()
-    }
-}
 
 impl Repairs {
     /// Merges an edge site's copy into a tree that has lost writes.
