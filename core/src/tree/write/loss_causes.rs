@@ -29,6 +29,7 @@ crate::health::causes! {
     /// An edge site had writes that this site lost in a restore. See `docs/guides/shops.md#restore-the-hub`.
     REPLACED_COPY = "restore.replaced_copy", SEED_LACKED_KEYS {
         ends: OnAccept,
+        protects_backup: true,
         message: "tree {tree}: an edge site has returned with writes that this site lost in its restore, and its copy was \
             replaced: {example}",
         remedy: "write the values again that were changed between the backup and the loss",
