@@ -303,7 +303,8 @@ impl SourceAccess<'_> {
         }
         // The prefixes of a collected batch can make it larger than a client's.
         let is_large = write.changes.bytes > self.tree.0.limits.pending_bytes;
-        let step = if is_large { 1 } else { usize::MAX };
+        let is_collected = || write.internal.iter().any(|position| position.key.starts_with(&COLLECTED));
+        let step = if is_large && is_collected() { 1 } else { usize::MAX };
         write.changes.chunks(step).try_for_each(|changes| self.tree.check_write(changes))
     }
 

@@ -8,7 +8,7 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct TreesSourceConfig {
         #[required]
-        /// Required: the trees to collect, including future ones. `*` matches any text, as in "shop-*".
+        /// The trees to collect, including future ones. `*` matches any text, as in "shop-*".
         ///
         /// The key `sale-1` of the tree `shop-17` becomes `shop-17/sale-1`, and the paths of streams get the same prefix.
         pub from: String,
