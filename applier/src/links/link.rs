@@ -416,8 +416,9 @@ impl Running {
             Event::SeedBegin(front) => Ok(Pending { seed: Some(front), ..Pending::default() }),
             Event::Goodbye(wire::Goodbye { reason, is_stuck }) => {
                 if is_stuck {
-                    let shown: String = reason.chars().take(MAX_REASON_CHARS).collect();
-                    let detail = format!("{} cannot send the tree: {}", self.port.peer, shown.escape_debug());
+                    let shown: String =
+                        reason.chars().filter(|it| !it.is_control()).take(MAX_REASON_CHARS).collect();
+                    let detail = format!("{} cannot send the tree: {shown}", self.port.peer);
                     self.slot.refused(&Refusal::new(RefusalKind::Unavailable, detail));
                 }
                 self.slot.note_goodbye(&reason);
