@@ -126,7 +126,7 @@ impl ServerInner {
     }
 }
 
-/// What the seed of an edge site may concern.
+/// The origins and trees to which an edge site's seed is limited.
 pub(crate) struct SeedLimits {
     origins: BTreeSet<OriginTag>,
     /// The trees that the site may write, or `None` for all.

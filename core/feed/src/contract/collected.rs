@@ -43,7 +43,7 @@ impl PositionName {
 /// The writes of one tree that were copied.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct TreePosition {
-    /// The epoch of the source's owner. The position of the highest epoch counts.
+    /// The epoch of the source's owner. A site resumes after the position of the highest epoch, and after its own.
     #[prost(uint32, tag = "1")]
     pub epoch: u32,
     #[prost(message, repeated, tag = "2")]

@@ -21,7 +21,7 @@ pub struct SeedWish {
     pub from: Option<ClusterId>,
 }
 
-/// What a seed may change in the tree that receives it.
+/// The scope of the changes that a seed may make in the receiving tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum SeedScope {
     /// It is merged with the writes of all origins.
@@ -180,7 +180,7 @@ pub trait Staging: Send {
     /// Call it before the import. The default implementation ignores it.
     fn partners(&mut self, _partners: SeedPartners) {}
 
-    /// Sets what the seed may change. Call it before the first piece.
+    /// Sets the scope of the seed. Call it before the first piece.
     fn set_scope(&mut self, scope: SeedScope);
 
     /// Notes a resume point within the bytes written so far or in the next piece. The default implementation ignores it.

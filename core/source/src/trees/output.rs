@@ -10,7 +10,7 @@ use tidewire_core::tree::{CopiedBatch, CopyActivity, CopyOutput, Tree};
 
 use crate::{SourceContext, SourceTable};
 
-/// The trees that do not simply follow their logs, each with what it does and why it last failed.
+/// The trees that do not simply follow their logs, each with its activity and its last error.
 #[derive(Debug, Default)]
 pub(super) struct TreeStates(Mutex<BTreeMap<String, (CopyActivity, Option<String>)>>);
 

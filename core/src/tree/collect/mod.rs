@@ -2,8 +2,8 @@
 //!
 //! Each write of the original becomes one batch, which also holds the [position](crate::contract::collected). The copier
 //! takes the writes from the log (`log`), or from the state if the log lacks some (`rows`). Both go in each origin's order,
-//! so another site can continue from any batch. What no write explains, such as an expiry, a repair or the late batches of
-//! a former owner, is corrected by comparing the two trees (`comparison`).
+//! so another site can continue from any batch. Changes without a write, such as an expiry, a repair or the late batches of
+//! a former owner, are corrected by comparing the two trees (`comparison`).
 
 mod batch;
 mod comparison;
@@ -30,7 +30,7 @@ use crate::feed::FeedError;
 /// How often a copier checks whether a seed is complete.
 const SEED_POLL: Duration = Duration::from_millis(200);
 
-/// What a copier is doing.
+/// The current activity of a copier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyActivity {
     /// It has copied everything, or follows the log.
@@ -52,14 +52,14 @@ pub trait CopyOutput: Send + Sync {
     /// Waits until the batches that are queued now have been stored.
     async fn flush(&self);
 
-    /// Reports what the copier of `tree` is doing.
+    /// Reports the activity of the copier of `tree`.
     fn show(&self, tree: &str, activity: CopyActivity);
 
     /// Reports that `count` items of a stream were trimmed before they could be copied.
     fn note_gap(&self, path: &str, count: u64);
 }
 
-/// What all copiers of one run of a source share.
+/// The settings and resources that all copiers of one run of a source share.
 pub struct CopyTerms<'a> {
     /// The epoch of the source's owner.
     pub epoch: u32,

@@ -60,7 +60,7 @@ impl CollectedTree {
         }
         let best = positions.iter().max_by_key(|(it, version)| (it.epoch, version.origin == own, *version));
         let mut best = best.map(|(position, _)| position.clone()).unwrap_or_default();
-        // A site's position never goes back, because it is what shows that another site's copy is a repeat.
+        // A site's position never goes back, because it identifies another site's copy as a repeat.
         positions
             .iter()
             .filter(|(_, version)| version.origin == own)

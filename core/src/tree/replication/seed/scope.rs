@@ -1,4 +1,4 @@
-//! Applies a [`SeedScope`]: limits what a seed of an edge site can change, and lets a hub's seed replace an edge site's copy.
+//! Applies a [`SeedScope`]: restricts an edge site's seed, and lets a hub's seed replace an edge site's copy.
 
 use super::Seeds;
 use super::rules::{KeyStatus, MergeChoice, MergeRules, joined};
@@ -62,7 +62,7 @@ impl Seeds<'_> {
 }
 
 impl SeedSummary {
-    /// Removes what a limited seed says about other origins, apart from the writes that this site has too.
+    /// Removes a limited seed's progress for other origins, apart from the writes that this site has too.
     pub(super) fn limit(&mut self, scope: &SeedScope, mine: &Progress) {
         let mut watermarks = Watermarks::default();
         for (origin, marks) in self.progress.watermarks.iter().filter(|(origin, _)| scope.admits(*origin)) {

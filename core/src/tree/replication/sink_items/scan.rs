@@ -160,7 +160,7 @@ impl ItemScan<'_> {
     }
 
     /// Returns whether all streams are collected ones, and none has lost an undelivered item. Such a stream is never
-    /// deleted by itself, so what is left of it shows that without tombstones.
+    /// deleted by itself, so its remaining keys show that without tombstones.
     fn are_copies_whole(&self) -> bool {
         let (tree, passed) = (&self.streams.tree, &self.bounds.passed);
         let is_whole = |path: String| {

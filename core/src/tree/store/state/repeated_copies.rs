@@ -35,7 +35,7 @@ impl CopyBatches {
         Self(batches.collect())
     }
 
-    /// Returns whether the readers of `state` already have what a record of `origin` says. Ask before it is applied.
+    /// Returns whether the readers of `state` already have the change in a record of `origin`. Call it before applying the record.
     #[inline]
     pub(super) fn is_repeat(&self, record: &RecordView<'_>, origin: OriginTag, state: &State) -> bool {
         !self.0.is_empty() && self.examine(record, origin, state)

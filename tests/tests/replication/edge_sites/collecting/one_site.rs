@@ -1,4 +1,4 @@
-//! What is copied, and how, among the trees of one site.
+//! Collects trees within one site: batches, removals, limits and loops.
 
 use bytes::Bytes;
 use tidewire_cluster::config::{SourceConfig, TreeConfig};

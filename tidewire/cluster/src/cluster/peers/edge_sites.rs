@@ -1,4 +1,4 @@
-//! Says which peers are edge sites, and what they may do with a tree.
+//! Identifies the edge sites among the peers, and their rights in a tree.
 
 use std::collections::BTreeSet;
 
